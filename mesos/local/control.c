@@ -10,6 +10,7 @@
 #include <cjson/cJSON.h>
 #include <stdlib.h>
 #include <time.h>
+#include <utlist.h>
 
 /* A request, and its answer in `out`. */
 struct control {
@@ -481,7 +482,6 @@ static int dispatch(struct control *c)
     bool known = false;
     struct str path = c->r->path;
     if (!c->w->options.control && str_has_prefix(path, "/control/")) return refuse(c, 404, "no such endpoint");
-    if (str_eq(c->r->method, STR("GET")) && add_given_response(c)) return 200;
     if (path.n > 9 && memcmp(path.p, "/sandbox/", 9) == 0 && str_eq(c->r->method, STR("GET"))) return get_sandbox(c);
     for (size_t i = 0; i < sizeof(endpoints) / sizeof(*endpoints); i++) {
         if (!str_eq(path, str_c(endpoints[i].path))) continue;
@@ -491,12 +491,70 @@ static int dispatch(struct control *c)
     return known ? refuse(c, 405, "method not allowed") : refuse(c, 404, "no such endpoint");
 }
 
+static void respond(struct http_request *r, int status, struct control *c)
+{
+    logline(LOG_DEBUG, "http", "method=%s path=%s status=%d", log_value(r->method).text, log_value(r->path).text,
+            status);
+    http_respond_buf(r, status, c->type, NULL, 0, &c->out);
+}
+
+/* Files are read in the thread pool, since a download is large and a directory can be huge. */
+struct file_request {
+    uv_work_t work;
+    struct http_request *original; /* NULL once it is abandoned */
+    struct http_request copy;      /* of its path and query, in the arena */
+    struct arena arena;
+    struct control c;
+    int status;
+    struct file_request *next;
+};
+
+static void read_files(uv_work_t *work)
+{
+    struct file_request *f = work->data;
+    f->status = dispatch(&f->c);
+}
+
+static void on_files_read(uv_work_t *work, int status)
+{
+    (void)status;
+    struct file_request *f = work->data;
+    LL_DELETE(f->c.w->file_requests, f);
+    if (f->original) respond(f->original, f->status, &f->c);
+    buf_release(&f->c.out);
+    arena_release(&f->arena);
+    free(f);
+}
+
+static void queue_file_request(const struct control *c)
+{
+    struct file_request *f = xmalloc(sizeof(*f));
+    *f = (struct file_request){ .work.data = f, .original = c->r, .c = *c, .copy.method = STR("GET") };
+    f->copy.path = arena_str(&f->arena, c->r->path);
+    f->copy.query = arena_str(&f->arena, c->r->query);
+    f->c.r = &f->copy;
+    LL_PREPEND(c->w->file_requests, f);
+    uv_queue_work(c->w->loop, &f->work, read_files, on_files_read);
+}
+
+void control_abandoned(const struct http_request *r, void *arg)
+{
+    for (struct file_request *f = ((struct wire *)arg)->file_requests; f; f = f->next) {
+        if (f->original != r) continue;
+        f->original = NULL;
+        (void)uv_cancel((uv_req_t *)&f->work);
+    }
+}
+
 void control_handle(struct http_request *r, void *arg)
 {
     struct control c = { .w = arg, .r = r, .type = "application/json" };
-    int status = dispatch(&c);
-    logline(LOG_DEBUG, "http", "method=%s path=%s status=%d", log_value(r->method).text, log_value(r->path).text,
-            status);
-    http_respond_buf(r, status, c.type, NULL, 0, &c.out);
+    bool is_get = str_eq(r->method, STR("GET"));
+    if (is_get && add_given_response(&c))
+        respond(r, 200, &c);
+    else if (is_get && (str_has_prefix(r->path, "/files/") || str_has_prefix(r->path, "/sandbox/")))
+        queue_file_request(&c);
+    else
+        respond(r, dispatch(&c), &c);
     buf_release(&c.out);
 }

@@ -7,5 +7,7 @@
 
 /* Answers a request that is not a libprocess message. arg is the struct wire. */
 void control_handle(struct http_request *r, void *arg);
+/* The connection of a request has ended before its response. */
+void control_abandoned(const struct http_request *r, void *arg);
 
 #endif

@@ -25,7 +25,7 @@ struct program {
     struct wire wire;
     struct guard guard;
     uv_signal_t signals[3];
-    bool is_stopping_tasks, ending;
+    bool ending;
 };
 
 static void log_line(enum log_level level, const char *line, void *arg)
@@ -54,9 +54,8 @@ static void on_signal(uv_signal_t *s, int signo)
     struct program *p = s->data;
     if (p->ending) return;
 
-    if (p->wire.options.stop_gracefully && p->wire.runner && !p->is_stopping_tasks) {
+    if (p->wire.options.stop_gracefully && p->wire.runner && !runner_is_stopping(p->wire.runner)) {
         logline(LOG_INFO, "stopping-tasks", "signal=%d", signo);
-        p->is_stopping_tasks = true;
         runner_stop_tasks(p->wire.runner, end, p);
         return;
     }

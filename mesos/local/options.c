@@ -39,6 +39,10 @@ static const struct option options[] = {
     { "enforce-disk", SWITCH, AT(enforce_disk), NULL, "kill tasks that exceed their disk or volume; otherwise warn" },
     { "trim-output", SWITCH, AT(trim_output), "true", "keep the output of Aurora's tasks within their disk" },
     { "gc-delay", DURATION, AT(gc_delay_ms), "0", "time after which a terminated task's sandbox is removed; 0: never" },
+    { "image-gc-delay", DURATION, AT(image_gc_delay_ms), "0",
+      "time after which an unused image is removed, if mesos-local has pulled it; 0: never" },
+    { "gc-headroom", COUNT, AT(gc_headroom), "0",
+      "percentage of the disk; if less is free, both delays are at most 10 minutes" },
     { "container-engine", TEXT, AT(container_engine), "auto",
       "what runs images: docker, podman, none, or auto for the first that works" },
     { "cni-network", TEXT, AT(cni_network), "aurora", "name of the CNI network, in which ports can be mapped" },
@@ -200,6 +204,10 @@ static bool check(const struct options *o, struct buf *err_text)
     }
     if (port_list_find(o->public_ports, 0) == PORT_LIST_MALFORMED) {
         buf_addf(err_text, "--public-ports must be like 5432,8000-8010 (got '%s')", o->public_ports);
+        return false;
+    }
+    if (o->gc_headroom > 100) {
+        buf_addf(err_text, "--gc-headroom must be from 0 to 100 (got %u)", o->gc_headroom);
         return false;
     }
     if (o->authenticate && !o->credentials) {

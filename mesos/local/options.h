@@ -11,11 +11,12 @@ struct options {
     const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent;
     const char *cgroup_root; /* no option: main() finds it for --server */
     uint16_t port, advertise_port, dns_port;
-    uint32_t agents, burst_limit, max_processes;
+    uint32_t agents, burst_limit, max_processes, gc_headroom;
     bool switch_user, simulate, authenticate, help, verbose, server, keep_key, control;
     bool enforce_memory, enforce_disk, trim_output, http_command_executor, stop_gracefully;
     uint64_t seed;
     int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;
+    int64_t image_gc_delay_ms;
     struct sim_script script;
 };
 

@@ -1,6 +1,6 @@
 #include "mesos/local/wire.h"
 
-#include "mesos/local/agent/disk/volumes.h"
+#include "mesos/local/agent/disk/volume_store.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -189,6 +189,7 @@ static void on_http_abandoned(struct http_request *r, void *wire)
 {
     const struct wire *w = wire;
     agent_api_abandoned(w->api, r);
+    control_abandoned(r, wire);
     if (w->advisor) advisor_abandoned(w->advisor, r);
 }
 
@@ -262,12 +263,21 @@ static int lock_work_dir(const struct wire *w, struct buf *err_text)
 
 static void checkpoint_volumes(uint32_t agent, const Mesos__Offer__Operation__Reserve *list, void *arg)
 {
-    volumes_checkpoint(((struct wire *)arg)->work_dir, agent, list);
+    volume_store_save(((struct wire *)arg)->volumes, agent, list);
 }
 
-static const Mesos__Offer__Operation__Reserve *recover_volumes(uint32_t agent, struct arena *a, void *arg)
+static const Mesos__Offer__Operation__Reserve *recover_volumes(uint32_t agent, struct arena *a, struct buf *err_text,
+                                                               void *arg)
 {
-    return volumes_recover(((struct wire *)arg)->work_dir, agent, a);
+    return volume_store_recover(((struct wire *)arg)->volumes, agent, a, err_text);
+}
+
+/* An offer tells the scheduler that a volume exists, so it waits for the checkpoint. While mesos-local stops, it would
+ * only start tasks that are then killed. */
+static bool withholds_offers(void *arg)
+{
+    const struct wire *w = arg;
+    return !volume_store_is_synced(w->volumes) || runner_is_stopping(w->runner);
 }
 
 static struct master_config master_settings(struct wire *w)
@@ -290,6 +300,7 @@ static struct master_config master_settings(struct wire *w)
         c.io.forget = forget_task;
         c.io.checkpoint = checkpoint_volumes;
         c.io.recover = recover_volumes;
+        c.io.withholds_offers = withholds_offers;
     }
     return c;
 }
@@ -307,6 +318,7 @@ static void make_parts(struct wire *w)
                                .on_end = on_authentication_end,
                                .arg = w };
     struct faults_config fc = { .timers = &w->timers, .deliver = deliver, .arg = w };
+    w->volumes = volume_store_new(w->loop, w->work_dir);
     w->m = master_new(&mc, wire_now(w));
     w->authn = authn_new(&ac);
     w->faults = faults_new(&fc);
@@ -351,6 +363,7 @@ static void free_parts(struct wire *w)
 {
     authn_free(w->authn);
     faults_free(w->faults);
+    volume_store_free(w->volumes);
     tls_free(w->tls);
     /* Remove the default folder if it is empty. */
     if (!w->options.work_dir && w->work_dir[0]) rmdir(w->work_dir);
@@ -398,6 +411,9 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .enforce_disk = o->enforce_disk,
                                   .trim_output = o->trim_output,
                                   .gc_delay_ms = o->gc_delay_ms,
+                                  .image_gc_delay_ms = o->image_gc_delay_ms,
+                                  .gc_headroom = o->gc_headroom,
+                                  .volumes = w->volumes,
                                   .engine = o->container_engine,
                                   .cni_network = o->cni_network,
                                   .ip = o->ip,

@@ -22,6 +22,8 @@ struct wire {
     uint16_t port; /* the bound port, which a new master keeps */
     struct master *m;
     struct runner *runner;
+    struct volume_store *volumes;
+    struct file_request *file_requests; /* those of control.c that are in the thread pool */
     struct agent_api *api;
     struct advisor *advisor; /* NULL without --private, and while closing */
     struct guard *guard;

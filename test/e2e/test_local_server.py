@@ -3,13 +3,18 @@
 import json
 import os
 import signal
+import subprocess
+import time
 import unittest
 import urllib.error
+from pathlib import Path
 
 from cluster import wait_until
 from local_server import CGROUPS, HAS_CGROUPS_V2, Server
+from releases import RELEASES, build_release
 from task_client import DEADLINE_S, TaskClientTest, processes_with, unique_sleep
 from tiers import extended
+from trial import Trial
 
 SANDBOX = 'cd "$MESOS_SANDBOX"; '
 # Prints what a process can do and see.
@@ -140,6 +145,84 @@ class Commands(Case):
         wait_until(lambda: "aurora-scheduler exited" in self.c.log, DEADLINE_S)
         self.assertIn("again 33", self.batch("after", "echo again $(id -u)"))
         self.assertEqual(self.running("db"), {task})
+
+
+@extended
+class State(Case):
+    OPTIONS = ("--gc-headroom=100",)
+
+    def volume_with(self, name):
+        self.batch(name, f"touch data/{name}", data={"size": 10})
+        (file,) = self.c.work_dir.glob(f"volumes/1/roles/*/*/{name}")
+        return file.parent
+
+    def test_a_damaged_checkpoint_stops_the_start(self):
+        self.volume_with("damaged")
+        self.c.stop()
+        path = self.c.work_dir / "volumes/1/checkpoint"
+        whole = path.read_bytes()
+        for content in whole[:-1], whole[:12], whole.replace(b"aurora", b"aurorb"), bytes(len(whole)), b"", None:
+            path.unlink()
+            if content is not None:
+                path.write_bytes(content)
+            done = subprocess.run(self.c.argv, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, r"1/checkpoint is .* Copy .*checkpoint\.copy over it")
+
+        path.write_bytes(path.with_suffix(".copy").read_bytes())
+        self.c.start()
+        self.assertIn("found 0", self.batch("damaged", "test -e data/damaged; echo found $?", data={"size": 10}))
+
+    def test_no_task_gets_a_volume_before_it_is_stored(self):
+        obstacle = self.c.work_dir / "volumes/1/checkpoint.new"
+        obstacle.mkdir(parents=True)
+        self.deploy("stays")
+        self.c.rpc("applyJob", job=f"{self.ROLE}/prod/waits", command="sleep 999", cpus=0.05, data={"size": 10})
+        wait_until(lambda: "checkpoint-failed" in self.c.mesos_log, DEADLINE_S)
+        self.inside("stays", "sleep 2")
+        self.assertEqual(self.running("waits"), set())
+        obstacle.rmdir()
+        wait_until(lambda: self.running("waits"), DEADLINE_S)
+
+    def test_a_deleted_volume_leaves_nothing(self):
+        kept, _ = self.volume_with("kept"), self.volume_with("gone")
+        self.aurora("volume", "delete", "--yes", f"{self.ROLE}/prod/gone/0")
+        wait_until(lambda: not list(self.c.work_dir.glob("volumes/**/gone")), DEADLINE_S)
+        self.assertEqual(os.listdir(kept), ["kept"])
+
+    def test_on_a_full_disk_old_sandboxes_go_early(self):
+        self.deploy("runs")
+        self.volume_with("old")
+        self.batch("recent", "true")
+        runs, old, recent = (next(self.c.work_dir.glob(f"slaves/*/*/*/executors/www-data-prod-{name}-*"))
+                             for name in ("runs", "old", "recent"))
+        for hours, sandbox in enumerate((old, runs), 1):
+            os.utime(sandbox, (0, time.time() - hours * 3600))
+        wait_until(lambda: not old.exists(), DEADLINE_S, pause=0.5)
+        self.assertTrue(runs.exists() and recent.exists() and list(self.c.work_dir.glob("volumes/1/roles/*/*/old")))
+
+
+@extended
+class Upgrade(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = Trial()
+        cls.addClassCleanup(cls.c.close)
+
+    def test_the_last_release_and_this_one_read_each_others_volumes(self):
+        program = Path(self.c.dir, "mesos-local")
+        Path(self.c.dir, "aurora-scheduler").symlink_to(f"{self.c.build}/aurora-scheduler")
+        self.c.argv += ["--build", self.c.dir]
+        without_new_option = 'for word; do shift; [ "$word" = --keep-key ] || set -- "$@" "$word"; done'
+        previous = build_release(RELEASES[-1])
+        for n, build in enumerate((previous, self.c.build, previous), 1):
+            program.write_text(f'#!/bin/sh\n{without_new_option}\nexec "{build}/mesos-local" "$@"\n')
+            program.chmod(0o755)
+            self.c.start()
+            for i in range(n):
+                output = self.batch(f"v{i}", "echo >>data/n; echo run $(wc -l <data/n)", data={"size": 10})
+                self.assertIn(f"run {n - i}", output)
+            self.c.stop()
 
 
 if __name__ == "__main__":

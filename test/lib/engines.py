@@ -133,10 +133,10 @@ class Engine:
         )
         return self
 
-    def start_docker(self) -> None:
+    def start_docker(self, *options: str) -> None:
         with tempfile.TemporaryFile() as log:
             self.daemon = subprocess.Popen(
-                ["dockerd", "--data-root=/run/docker-data", "--storage-driver=vfs"],
+                ["dockerd", "--data-root=/run/docker-data", "--storage-driver=vfs", *options],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

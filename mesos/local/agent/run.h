@@ -46,11 +46,12 @@ struct run {
     struct process_marks mark; /* of a process of the host and its descendants */
     pid_t pid;                 /* of the first process, which leads a session, also in a container; 0 unless it runs */
     uv_process_t fetcher;
-    uv_timer_t timer;      /* fires for the start, then to measure memory, and last for SIGKILL */
+    uv_timer_t timer;      /* fires for admission and the start, then to measure memory, and last for SIGKILL */
     struct health *health; /* NULL: no checks, or no more */
     int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
     bool spawned, fetching, running, killed;
-    bool said_starting, awaits_network;
+    bool said_starting, awaits_admission, awaits_network;
+    uint64_t launched_ms;        /* in the time of uv_now() */
     bool has_own_network;        /* its ports are published at its agent's address */
     bool ignores_image_user;     /* its image names a user, which the Mesos containerizer does not take */
     uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now() */

@@ -1,5 +1,6 @@
 #include "mesos/local/agent/runner.h"
 
+#include "mesos/local/agent/admission.h"
 #include "mesos/local/agent/sandbox/attachments.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/environment.h"
@@ -31,6 +32,7 @@
 
 #define DNS_DOMAIN "aurora"
 #define MEMORY_POLL_MS 200
+#define ADMISSION_POLL_MS 20
 #define STOP_POLL_MS 50
 /* An engine reports the end by signal N as this status plus N. */
 #define STATUS_SIGNAL 128
@@ -207,6 +209,12 @@ void run_complain(const struct run *run, const char *what, const char *detail)
 }
 
 /* ---------------- a running task ---------------- */
+
+static int64_t grace_ms_of(const Mesos__TaskInfo *info)
+{
+    if (!info->kill_policy || !info->kill_policy->grace_period) return LIMIT_LOCAL_KILL_GRACE_MS;
+    return info->kill_policy->grace_period->nanoseconds / 1000000;
+}
 
 static void on_health(bool healthy, bool kill, void *arg)
 {
@@ -407,6 +415,11 @@ static bool describe_container(const cJSON *image, struct container_request *out
     struct run *run = arg;
     assert(run->task);
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
+    if (!volumes_record_container(run, err_text)) return false;
+
+    /* When Docker itself stops, it gives the task its grace period. Podman would also wait in a removal by force. */
+    if (!run->r->engine.is_podman)
+        words_addf(&out->options, "--stop-timeout=%lld", (long long)((grace_ms_of(run->info) + 999) / 1000));
     names_add_to_container(run->names, out);
     run->has_own_network = out->network != CONTAINER_ON_HOST;
     const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
@@ -614,6 +627,13 @@ static void start_soon(void *arg)
     uv_timer_start(&run->timer, on_start, 0, 0);
 }
 
+/* The scheduler replaces a task that it has not killed itself. */
+static void on_resolver_moved(void *arg)
+{
+    struct run *run = arg;
+    if (run->task) runner_kill(run, grace_ms_of(run->info));
+}
+
 static void join_names(struct run *run)
 {
     struct named_task_config c = { .info = run->info,
@@ -621,6 +641,7 @@ static void join_names(struct run *run)
                                    .agent_address = run_agent_address(run),
                                    .may_have_own_network = task_info_is_docker(run->info) || cni_network(run->info),
                                    .on_ready = start_soon,
+                                   .on_resolver_moved = on_resolver_moved,
                                    .arg = run };
     run->names = names_join(run->r->names, &c);
 }
@@ -630,11 +651,6 @@ static void prepare(struct run *run, struct buf *why)
 {
     struct runner *r = run->r;
     const struct confinement *confinement = &run->confinement;
-    if (!confinement_choose(&r->config, run->task, run->info, &run->confinement, why)) {
-        set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED,
-                    buf_cstr(why));
-        return;
-    }
     /* A server seals the sandbox of every Docker task, since those of several roles may belong to nobody. */
     run->sandbox.is_sealed =
         confinement->keeps_image_user || (confinement->is_isolated && task_info_is_docker(run->info));
@@ -659,6 +675,56 @@ static void prepare(struct run *run, struct buf *why)
     join_group(run);
 }
 
+/* `error` is that of volumes_unseal(). */
+static void end_admission(int error, void *arg)
+{
+    struct run *run = arg;
+    struct buf why = { 0 };
+    run->awaits_admission = false;
+    if (error) {
+        buf_addf(&why, "Failed to open the persistent volume for a command: %s", strerror(error));
+        set_launch_failure(run, buf_cstr(&why));
+    }
+    if (!has_outcome(run) && !run->killed) prepare(run, &why);
+    buf_release(&why);
+    if (!run->names) start_soon(run);
+}
+
+/* Sets the outcome if the task must not run. */
+static bool choose_confinement(struct run *run)
+{
+    struct buf why = { 0 };
+    bool ok = confinement_choose(run->config, run->task, run->info, &run->confinement, &why);
+    if (!ok)
+        set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED,
+                    buf_cstr(&why));
+    buf_release(&why);
+    return ok;
+}
+
+static void try_admission(uv_timer_t *timer)
+{
+    struct run *run = timer->data;
+    if (run->killed) {
+        end_admission(0, run);
+        return;
+    }
+
+    const char *why = NULL;
+    switch (admission_check(run, task_info_image(run->info) || cni_network(run->info), &why)) {
+    case ADMISSION_WAITS:
+        uv_timer_start(timer, try_admission, ADMISSION_POLL_MS, 0);
+        return;
+    case ADMISSION_REFUSED:
+        set_launch_failure(run, why);
+        break;
+    case ADMISSION_GRANTED:
+        if (choose_confinement(run) && volumes_unseal(run, end_admission, run)) return;
+        break;
+    }
+    end_admission(0, run);
+}
+
 static Mesos__TaskInfo *copy_task_info(const Mesos__TaskInfo *info)
 {
     size_t n = mesos__task_info__get_packed_size(info);
@@ -673,18 +739,17 @@ static Mesos__TaskInfo *copy_task_info(const Mesos__TaskInfo *info)
 void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info)
 {
     struct run *run = xcalloc(1, sizeof(*run));
-    struct buf why = { 0 };
     run->r = r;
     run->config = &r->config;
     run->task = t;
     run->info = copy_task_info(info);
     run->process.data = run->fetcher.data = run->timer.data = run;
     DL_APPEND(r->runs, run);
-    prepare(run, &why);
-    buf_release(&why);
     uv_timer_init(r->config.loop, &run->timer);
     run->open_parts++;
-    if (!run->names) start_soon(run);
+    run->launched_ms = uv_now(r->config.loop);
+    run->awaits_admission = true;
+    try_admission(&run->timer);
     return run;
 }
 
@@ -741,12 +806,6 @@ void runner_kill(void *handle, int64_t grace_ms)
     uv_timer_start(&run->timer, on_grace_over, grace, 0);
 }
 
-static int64_t grace_ms_of(const Mesos__TaskInfo *info)
-{
-    if (!info->kill_policy || !info->kill_policy->grace_period) return LIMIT_LOCAL_KILL_GRACE_MS;
-    return info->kill_policy->grace_period->nanoseconds / 1000000;
-}
-
 static void stop_remaining(uv_timer_t *stopper)
 {
     struct runner *r = stopper->data;
@@ -768,6 +827,11 @@ void runner_stop_tasks(struct runner *r, void (*cb)(void *arg), void *arg)
     uv_timer_init(r->config.loop, r->stopper);
     r->stopper->data = r;
     uv_timer_start(r->stopper, stop_remaining, 0, STOP_POLL_MS);
+}
+
+bool runner_is_stopping(const struct runner *r)
+{
+    return r->stopper != NULL;
 }
 
 void runner_forget(void *handle)

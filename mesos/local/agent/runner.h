@@ -31,6 +31,9 @@ struct runner_config {
     uint32_t max_processes;  /* of a task; 0: any number */
     /* The options with these names, which outlive the runner. */
     const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent;
+    int64_t image_gc_delay_ms;
+    uint32_t gc_headroom;
+    struct volume_store *volumes; /* outlives the runner too */
 
     void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);
     /* A result of the task's health checks. With `kill`, runner_kill() must follow. */
@@ -49,6 +52,7 @@ void runner_write_statistics(struct runner *r, double now_secs, struct buf *out)
 /* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later. cb is
  * called from the loop when none is left, unless runner_close() comes first. */
 void runner_stop_tasks(struct runner *r, void (*cb)(void *arg), void *arg);
+bool runner_is_stopping(const struct runner *r);
 /* Kills all commands, and calls cb when all handles are closed. No event follows. */
 void runner_close(struct runner *r, void (*cb)(void *arg), void *arg);
 

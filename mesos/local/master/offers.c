@@ -326,6 +326,8 @@ static void send_offers(struct master *m, struct framework *f, struct offered *f
 
 static void allocate_all(struct master *m)
 {
+    if (m->config.io.withholds_offers && m->config.io.withholds_offers(m->config.io.arg)) return;
+
     struct framework *f;
     DL_FOREACH(m->frameworks, f)
     {

@@ -238,13 +238,13 @@ void reservation_operate(struct framework *f, struct agent *a, const char *role,
 bool reservations_recover(struct agent *a, struct buf *err_text)
 {
     struct master *m = a->m;
+    if (!m->config.io.recover) return true;
     struct arena memory = { 0 };
-    const Mesos__Offer__Operation__Reserve *list =
-        m->config.io.recover ? m->config.io.recover(a->number, &memory, m->config.io.arg) : NULL;
+    const Mesos__Offer__Operation__Reserve *list = m->config.io.recover(a->number, &memory, err_text, m->config.io.arg);
     struct res kept = { 0 }, plain = { 0 };
 
-    bool ok = !list || validate_resource_list(list->resources, list->n_resources, err_text);
-    if (ok && list) res_add_proto(m->table, &kept, list->resources, list->n_resources);
+    bool ok = list && validate_resource_list(list->resources, list->n_resources, err_text);
+    if (ok) res_add_proto(m->table, &kept, list->resources, list->n_resources);
     add_stripped(m, &plain, &kept, true, true);
     if (ok && !res_contains(&a->total, &plain)) {
         buf_addf(err_text, "the volumes of agent %u in the work directory need more than its resources", a->number);

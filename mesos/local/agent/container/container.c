@@ -76,10 +76,12 @@ static void on_removed(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
     c->step = NULL;
-    /* If the removal has failed, the container stays counted, and the janitor tries again. */
+    /* If the removal has failed, the container stays counted, and a sweep or the janitor tries again. */
     if (result->status == 0)
         c->config.engine->containers--;
-    else if (c->end.has_run)
+    else
+        WORDS_ADD(&c->config.engine->left, c->name);
+    if (result->status && c->end.has_run)
         logline(LOG_WARN, "container-left", "name=%s error=%s", c->name, result->error);
     c->removed = true;
     close_if_idle(c);
@@ -354,6 +356,7 @@ static void create(struct container *c, const char *image_id, struct container_r
     struct child_config config = engine_call(c->config.engine, argv.v, on_created, c);
     config.input = str_c(buf_cstr(&request->variables));
     config.env = request->client_env.v;
+    engine_touch_image(c->config.engine, image_id);
     c->creating = true;
     c->config.engine->containers++;
     c->step = child_start(&config);

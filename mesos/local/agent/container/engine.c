@@ -1,11 +1,14 @@
 #include "mesos/local/agent/container/engine.h"
 
+#include "scripts.gen.h"
+
 #include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,8 +19,8 @@ enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
 
 /* Arguments: the label, the prefix of our own containers, and the candidates. Prints the program, its kind and its
  * mode. A client without a daemon does not count. */
-static const char search_script[] =
-    "label=$1 prefix=$2; shift 2\n"
+static const char search_script[] = SCRIPT_LEFTOVERS
+    "label=$1 prefix=$2 left=; shift 2\n"
     "for program; do\n"
     "  command -v \"$program\" >/dev/null || continue\n"
     "  \"$program\" ps --quiet >/dev/null || continue\n"
@@ -25,11 +28,16 @@ static const char search_script[] =
     "  case $(\"$program\" --version) in [Pp]odman*) kind=podman;; esac\n"
     "  if [ $kind = podman ]; then [ \"$(id -u)\" = 0 ] || mode=rootless\n"
     "  else case $(\"$program\" info --format '{{.SecurityOptions}}') in *rootless*) mode=rootless;; esac; fi\n"
-    "  \"$program\" ps --all --filter \"label=$label\" --format '{{.Names}}' | grep -v \"^$prefix\" |\n"
-    "    xargs -r \"$program\" rm --force --volumes >/dev/null\n"
+    "  remove_leftovers\n"
     "  echo \"$program $kind $mode\"; exit 0\n"
     "done\n"
     "exit 1\n";
+
+/* An engine that has been uninstalled runs nothing. */
+static const char sweep_script[] = SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3; shift 3; left=$*\n"
+                                                    "! command -v \"$program\" || remove_leftovers\n";
+
+static const char prune_script[] = SCRIPT_PULLED_IMAGES "program=$1; shift; prune_images \"$@\"\n";
 
 /* Arguments: the program and the prefix. A line of input means that nothing is left. A daemon may still be creating a
  * container for a client that has been killed, hence the repetition. */
@@ -45,7 +53,7 @@ static const char janitor_script[] =
  *
  * To inspect an image, Podman reads those that share its layers, and fails while a pull has stored only part of one.
  * So the inspection of an image that exists is retried. */
-static const char image_script[] =
+static const char image_script[] = SCRIPT_PULLED_IMAGES
     "program=$1 image=$2 source=$3 pull=$4 logins=$5\n"
     "is_podman() { [ \"$image\" != \"$source\" ]; }\n"
     "inspect() {\n"
@@ -56,24 +64,49 @@ static const char image_script[] =
     "  done\n"
     "  return 1\n"
     "}\n"
+    "download() {\n"
+    "  if [ -z \"$logins\" ]; then \"$program\" pull --quiet -- \"$source\"\n"
+    "  elif is_podman; then \"$program\" pull --quiet --authfile \"$logins/config.json\" -- \"$source\"\n"
+    "  else host=$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
+    "    \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi\n"
+    "}\n"
     "[ \"$pull\" != always ] && inspect \"$image\" 2>/dev/null && exit\n"
     "if [ \"$image\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
     "  head -c 10240 /dev/zero | \"$program\" import - \"$image\"\n"
-    "elif [ -z \"$logins\" ]; then \"$program\" pull --quiet -- \"$source\"\n"
-    "elif is_podman; then \"$program\" pull --quiet --authfile \"$logins/config.json\" -- \"$source\"\n"
-    "else host=$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
-    "  \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi >/dev/null &&\n"
+    "else pull_and_record \"${source#docker://}\" download; fi >/dev/null &&\n"
     "  inspect \"${source#docker://}\"\n";
+
+struct path {
+    char text[PATH_MAX];
+};
+
+static struct path in_work_dir(const struct engine *e, const char *directory, const char *name)
+{
+    struct path path;
+    (void)snprintf(path.text, sizeof(path.text), "%s/%s/%s", e->work_dir, directory, name);
+    return path;
+}
+
+static struct path link_path(const struct engine *e)
+{
+    return in_work_dir(e, ".", "engine");
+}
 
 void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir)
 {
     *e = (struct engine){ .loop = loop, .guard = guard, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1 };
     /* A Mesos agent on this machine would remove containers whose names begin with "mesos-". */
     (void)snprintf(e->prefix, sizeof(e->prefix), "local-%x-%llx-", (unsigned)getpid(), (unsigned long long)time(NULL));
+    if (uv_exepath(e->own_program, &(size_t){ sizeof(e->own_program) })) strcpy(e->own_program, "/proc/self/exe");
+
+    (void)!readlink(link_path(e).text, e->last_program, sizeof(e->last_program) - 1);
+    if (strcmp(e->last_program, "docker") != 0 && strcmp(e->last_program, "podman") != 0) e->last_program[0] = 0;
 }
 
 void engine_release(struct engine *e)
 {
+    if (!e->containers && !engine_has_leftovers(e)) (void)unlink(link_path(e).text);
+    words_release(&e->left);
     if (e->janitor_fd < 0) return;
     if (!e->containers) (void)send(e->janitor_fd, "\n", 1, MSG_NOSIGNAL);
     close(e->janitor_fd);
@@ -106,6 +139,46 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
     struct child *child = child_start(&c);
     words_release(&argv);
     return child;
+}
+
+bool engine_has_leftovers(const struct engine *e)
+{
+    return e->last_program[0] || e->left.n;
+}
+
+struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg)
+{
+    assert(engine_has_leftovers(e));
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "/bin/sh", "-c", sweep_script, "sweep", e->last_program[0] ? e->last_program : e->program);
+    words_addf(&argv, LABEL "=%s", e->work_dir);
+    WORDS_ADD(&argv, e->prefix);
+    e->n_sweeping = e->last_program[0] ? 0 : e->left.n;
+    words_add_list(&argv, (const char *const *)e->left.v, e->n_sweeping);
+
+    struct child_config c = engine_call(e, argv.v, cb, arg);
+    struct child *child = child_start(&c);
+    words_release(&argv);
+    return child;
+}
+
+void engine_swept(struct engine *e)
+{
+    e->last_program[0] = 0;
+
+    /* Those that were left meanwhile need another sweep. */
+    if (e->left.n != e->n_sweeping) return;
+    assert(e->containers >= e->left.n);
+    e->containers -= (uint32_t)e->left.n;
+    words_release(&e->left);
+}
+
+/* It needs no sync, since no container outlasts a crash of the machine. */
+static bool write_link(const struct engine *e, const char *program)
+{
+    struct path draft = in_work_dir(e, ".", "engine.new");
+    (void)unlink(draft.text);
+    return symlink(program, draft.text) == 0 && rename(draft.text, link_path(e).text) == 0;
 }
 
 static void free_handle(uv_handle_t *handle)
@@ -153,6 +226,10 @@ bool engine_found(struct engine *e, const struct child_result *result, struct bu
         return false;
     }
     const char *program = strncmp(result->output, "docker ", strlen("docker ")) == 0 ? "docker" : "podman";
+    if (!write_link(e, program)) {
+        buf_addf(err_text, "Cannot write into the work directory %s", e->work_dir);
+        return false;
+    }
     if (!start_janitor(e, program)) {
         buf_adds(err_text, "Cannot start the process that removes containers");
         return false;
@@ -179,6 +256,33 @@ struct child *engine_get_image(struct engine *e, const char *image, bool always_
     WORDS_ADD(&argv, "/bin/sh", "-c", image_script, "image", e->program, image);
     add_pull_name(e, image, &argv);
     WORDS_ADD(&argv, always_pull ? "always" : "missing", logins ? logins : "");
+
+    struct child_config c = engine_call(e, argv.v, cb, arg);
+    c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;
+    struct child *child = child_start(&c);
+    words_release(&argv);
+    return child;
+}
+
+void engine_record_pulls(const struct engine *e)
+{
+    (void)mkdir(in_work_dir(e, "images", "").text, 0700);
+}
+
+void engine_touch_image(const struct engine *e, const char *id)
+{
+    (void)utimensat(AT_FDCWD, in_work_dir(e, "images", id).text, NULL, 0);
+}
+
+struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,
+                                  engine_callback *cb, void *arg)
+{
+    assert(e->program);
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "/bin/sh", "-c", prune_script, "prune", e->program);
+    words_addf(&argv, "%lld", (long long)(delay_ms / 1000));
+    words_addf(&argv, "%lld", (long long)(short_delay_ms / 1000));
+    words_addf(&argv, "%u", headroom);
 
     struct child_config c = engine_call(e, argv.v, cb, arg);
     c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;

@@ -2,13 +2,16 @@
  * it, so mesos-local starts without one.
  *
  * Containers outlive their clients. A janitor process therefore waits for the end of mesos-local and removes those that
- * are left. If it dies too, the next mesos-local with this work directory does so before its first container. */
+ * are left. If it dies too, or the engine is down, they are *leftovers*, which may still write to their volumes.
+ * The link `engine` in the work directory tells that to the next mesos-local. */
 #ifndef AURORA_MESOS_LOCAL_ENGINE_H
 #define AURORA_MESOS_LOCAL_ENGINE_H
 
 #include "core/base/buf.h"
 #include "mesos/local/agent/process/child.h"
 #include "mesos/local/agent/process/words.h"
+
+#include <limits.h>
 
 /* An image without files, in which programs of the host can run. */
 #define ENGINE_EMPTY_IMAGE "localhost/mesos-local-empty"
@@ -27,6 +30,11 @@ struct engine {
     bool is_rootless;    /* root in a container is the user of mesos-local */
     int janitor_fd;      /* -1: there is no janitor */
     uint32_t containers; /* those that may exist */
+
+    char own_program[PATH_MAX];          /* mesos-local. After an upgrade, /proc/self/exe no longer has its path. */
+    char last_program[sizeof("docker")]; /* the engine in which the last mesos-local may have leftovers; empty: none */
+    struct words left;                   /* the names of our own leftovers */
+    size_t n_sweeping;                   /* how many of those the last sweep has got */
 };
 
 typedef void engine_callback(const struct child_result *result, void *arg);
@@ -39,6 +47,17 @@ void engine_release(struct engine *e);
 struct child *engine_search(struct engine *e, engine_callback *cb, void *arg);
 /* False if there is none, with advice for the user in err_text. */
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text);
+
+bool engine_has_leftovers(const struct engine *e);
+/* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. */
+struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);
+void engine_swept(struct engine *e);
+
+/* The records of pulled_images.sh: whether pulls make them, a use of an image, and prune_images. */
+void engine_record_pulls(const struct engine *e);
+void engine_touch_image(const struct engine *e, const char *id);
+struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,
+                                  engine_callback *cb, void *arg);
 
 /* Pulls an image if it is missing, or always. `logins` is a directory with a config.json; with NULL, those of the
  * engine's user apply. The output is the JSON of `image inspect`. */

@@ -6,8 +6,6 @@
 
 #include "scripts.gen.h"
 
-#include <limits.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 static const char *engines_to_try(const struct engine *e)
@@ -21,8 +19,8 @@ bool transfer_command(const struct run *run, const struct engine *engine, struct
 {
     if (!str_has_prefix(str_c(run->info->task_id->value), TRANSFER_TASK_PREFIX)) return false;
     const char *script = run->info->command->value, *call = strstr(script, TRANSFER_COMMAND);
-    char program[PATH_MAX];
-    if (!call || !realpath("/proc/self/exe", program)) return false;
+    const char *program = engine->own_program;
+    if (!call) return false;
 
     words_release(argv);
     WORDS_ADD(argv, "sh", "-c");

@@ -1,8 +1,10 @@
 #include "mesos/local/agent/disk/upkeep.h"
 
 #include "mesos/local/agent/process/child.h"
+#include "mesos/local/agent/disk/collector.h"
 #include "mesos/local/agent/disk/disk_survey.h"
 #include "mesos/local/agent/disk/records.h"
+#include "mesos/local/agent/disk/volume_store.h"
 #include "mesos/output/file_system.h"
 #include "mesos/output/paths.h"
 
@@ -10,28 +12,26 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 #include <unistd.h>
-
-#define SANDBOXES "slaves/*/frameworks/*/executors"
 
 enum {
     TICK_MS = 1000,
     SURVEY_PARTS = 20,               /* surveys take one part in this many of the time... */
     MAX_SURVEY_PAUSE_MS = 15 * 1000, /* ...but are no rarer than on an agent */
     REMOVAL_PAUSE_MS = 60 * 1000,
-    MAX_REMOVED_PATHS = 2000, /* on one command line */
+    SWEEPS_PER_LOG_LINE = 60,
 };
 
 struct upkeep {
     struct runner *runner;
     const struct runner_config *config;
     uv_timer_t timer;
-    struct child *trimmer, *remover;
-    bool needs_trimmer, is_surveying;
-    uint64_t survey_ms;          /* when the survey in progress began, or else when the next is due */
-    uint64_t removal_ms;         /* when the next is due */
-    void (*close_cb)(void *arg); /* NULL until it closes */
+    struct child *trimmer, *remover, *sweeper, *pruner;
+    bool needs_trimmer, is_surveying, is_searching;
+    uint32_t failed_sweeps;        /* in a row */
+    uint64_t survey_ms;            /* when the survey in progress began, or else when the next is due */
+    uint64_t removal_ms, prune_ms; /* when the next is due */
+    void (*close_cb)(void *arg);   /* NULL until it closes */
     void *close_arg;
 };
 
@@ -46,7 +46,8 @@ static void on_closed(uv_handle_t *timer)
 
 static void close_if_idle(struct upkeep *u)
 {
-    if (u->close_cb && !u->trimmer && !u->remover && !u->is_surveying) uv_close((uv_handle_t *)&u->timer, on_closed);
+    if (u->trimmer || u->remover || u->sweeper || u->pruner || u->is_surveying || u->is_searching) return;
+    if (u->close_cb) uv_close((uv_handle_t *)&u->timer, on_closed);
 }
 
 void upkeep_close(struct upkeep *u, void (*cb)(void *arg), void *arg)
@@ -56,17 +57,19 @@ void upkeep_close(struct upkeep *u, void (*cb)(void *arg), void *arg)
     uv_timer_stop(&u->timer);
     child_kill(u->trimmer);
     child_kill(u->remover);
+    child_kill(u->sweeper);
+    child_kill(u->pruner);
     close_if_idle(u);
 }
 
 /* ---------------- the trimmer ---------------- */
 
-static struct child *start_child(struct upkeep *u, char **argv, void (*on_end)(const struct child_result *, void *))
+static struct child *start_child(struct upkeep *u, char **argv, int stderr_fd, engine_callback *on_end)
 {
     return child_start(&(struct child_config){ .loop = u->config->loop,
                                                .guard = u->config->guard,
                                                .argv = argv,
-                                               .stderr_fd = STDERR_FILENO,
+                                               .stderr_fd = stderr_fd,
                                                .on_end = on_end,
                                                .arg = u });
 }
@@ -90,12 +93,12 @@ void upkeep_expect_output(struct upkeep *u)
     WORDS_ADD(&argv, "/proc/self/exe", OUTPUT_MODE, "--work_dir", u->config->work_dir, "--links_dir",
               records_links_dir(u->config->work_dir, &a), "--terminated_output=2GB");
     if (!u->config->trim_output) WORDS_ADD(&argv, "--no-trim");
-    u->trimmer = start_child(u, argv.v, on_trimmer_end);
+    u->trimmer = start_child(u, argv.v, STDERR_FILENO, on_trimmer_end);
     words_release(&argv);
     arena_release(&a);
 }
 
-/* ---------------- old sandboxes ---------------- */
+/* ---------------- old sandboxes and volumes ---------------- */
 
 /* Each start of mesos-local has new agents, whose directories would stay. */
 static void remove_empty_directories(const char *work_dir, const char *pattern)
@@ -112,44 +115,79 @@ static void on_removed(const struct child_result *result, void *arg)
 {
     struct upkeep *u = arg;
     u->remover = NULL;
-    if (result->status && !u->close_cb) logline(LOG_WARN, "sandboxes-not-removed", "status=%d", result->status);
+    if (result->status && !u->close_cb)
+        logline(LOG_WARN, "sandboxes-not-removed", "status=%d error=%s", result->status,
+                log_value(str_c(result->error)).text);
+    if (!result->status) u->removal_ms = 0; /* there may be more */
     remove_empty_directories(u->config->work_dir, SANDBOXES);
     remove_empty_directories(u->config->work_dir, "meta/" SANDBOXES);
     close_if_idle(u);
 }
 
-static bool is_old(const struct upkeep *u, const char *sandboxes, const char *records)
+/* A volume may be a symbolic link in its sandbox. rm follows none, even if a process swaps one in meanwhile. */
+static void remove_paths(const struct words *paths, void *arg)
 {
-    struct stat st;
-    if (lstat(sandboxes, &st) != 0 || (time(NULL) - st.st_mtime) * 1000 <= u->config->gc_delay_ms) return false;
-
-    for (const struct run *run = runner_runs(u->runner); run; run = run->next)
-        if (run_has_executor(run, records)) return false;
-    return true;
+    struct upkeep *u = arg;
+    u->is_searching = false;
+    if (paths->n && !u->close_cb) {
+        struct words argv = { 0 };
+        WORDS_ADD(&argv, "rm", "-rf", "--one-file-system");
+        words_add_list(&argv, (const char *const *)paths->v, paths->n);
+        u->remover = start_child(u, argv.v, 0, on_removed);
+        u->needs_trimmer = true; /* it removes the links to their output */
+        words_release(&argv);
+    }
+    close_if_idle(u);
 }
 
-/* A volume is a symbolic link in its sandbox. rm follows none, even if a process swaps one in meanwhile. */
-static void remove_old_sandboxes(struct upkeep *u)
+static void tend_work_dir(struct upkeep *u, uint64_t now_ms)
 {
-    const char *work_dir = u->config->work_dir;
-    struct arena a = { 0 };
-    struct words argv = { 0 };
-    WORDS_ADD(&argv, "rm", "-rf", "--one-file-system");
-    size_t n_options = argv.n;
+    if (u->remover || u->is_searching) return;
+    if (!volume_store_has_new_trash(u->config->volumes) && now_ms < u->removal_ms) return;
 
-    glob_t found = path_glob(work_dir, SANDBOXES "/*");
-    for (size_t i = 0; i < found.gl_pathc && argv.n < MAX_REMOVED_PATHS; i++) {
-        const char *sandboxes = found.gl_pathv[i];
-        const char *records = arena_strf(&a, "%s/meta%s", work_dir, sandboxes + strlen(work_dir)).p;
-        if (is_old(u, sandboxes, records)) WORDS_ADD(&argv, records, sandboxes);
+    int64_t delay_ms = u->config->gc_delay_ms;
+    u->removal_ms = now_ms + (uint64_t)(delay_ms && delay_ms < REMOVAL_PAUSE_MS ? delay_ms : REMOVAL_PAUSE_MS);
+    u->is_searching = true;
+    collector_search(u->runner, remove_paths, u);
+}
+
+/* ---------------- containers and images ---------------- */
+
+static void on_swept(const struct child_result *result, void *arg)
+{
+    struct upkeep *u = arg;
+    u->sweeper = NULL;
+    if (!result->status) {
+        engine_swept(runner_engine(u->runner));
+        u->failed_sweeps = 0;
+    } else if (!u->close_cb && u->failed_sweeps++ % SWEEPS_PER_LOG_LINE == 0) {
+        logline(LOG_ERROR, "containers-not-removed", "error=%s", log_value(str_c(result->error)).text);
     }
-    if (argv.n > n_options) {
-        u->remover = start_child(u, argv.v, on_removed);
-        u->needs_trimmer = true; /* it removes their links */
-    }
-    globfree(&found);
-    words_release(&argv);
-    arena_release(&a);
+    close_if_idle(u);
+}
+
+static void on_pruned(const struct child_result *result, void *arg)
+{
+    struct upkeep *u = arg;
+    u->pruner = NULL;
+    if (result->status && !u->close_cb)
+        logline(LOG_WARN, "images-not-removed", "error=%s", log_value(str_c(result->error)).text);
+    close_if_idle(u);
+}
+
+static void tend_engine(struct upkeep *u, uint64_t now_ms)
+{
+    struct engine *engine = runner_engine(u->runner);
+    if (engine_has_leftovers(engine) && !u->sweeper) u->sweeper = engine_sweep(engine, on_swept, u);
+
+    int64_t delay_ms = u->config->image_gc_delay_ms, short_delay_ms = MIN(delay_ms, SHORT_GC_DELAY_MS);
+    if (!delay_ms || u->pruner) return;
+
+    /* After a restart, wait until tasks have returned: before that, all images look unused. */
+    if (!engine->program || engine_has_leftovers(engine)) u->prune_ms = now_ms + (uint64_t)short_delay_ms;
+    if (now_ms < u->prune_ms) return;
+    u->prune_ms = now_ms + (uint64_t)short_delay_ms / 2;
+    u->pruner = engine_prune_images(engine, delay_ms, short_delay_ms, u->config->gc_headroom, on_pruned, u);
 }
 
 /* ---------------- the timer ---------------- */
@@ -174,10 +212,9 @@ static void on_tick(uv_timer_t *timer)
         u->survey_ms = now_ms;
         disk_survey_start(u->runner, on_surveyed, u);
     }
-    if (u->config->gc_delay_ms && !u->remover && now_ms >= u->removal_ms) {
-        u->removal_ms = now_ms + (uint64_t)MIN(u->config->gc_delay_ms, REMOVAL_PAUSE_MS);
-        remove_old_sandboxes(u);
-    }
+    volume_store_retry(u->config->volumes);
+    tend_work_dir(u, now_ms);
+    tend_engine(u, now_ms);
 }
 
 struct upkeep *upkeep_new(struct runner *r)
@@ -186,6 +223,8 @@ struct upkeep *upkeep_new(struct runner *r)
     u->runner = r;
     u->config = runner_config(r);
     records_recover(u->config->work_dir);
+    if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
+    tend_engine(u, uv_now(u->config->loop));
 
     /* The trimmer does this too, and reports the result, but it starts only after the first sandbox exists. */
     (void)file_system_prepare(u->config->work_dir);

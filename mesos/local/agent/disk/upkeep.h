@@ -1,5 +1,5 @@
 /* What keeps the work directory from filling up: the trimmer of output, in a child process; surveys of the tasks' use
- * of disk; and the removal of old sandboxes. */
+ * of disk; and the removal of old sandboxes, destroyed volumes, leftover containers and unused images. */
 #ifndef AURORA_MESOS_LOCAL_UPKEEP_H
 #define AURORA_MESOS_LOCAL_UPKEEP_H
 

@@ -1,13 +1,12 @@
 #include "mesos/local/agent/disk/volumes.h"
 
 #include "mesos/local/agent/container/container_options.h"
-#include "mesos/proto.h"
 
 #include "core/base/err.h"
-#include "core/base/logline.h"
 
 #include <errno.h>
 #include <ftw.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,7 +14,7 @@
 
 enum { OPEN_DIRECTORIES = 16 };
 
-static char *agent_path(const char *work_dir, uint32_t agent, const char *name, struct arena *a)
+char *volumes_path(const char *work_dir, uint32_t agent, const char *name, struct arena *a)
 {
     return (char *)arena_strf(a, "%s/volumes/%u/%s", work_dir, agent, name).p;
 }
@@ -25,77 +24,43 @@ static char *volume_path(const char *work_dir, uint32_t agent, const Mesos__Reso
 {
     if (!r->disk || !r->disk->persistence) return NULL;
     const char *role = r->n_reservations ? r->reservations[r->n_reservations - 1]->role : r->role;
-    return agent_path(work_dir, agent, arena_strf(a, "roles/%s/%s", role, r->disk->persistence->id).p, a);
+    return volumes_path(work_dir, agent, arena_strf(a, "roles/%s/%s", role, r->disk->persistence->id).p, a);
 }
 
 static char *sealed_path(const char *work_dir, uint32_t agent, const Mesos__Resource *r, struct arena *a)
 {
-    return agent_path(work_dir, agent, arena_strf(a, "sealed/%s", r->disk->persistence->id).p, a);
+    return volumes_path(work_dir, agent, arena_strf(a, "sealed/%s", r->disk->persistence->id).p, a);
 }
 
-/* ---------------- the checkpoint ---------------- */
-
-Mesos__Offer__Operation__Reserve *volumes_recover(const char *work_dir, uint32_t agent, struct arena *a)
+static char *mounted_path(const char *work_dir, uint32_t agent, const Mesos__Resource *r, struct arena *a)
 {
-    FILE *f = fopen(agent_path(work_dir, agent, "checkpoint", a), "re");
-    if (!f) return NULL;
-    struct buf bytes = { 0 };
-    for (size_t n = 1; n && !feof(f) && !ferror(f);) {
-        n = fread(buf_reserve(&bytes, BUFSIZ), 1, BUFSIZ, f);
-        buf_commit(&bytes, n);
-    }
-    (void)fclose(f);
-
-    void *list = proto_unpack(&mesos__offer__operation__reserve__descriptor, bytes.data, bytes.len, a);
-    buf_release(&bytes);
-    return list;
+    return volumes_path(work_dir, agent, arena_strf(a, "mounted/%s", r->disk->persistence->id).p, a);
 }
 
-static bool write_checkpoint(const char *work_dir, uint32_t agent, const Mesos__Offer__Operation__Reserve *list,
-                             struct arena *a)
+static bool is_volume(const Mesos__Resource *r)
 {
-    const char *draft = agent_path(work_dir, agent, "checkpoint.new", a);
-    FILE *f = make_folders(agent_path(work_dir, agent, "roles", a)) ? NULL : fopen(draft, "we");
-    if (!f) return false;
-
-    uint8_t *bytes = arena_alloc(a, protobuf_c_message_get_packed_size(&list->base) + 1);
-    size_t n = protobuf_c_message_pack(&list->base, bytes);
-    bool ok = fwrite(bytes, 1, n, f) == n && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    return fclose(f) == 0 && ok && rename(draft, agent_path(work_dir, agent, "checkpoint", a)) == 0;
+    return r->disk && r->disk->persistence;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+/* ---------------- the trash ---------------- */
+
+static bool move_if_present(const char *from, const char *to)
 {
-    (void)st;
-    (void)type;
-    (void)at;
-    return remove(path);
+    return rename(from, to) == 0 || errno == ENOENT;
 }
 
-static void remove_tree(const char *path)
-{
-    if (nftw(path, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) && errno != ENOENT)
-        logline(LOG_ERROR, "volume-not-removed", "path=%s", log_value(str_c(path)).text);
-}
-
-void volumes_checkpoint(const char *work_dir, uint32_t agent, const Mesos__Offer__Operation__Reserve *list)
+/* The new directory is private, so a sealed volume stays sealed. It gets the name of trash only when it is full. */
+bool volumes_move_to_trash(const char *work_dir, uint32_t agent, const Mesos__Resource *volume)
 {
     struct arena a = { 0 };
-    const Mesos__Offer__Operation__Reserve *old = volumes_recover(work_dir, agent, &a);
-    if (!write_checkpoint(work_dir, agent, list, &a))
-        logline(LOG_ERROR, "checkpoint-failed", "agent=%u error=%s", agent, log_value(str_c(strerror(errno))).text);
-
-    for (size_t i = 0; old && i < old->n_resources; i++) {
-        const char *path = volume_path(work_dir, agent, old->resources[i], &a);
-        for (size_t k = 0; path && k < list->n_resources; k++) {
-            const char *kept = volume_path(work_dir, agent, list->resources[k], &a);
-            if (kept && strcmp(kept, path) == 0) path = NULL;
-        }
-        if (!path) continue;
-        remove_tree(path);
-        remove_tree(sealed_path(work_dir, agent, old->resources[i], &a));
-    }
+    char *bin = volumes_path(work_dir, agent, "deleted-XXXXXX", &a);
+    bool ok = mkdtemp(bin) &&
+              move_if_present(sealed_path(work_dir, agent, volume, &a), arena_strf(&a, "%s/sealed", bin).p) &&
+              move_if_present(volume_path(work_dir, agent, volume, &a), arena_strf(&a, "%s/open", bin).p) &&
+              rename(bin, arena_strf(&a, "%s.trash", bin).p) == 0;
+    if (ok) (void)rmdir(mounted_path(work_dir, agent, volume, &a));
     arena_release(&a);
+    return ok;
 }
 
 /* ---------------- sealed volumes ---------------- */
@@ -130,7 +95,7 @@ static bool make_sealed(const char *sealed, const char *path)
 }
 
 /* Of the task for which a volume is unsealed. nftw() passes no argument. */
-static gid_t unsealing_group;
+static _Thread_local gid_t unsealing_group;
 
 static int drop_privileges(const char *path, const struct stat *st, int type, struct FTW *at)
 {
@@ -148,6 +113,60 @@ static bool unseal(const char *sealed, const char *path)
     return (unlink(path) == 0 || errno == ENOENT) && rename(sealed, path) == 0;
 }
 
+struct unsealing {
+    uv_work_t work;
+    struct words paths; /* in pairs: where a volume is, and where it goes */
+    gid_t group;
+    int error;
+    void (*cb)(int error, void *arg);
+    void *arg;
+};
+
+static void unseal_all(uv_work_t *work)
+{
+    struct unsealing *u = work->data;
+    unsealing_group = u->group;
+    for (size_t i = 0; i < u->paths.n; i += 2)
+        if (!unseal(u->paths.v[i], u->paths.v[i + 1])) u->error = errno ? errno : EIO;
+}
+
+static void on_unsealed(uv_work_t *work, int status)
+{
+    (void)status;
+    struct unsealing *u = work->data;
+    u->cb(u->error, u->arg);
+    words_release(&u->paths);
+    free(u);
+}
+
+bool volumes_unseal(const struct run *run, void (*cb)(int error, void *arg), void *arg)
+{
+    if (run->confinement.seals_volumes) return false;
+
+    /* A task without an account fails before it gets its volume. */
+    const struct passwd *owner = run->confinement.owner ? getpwnam(run->confinement.owner) : NULL;
+    if (run->confinement.owner && !owner) return false;
+
+    struct arena a = { 0 };
+    struct words paths = { 0 };
+    uint32_t agent = task_agent_number(run->task);
+    for (size_t i = 0; i < run->info->n_resources; i++) {
+        const Mesos__Resource *r = run->info->resources[i];
+        if (!is_volume(r)) continue;
+        const char *sealed = sealed_path(run->config->work_dir, agent, r, &a);
+        if (exists(sealed)) WORDS_ADD(&paths, sealed, volume_path(run->config->work_dir, agent, r, &a));
+    }
+    arena_release(&a);
+    if (!paths.n) return false;
+
+    struct unsealing *u = xmalloc(sizeof(*u));
+    *u = (struct unsealing){
+        .work.data = u, .paths = paths, .group = owner ? owner->pw_gid : getegid(), .cb = cb, .arg = arg
+    };
+    uv_queue_work(run->config->loop, &u->work, unseal_all, on_unsealed);
+    return true;
+}
+
 bool volumes_any_open(const char *work_dir, const struct task *t, const Mesos__TaskInfo *info)
 {
     struct arena a = { 0 };
@@ -163,10 +182,40 @@ bool volumes_any_open(const char *work_dir, const struct task *t, const Mesos__T
 bool volumes_is_sealed(const struct run *run, const char *directory)
 {
     struct arena a = { 0 };
-    const char *all = agent_path(run->config->work_dir, task_agent_number(run->task), "sealed/", &a);
+    const char *all = volumes_path(run->config->work_dir, task_agent_number(run->task), "sealed/", &a);
     bool is_sealed = str_has_prefix(str_c(directory), all);
     arena_release(&a);
     return is_sealed;
+}
+
+/* ---------------- containers ---------------- */
+
+enum volume_use volumes_use(const struct run *run)
+{
+    struct arena a = { 0 };
+    enum volume_use use = VOLUMES_NONE;
+    for (size_t i = 0; i < run->info->n_resources && use != VOLUMES_OF_CONTAINERS; i++) {
+        const Mesos__Resource *r = run->info->resources[i];
+        if (!is_volume(r)) continue;
+        bool was_mounted = exists(mounted_path(run->config->work_dir, task_agent_number(run->task), r, &a));
+        use = was_mounted ? VOLUMES_OF_CONTAINERS : VOLUMES_OF_COMMANDS;
+    }
+    arena_release(&a);
+    return use;
+}
+
+bool volumes_record_container(const struct run *run, struct buf *err_text)
+{
+    struct arena a = { 0 };
+    bool ok = true;
+    for (size_t i = 0; ok && i < run->info->n_resources; i++) {
+        const Mesos__Resource *r = run->info->resources[i];
+        if (is_volume(r))
+            ok = make_folders(mounted_path(run->config->work_dir, task_agent_number(run->task), r, &a)) == 0;
+    }
+    if (!ok) buf_addf(err_text, "Failed to record the use of a persistent volume: %s", strerror(errno));
+    arena_release(&a);
+    return ok;
 }
 
 /* ---------------- tasks ---------------- */
@@ -204,8 +253,6 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
         return sealed;
     }
 
-    unsealing_group = s->has_user ? s->gid : getegid();
-    if (exists(sealed) && !unseal(sealed, path)) return NULL;
     if (!make_volume(path) || (s->has_user && !keeps_owner(run, path) && chown(path, s->uid, s->gid))) return NULL;
     return path;
 }

@@ -8,7 +8,6 @@
 
 #include <assert.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <utlist.h>
@@ -17,7 +16,8 @@ enum {
     DNS_PORT = 53,
     MAX_RESOLVERS = 3,
     RESOLVER_FILE_BYTES = 65536,
-    SILENCE_MS = 2000, /* after which the host's next resolver is asked */
+    SILENCE_MS = 2000,  /* after which the host's next resolver is asked */
+    RESTART_MS = 10000, /* between two starts of a gateway that no task has asked for */
 };
 
 struct agent {
@@ -25,6 +25,8 @@ struct agent {
     struct gateway *gateway; /* NULL until the bridge is used */
     enum gateway_state state;
     struct relay *resolver;
+    bool was_ready;
+    uint64_t started_ms;
     struct agent *next;
 };
 
@@ -38,7 +40,6 @@ struct port {
 
 struct bridge {
     struct engine *engine;
-    char program[PATH_MAX];
     struct sockaddr_storage dns_server;
     const char *domain;
     struct relay_dns dns;
@@ -137,6 +138,12 @@ static void edit_response(uint8_t *response, size_t n, void *arg)
         b->silent_since_ms = 0;
 }
 
+in_addr_t bridge_resolver(const struct bridge *b, struct in_addr address)
+{
+    const struct agent *agent = find_agent(b, address);
+    return agent && agent->resolver ? gateway_address(agent->gateway).s_addr : 0;
+}
+
 bool bridge_add_options(struct bridge *b, struct in_addr address, const char *search_domain, struct words *options,
                         struct buf *err_text)
 {
@@ -183,8 +190,17 @@ static void start_gateway(struct bridge *b, struct agent *agent)
     char id[sizeof("gateway-255.255.255.255")];
     (void)snprintf(id, sizeof(id), "gateway-%s", inet_ntoa(agent->address));
     if (agent->gateway) gateway_free(agent->gateway);
-    agent->gateway = gateway_start(b->engine, b->program, id);
+    agent->gateway = gateway_start(b->engine, id);
     agent->state = GATEWAY_STARTING;
+    agent->started_ms = uv_now(b->engine->loop);
+}
+
+/* Replace a gateway that running containers may depend on. Wait for the removal of the old one, so that the engine can
+ * give its address to the new one. */
+static bool is_due_for_restart(const struct bridge *b, const struct agent *agent)
+{
+    if (agent->state != GATEWAY_ENDED || !agent->was_ready || b->is_stopping) return false;
+    return !engine_has_leftovers(b->engine) && uv_now(b->engine->loop) >= agent->started_ms + RESTART_MS;
 }
 
 void bridge_add_port(struct bridge *b, const void *owner, struct in_addr agent, uint16_t number)
@@ -236,7 +252,9 @@ bool bridge_advance(struct bridge *b)
     bool is_settled = true;
     for (struct agent *agent = b->agents; agent; agent = agent->next) {
         if (!agent->gateway) continue;
+        if (is_due_for_restart(b, agent)) start_gateway(b, agent);
         agent->state = gateway_poll(agent->gateway);
+        agent->was_ready |= agent->state == GATEWAY_READY;
         if (agent->state == GATEWAY_READY && !agent->resolver)
             agent->resolver = gateway_open_relay(agent->gateway, DNS_PORT, (struct relay_config){ .dns = &b->dns });
         if (agent->state == GATEWAY_ENDED)
@@ -257,9 +275,6 @@ struct bridge *bridge_new(struct engine *engine, const struct sockaddr_storage *
     b->dns_server = *dns_server;
     b->domain = domain;
     b->dns = (struct relay_dns){ choose_server, edit_response, b };
-
-    /* Now, since a build may replace the file, and the kernel then reports another path. */
-    if (uv_exepath(b->program, &(size_t){ sizeof(b->program) })) strcpy(b->program, "/proc/self/exe");
     return b;
 }
 

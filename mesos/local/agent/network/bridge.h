@@ -25,6 +25,8 @@ void bridge_use(struct bridge *b, struct in_addr agent);
 /* Does what has become possible. Returns false while a gateway is starting. */
 bool bridge_advance(struct bridge *b);
 
+/* The address of the resolver that containers of this agent get now; 0: there is none. */
+in_addr_t bridge_resolver(const struct bridge *b, struct in_addr agent);
 /* Appends the options with which a container of this agent searches the domain first, and then those of the host.
  * False, with a reason in err_text, if the agent has no gateway. */
 bool bridge_add_options(struct bridge *b, struct in_addr agent, const char *search_domain, struct words *options,

@@ -25,7 +25,6 @@ enum { SPARE_PAIRS = 16, CONNECT_TIMEOUT_MS = 30000 };
 struct gateway {
     enum gateway_state state;
     struct engine *engine;
-    const char *program;
     struct sandbox directory;
     struct container *container;
     int listener, connection; /* -1: none */
@@ -156,7 +155,7 @@ static bool describe(const cJSON *image, struct container_request *out, struct b
 {
     const struct gateway *g = arg;
     (void)image, (void)err_text;
-    gateway_add_program(g->program, &out->options);
+    gateway_add_program(g->engine->own_program, &out->options);
     words_addf(&out->options, "--volume=%s:" DIRECTORY ":ro", g->directory.path);
     if (!g->engine->is_rootless) words_addf(&out->options, "--user=%u:%u", (unsigned)geteuid(), (unsigned)getegid());
     WORDS_ADD(&out->options, "--network=bridge", "--sysctl=net.ipv4.ip_unprivileged_port_start=0", "--cap-drop=ALL",
@@ -183,10 +182,10 @@ static void on_end(const struct container_end *end, void *arg)
         buf_addf(&g->failure, "it has exited with status %d; see %s/stderr", end->status, g->directory.path);
 }
 
-struct gateway *gateway_start(struct engine *engine, const char *program, const char *id)
+struct gateway *gateway_start(struct engine *engine, const char *id)
 {
     struct gateway *g = xmalloc(sizeof(*g));
-    *g = (struct gateway){ .engine = engine, .program = program, .listener = -1, .connection = -1 };
+    *g = (struct gateway){ .engine = engine, .listener = -1, .connection = -1 };
 
     /* The directory is private, since mesos-local trusts whoever connects. */
     struct buf path = { 0 };
@@ -200,14 +199,18 @@ struct gateway *gateway_start(struct engine *engine, const char *program, const 
         return g;
     }
 
+    /* Each container gets a new name, since the engine may still have the last one. */
+    struct buf name = { 0 };
+    buf_addf(&name, "%s-%llx", id, (unsigned long long)uv_hrtime());
     g->container = container_start(&(struct container_config){ .engine = engine,
-                                                               .id = id,
+                                                               .id = buf_cstr(&name),
                                                                .image = ENGINE_EMPTY_IMAGE,
                                                                .sandbox = &g->directory,
                                                                .describe = describe,
                                                                .on_running = on_running,
                                                                .on_end = on_end,
                                                                .arg = g });
+    buf_release(&name);
     return g;
 }
 

@@ -24,8 +24,8 @@ enum gateway_state {
     GATEWAY_ENDED, /* its container has been removed, or never existed */
 };
 
-/* `program` is the path of mesos-local. `id` differs from that of all other containers. */
-struct gateway *gateway_start(struct engine *engine, const char *program, const char *id);
+/* `id` differs from that of all other gateways that have not ended. */
+struct gateway *gateway_start(struct engine *engine, const char *id);
 /* Looks whether a starting gateway has become ready. */
 enum gateway_state gateway_poll(struct gateway *g);
 /* The state becomes GATEWAY_ENDED some time later. */

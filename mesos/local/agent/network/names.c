@@ -17,8 +17,9 @@
 
 enum {
     TICK_MS = 500,
-    QUICK_TICK_MS = 20, /* while a task waits, and while closing */
-    MAX_PORTS = 64,     /* of one task that containers can reach */
+    QUICK_TICK_MS = 20,     /* while a task waits, and while closing */
+    MAX_PORTS = 64,         /* of one task that containers can reach */
+    BRIDGE_WAIT_MS = 10000, /* for a task that needs no gateway itself, so that it starts although the engine hangs */
     HOSTS_BYTES = 16 << 20,
 };
 
@@ -36,6 +37,9 @@ struct named_task {
     enum progress progress;
     bool wants_names;
     char *search_domain; /* may be empty */
+    uint64_t joined_ms;
+    bool is_on_bridge;
+    in_addr_t resolver; /* that its container has there; 0: none */
 
     char *hosts_file;   /* NULL: it has none */
     size_t hosts_at;    /* where our lines begin in it, after those of the host */
@@ -240,6 +244,8 @@ void names_add_to_container(struct named_task *t, struct container_request *requ
     }
 
     if (request->network == CONTAINER_ON_BRIDGE) {
+        t->is_on_bridge = true;
+        t->resolver = bridge_resolver(t->names->bridge, t->agent);
         struct buf why = { 0 };
         buf_adds(&why, "the gateway container has failed: ");
         if (!bridge_add_options(t->names->bridge, t->agent, t->search_domain, &request->options, &why))
@@ -259,6 +265,15 @@ static void free_names(uv_handle_t *tick)
     free(n);
 }
 
+static void check_resolver(struct named_task *t)
+{
+    in_addr_t resolver = bridge_resolver(t->names->bridge, t->agent);
+    if (!resolver || resolver == t->resolver) return;
+    t->is_on_bridge = false;
+    complain(t, "the gateway container has a new address, so the task is restarted");
+    t->c.on_resolver_moved(t->c.arg);
+}
+
 static void after_lookups(void *arg)
 {
     struct names *n = arg;
@@ -268,7 +283,10 @@ static void after_lookups(void *arg)
     for (struct named_task *t = n->tasks; t; t = t->next) {
         if (t->hosts_file) update_hosts_file(t);
         if (t->progress == IN_LOOKUPS) t->progress = AWAITS_BRIDGE;
-        if (t->progress == AWAITS_BRIDGE && is_bridge_settled) {
+        if (t->is_on_bridge) check_resolver(t);
+
+        bool has_waited = !t->c.may_have_own_network && uv_now(n->tick.loop) > t->joined_ms + BRIDGE_WAIT_MS;
+        if (t->progress == AWAITS_BRIDGE && (is_bridge_settled || has_waited)) {
             t->progress = STARTED;
             t->c.on_ready(t->c.arg);
         }
@@ -308,7 +326,7 @@ static void tick_now(struct names *n)
 struct named_task *names_join(struct names *n, const struct named_task_config *c)
 {
     struct named_task *t = xmalloc(sizeof(*t));
-    *t = (struct named_task){ .names = n, .c = *c };
+    *t = (struct named_task){ .names = n, .c = *c, .joined_ms = uv_now(n->tick.loop) };
     (void)inet_pton(AF_INET, c->agent_address, &t->agent);
     DL_APPEND(n->tasks, t);
 

@@ -24,6 +24,8 @@ struct named_task_config {
     bool may_have_own_network;
     /* The task can start: names are up to date. Called once, from the loop. */
     void (*on_ready)(void *arg);
+    /* Its container has no names any more, but a new one would have. Called at most once, from the loop. */
+    void (*on_resolver_moved)(void *arg);
     void *arg;
 };
 
