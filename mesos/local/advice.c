@@ -115,7 +115,7 @@ static void review_volumes(struct review *r, const struct api_volume *volumes, u
     for (uint32_t i = 0; is_confined && i < n; i++) {
         const char *path = arena_str(r->arena, volumes[i].host_path).p;
         if (!path || path[0] != '/') continue;
-        if (mounts_confined_allows(path, &r->why))
+        if (mounts_confined_allows(r->config, path, &r->why))
             review_user_of_mount(r, path, &volumes[i]);
         else
             refuse(r);
@@ -139,9 +139,10 @@ static void review_container(struct review *r)
         buf_addf(&r->lines, "on the %s, nothing can connect to a \"docker\" job without \"ports\"\n", cluster_kind(r));
 
     if (r->has_multiline_secret && !variables_allow_multiline_secrets(is_confined)) {
-        buf_adds(&r->why,
-                 "A secret variable has several lines, which a mesos-local that runs as root cannot pass to an "
-                 "image safely. Put the secret into a template in \"files\"");
+        buf_addf(&r->why,
+                 "A secret variable has several lines, which a %s that runs as root cannot pass to an "
+                 "image safely. Put the secret into a template in \"files\"",
+                 cluster_kind(r));
         refuse(r);
     }
 }

@@ -12,6 +12,11 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+const char *confinement_subject(const struct runner_config *config)
+{
+    return config->is_server ? "This server (mesos-local --server)" : "A trial cluster (mesos-local --private)";
+}
+
 /* ---------------- accounts ---------------- */
 
 /* A person's account often leads to root. */

@@ -22,6 +22,8 @@ bool confinement_choose(const struct runner_config *config, const struct task *t
                         struct confinement *ret, struct buf *why);
 /* False, with a message in `why`, if a task that runs as this role would not start. */
 bool confinement_allows_role(const struct runner_config *config, const char *role, struct buf *why);
+/* The subject of a sentence about what a task may not do. */
+const char *confinement_subject(const struct runner_config *config);
 /* Whether root in a container learns and changes nothing through this mount of a host path, which has no links. */
 bool confinement_allows_mount(const char *path, bool is_read_only);
 

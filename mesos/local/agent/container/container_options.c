@@ -15,8 +15,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define NOT_ALLOWED "A trial or single server (mesos-local --private) does not allow "
-
 enum {
     CPU_PERIOD_US = 100000,
     CPU_SHARES_PER_CPU = 1024,
@@ -204,7 +202,7 @@ static bool has_parameter(const Mesos__ContainerInfo__DockerInfo *d, const char 
 
 static bool refuse_confined(const struct translation *t, const char *what, const char *name)
 {
-    buf_addf(t->err_text, NOT_ALLOWED "%s%s", what, name);
+    buf_addf(t->err_text, "%s does not allow %s%s", confinement_subject(t->run->config), what, name);
     return false;
 }
 
@@ -231,7 +229,9 @@ bool options_confined_allows(const struct runner_config *config, const char *key
     struct buf both = { 0 };
     buf_addf(&both, "%s=%s", key, value);
     bool is_allowed = !strchr(key, '=') && regexec(&pattern, buf_cstr(&both), 0, NULL, 0) == 0;
-    if (!is_allowed) buf_addf(err_text, NOT_ALLOWED "the Docker parameter %s with this value", key);
+    if (!is_allowed)
+        buf_addf(err_text, "%s does not allow the Docker parameter %s with this value", confinement_subject(config),
+                 key);
     buf_release(&both);
     regfree(&pattern);
     return is_allowed;
@@ -359,10 +359,13 @@ static bool translate_docker(const struct translation *t)
     }
     if (as_role) {
         add_sandbox_user(t);
-        run_complain(t->run, "mesos-local",
-                     "a trial or server runs this container as the job's role, or as nobody, because other users can "
-                     "reach one of "
-                     "its directories; a real agent runs it as the image's USER, or as root");
+        struct buf note = { 0 };
+        buf_addf(&note,
+                 "a %s runs this container as the job's role, or as nobody, because other users can reach one of "
+                 "its directories; a real agent runs it as the image's USER, or as root",
+                 t->run->config->is_server ? "server" : "trial");
+        run_complain(t->run, "mesos-local", buf_cstr(&note));
+        buf_release(&note);
     }
     if (t->is_confined && !as_role) confine_image_user(t);
     if (c->shell) {

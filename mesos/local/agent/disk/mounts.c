@@ -137,27 +137,26 @@ static bool is_public_and_fixed(char *path)
 }
 
 /* `resolved` is NULL if the path does not exist. */
-static bool allows_resolved(const char *path, char *resolved, struct buf *err_text)
+static bool allows_resolved(const struct runner_config *config, const char *path, char *resolved, struct buf *err_text)
 {
     if (resolved && is_public_and_fixed(resolved)) return true;
-    buf_addf(
-        err_text,
-        "A trial or single server (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
-        "no other user can replace it",
-        path);
+    buf_addf(err_text,
+             "%s mounts '%s' only if it exists, all users can reach it, and "
+             "no other user can replace it",
+             confinement_subject(config), path);
     return false;
 }
 
-bool mounts_confined_allows(const char *path, struct buf *err_text)
+bool mounts_confined_allows(const struct runner_config *config, const char *path, struct buf *err_text)
 {
     char resolved[PATH_MAX];
-    return allows_resolved(path, realpath(path, resolved), err_text);
+    return allows_resolved(config, path, realpath(path, resolved), err_text);
 }
 
 static bool host_source(struct mounting *m, const char *path, bool is_read_only, char source[PATH_MAX])
 {
     bool exists = realpath(path, source) != NULL;
-    if (m->is_confined && !allows_resolved(path, exists ? source : NULL, m->err_text)) return false;
+    if (m->is_confined && !allows_resolved(m->run->config, path, exists ? source : NULL, m->err_text)) return false;
     if (m->is_confined && m->run->confinement.keeps_image_user && !confinement_allows_mount(source, is_read_only)) {
         buf_addf(m->err_text, "The path '%s' has changed while the task was starting", path);
         return false;
@@ -206,10 +205,9 @@ static bool subdirectory_source(const struct mounting *m, const char *volume, co
     const struct sandbox *s = &m->run->sandbox;
     if (m->is_confined && !volumes_is_sealed(m->run, volume)) {
         buf_addf(m->err_text,
-                 "A trial or single server (mesos-local --private) cannot mount '%s': processes of the host may have "
-                 "used this "
-                 "volume, and could replace the directory. Use \"data.mount\", or a new volume",
-                 path);
+                 "%s cannot mount '%s': processes of the host may have used this volume, and could replace the "
+                 "directory. Use \"data.mount\", or a new volume",
+                 confinement_subject(m->run->config), path);
         return false;
     }
 

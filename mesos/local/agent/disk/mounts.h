@@ -17,6 +17,6 @@ bool mounts_prepare(const struct run *run, struct buf *err_text);
  * container_options.h. False, with a reason in err_text. */
 bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text);
 /* False, with a reason in err_text, if a confined container cannot mount this absolute path of the host. */
-bool mounts_confined_allows(const char *path, struct buf *err_text);
+bool mounts_confined_allows(const struct runner_config *config, const char *path, struct buf *err_text);
 
 #endif
