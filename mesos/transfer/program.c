@@ -184,6 +184,10 @@ static void prepare_requests(struct copier *c, const char *ticket)
     curl_easy_setopt(c->curl, CURLOPT_NOPROXY, "*");
     if (access(CLUSTER_CAS, R_OK) == 0) curl_easy_setopt(c->curl, CURLOPT_CAINFO, CLUSTER_CAS);
 
+    /* mesos-local names its --fetch-ca. */
+    const char *own_cas = getenv("AURORA_TRANSFER_CAS");
+    if (own_cas) curl_easy_setopt(c->curl, CURLOPT_CAINFO, own_cas);
+
     /* A load balancer may choose a standby. */
     curl_easy_setopt(c->curl, CURLOPT_FOLLOWLOCATION, 1L);
     curl_easy_setopt(c->curl, CURLOPT_MAXREDIRS, 2L);

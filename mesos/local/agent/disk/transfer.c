@@ -36,5 +36,6 @@ bool transfer_command(const struct run *run, const struct engine *engine, struct
     for (char **variable = run->env; *variable; variable++)
         if (str_has_prefix(str_c(*variable), "AURORA_TRANSFER_")) WORDS_ADD(env, *variable);
     for (char **variable = environ; *variable; variable++) WORDS_ADD(env, *variable);
+    if (run->config->fetch_ca) words_addf(env, "AURORA_TRANSFER_CAS=%s", run->config->fetch_ca);
     return true;
 }
