@@ -50,6 +50,8 @@ struct agent_facts {
     uint32_t version; /* MESOS_VERSION() plus the patch level; 0: unknown */
     uint32_t lacks;   /* enum agent_setting */
     enum mesos_program program;
+    /* A bit for each feature whose local_limit does not apply. 0 unless this is mesos-local --server. */
+    uint32_t server_features;
     bool has_flags;      /* they have been read */
     bool has_cgroups_v2; /* and uses them; only looked for if agent_facts_depend_on_cgroups() */
     bool serves_report;  /* core/launch/output_status.h */

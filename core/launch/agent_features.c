@@ -106,6 +106,7 @@ struct feature_gap feature_gap(enum agent_feature_id id, bool in_docker, const s
 {
     assert(id < N_FEATURES);
     const struct agent_feature *f = &agent_features[id];
+    if (agent->server_features & 1u << id) return (struct feature_gap){ 0 };
     if (agent->program == PROGRAM_LOCAL) return (struct feature_gap){ .limit = f->local_limit };
 
     /* The master decodes each task and encodes it again, so it must know the fields too. */

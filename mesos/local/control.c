@@ -92,7 +92,17 @@ static int get_health(struct control *c)
 
 static int get_version(struct control *c)
 {
-    buf_adds(&c->out, "{\"version\":\"1.12.0\",\"program\":\"mesos-local\"}\n");
+    buf_adds(&c->out, "{\"version\":\"1.12.0\",\"program\":\"mesos-local\"");
+
+    /* The features of core/launch/agent_features.h in which a server, unlike a trial, equals a real agent. */
+    const struct options *o = &c->w->options;
+    if (o->server) {
+        buf_adds(&c->out, ",\"server_features\":[\"users\"");
+        if (o->cgroup_root) buf_adds(&c->out, ",\"isolation\"");
+        if (o->enforce_disk) buf_adds(&c->out, ",\"disk_quota\"");
+        buf_addc(&c->out, ']');
+    }
+    buf_adds(&c->out, "}\n");
     return 200;
 }
 

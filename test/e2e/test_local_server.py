@@ -203,6 +203,32 @@ class State(Case):
 
 
 @extended
+class Check(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = Server("--agent-resources=disk:1000;ports:[31000-32000]")
+        cls.addClassCleanup(cls.c.close)
+        cls.c.work_dir.mkdir(parents=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=20m,mode=755", "tmpfs", cls.c.work_dir], check=True)
+        cls.addClassCleanup(subprocess.run, ["umount", "--lazy", cls.c.work_dir], check=True)
+        (cls.c.work_dir / "filler").write_bytes(bytes(19 << 20))
+        cls.c.start()
+
+    def test_it_reports_a_full_disk_and_not_the_limits_of_a_trial(self):
+        def check():
+            return self.aurora("check", program="aurora_admin", status=None).stdout.decode()
+
+        def problems():
+            return self.aurora("status", "--json", status=None).stdout.decode()
+
+        wait_until(lambda: check() and "agent_disk_nearly_full" in problems(), DEADLINE_S, pause=1)
+        report = " ".join(check().split())
+        self.assertIn("tasks end with mesos-local", report)
+        self.assertNotIn("--enforce-disk", report)
+        self.assertEqual("only in containers" in report, not HAS_CGROUPS_V2, report)
+
+
+@extended
 class Upgrade(Case):
     @classmethod
     def setUpClass(cls):

@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
+#include "core/launch/agent_features.h"
 #include "net/http_client.h"
 #include "net/tls.h"
 
@@ -480,12 +481,17 @@ static struct agent_facts read_version(struct str response)
 
     struct agent_facts facts = { .version = version ? mesos_version_parse(version->string) : 0 };
     if (program && str_eq(program->string, STR("mesos-local"))) facts.program = PROGRAM_LOCAL;
+
+    const struct node *features = node_member(root, "server_features");
+    for (const struct node *name = features ? features->first : NULL; name; name = name->next)
+        for (uint32_t id = 0; id < N_FEATURES; id++)
+            if (str_eq(name->string, str_c(agent_features[id].name))) facts.server_features |= 1u << id;
     arena_release(&a);
     return facts;
 }
 
-/* One report has the volumes of all agents of mesos-local. Of the rest, only what the file system cannot do
- * counts: the disk is the user's own, and the trimmer starts with the first task. */
+/* One report has the volumes of all agents of mesos-local. Ignore that the trimmer is down, since it starts with the
+ * first task, and how full the disk of a trial is, which is the user's own. */
 static void on_local_report(struct http_call *c, int err)
 {
     struct agent_survey *s = c->data;
@@ -493,7 +499,7 @@ static void on_local_report(struct http_call *c, int err)
 
     struct output_status *report = &s->results.master.report;
     if (!err) read_report(s, report, c);
-    report->blocks_percent = report->inodes_percent = 0;
+    if (!s->results.master.facts.server_features) report->blocks_percent = report->inodes_percent = 0;
     if (report->state != OUTPUT_UNABLE) report->state = OUTPUT_BOUNDED;
     finish_master(s, SURVEY_READ);
 }
