@@ -1,15 +1,28 @@
 """The options that both kinds of `init` have. One that is left out keeps its present setting."""
 import argparse
+import json
 import re
 from collections.abc import Callable, Iterator
 
 from . import checks, client, settings
-from .machine import Machine
-from .paths import HTTPS_PORT, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
+from .machine import Machine, bash, text_of
+from .paths import HTTP_PORT, HTTPS_PORT, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, file_step, say
 
 MAX_OFFSITE_BYTES = 64 << 10
+BACKUP_TIMEOUT_S = 7 * 86400
 SCHEDULER_READS = [SCHEDULER_SETTINGS, SCHEDULER_BUNDLE, OFFSITE_FILE]
+
+# Opens the repository of the file on the input, as the scheduler will. It writes nothing there.
+OPEN_REPOSITORY = """
+file=$(mktemp /run/aurora-setup.XXXXXX)
+trap 'rm -f "$file"' EXIT
+cat >"$file"
+chown aurora "$file"
+timeout 60 runuser -u aurora -- aurora-scheduler restic "$file" --no-lock --no-cache cat config 2>&1 >/dev/null |
+  sed "s|$file|the file|"
+"""
+NO_REPOSITORY_YET = re.compile(r"open config file.*(not exist|n't exist|no such file|not ?found|\b404\b)", re.I)
 
 
 def matching(pattern: str, example: str) -> Callable[[str], str]:
@@ -44,6 +57,16 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         help="the name or IPv4 address by which users reach this machine, for the scheduler's certificate")
 
 
+def offsite_problems(machine: Machine, content: bytes) -> Iterator[str]:
+    """A wrong file must not replace one that works, or keep the scheduler from starting."""
+    p = machine.attempt(*bash(OPEN_REPOSITORY), input=content)
+    error = text_of(p.stdout + p.stderr)
+    if p.returncode == 0 or NO_REPOSITORY_YET.search(error):
+        return
+    without_login = re.sub(r"//\S*@", "//", error.partition("\n")[0])
+    yield f"correct the file of --offsite: {without_login or 'its repository does not respond'}"
+
+
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     if options.email:
         yield from checks.programs(machine, {"lego": "lego"})
@@ -51,6 +74,7 @@ def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
         yield "--acme-directory has no effect without --email. Give both."
     if options.offsite is not None:
         yield from checks.programs(machine, {"restic": "restic"})
+        yield from offsite_problems(machine, options.offsite)
 
 
 def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
@@ -65,15 +89,26 @@ def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
         yield settings.flags_step(machine, given)
 
 
+def has_backup(machine: Machine) -> bool:
+    """Whether the state has been copied with the present file of --offsite."""
+    written_ms = float(machine.run("stat", "-c", "%.3Y", OFFSITE_FILE)) * 1000
+    response = client.run(machine, "curl", "-sSfL", "--netrc", f"http://127.0.0.1:{HTTP_PORT}/api/v1/listVolumes")
+    items = json.loads(response).get("result", {}).get("volumesResult", {}).get("offsite", {}).get("items", [])
+    return any(item["kind"] == "STATE" and item.get("copiedMs", 0) > written_ms for item in items)
+
+
 def backup_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
-    """Proves that --offsite works."""
+    """Proves that --offsite works. That happens once, because a backup may stop a database."""
     if options.offsite is not None:
-        yield Step(machine, "make an off-site backup", lambda: client.admin(machine, "offsite_backup_now", "local"))
+        yield Step(machine, "make an off-site backup",
+                   lambda: client.admin(machine, "offsite_backup_now", "local", timeout=BACKUP_TIMEOUT_S),
+                   lambda: has_backup(machine), reads=[OFFSITE_FILE])
 
 
-def print_summary(machine: Machine) -> None:
+def print_summary(machine: Machine, address: str = "") -> None:
+    """address: one that is in the scheduler's certificate, and more likely to work than the machine's name."""
     flags = settings.flags(machine)
-    host = settings.read(machine, SCHEDULER_SETTINGS).get("PUBLIC_NAME") or flags.get("hostname", machine.name)
+    host = settings.read(machine, SCHEDULER_SETTINGS).get("PUBLIC_NAME") or flags.get("hostname") or address
     say()
     if "acme_email" not in flags:
         say("Browsers will not trust the certificates of routes. To change that, run this again with --email.")
@@ -82,4 +117,4 @@ def print_summary(machine: Machine) -> None:
     else:
         say("No backup leaves this machine. To change that, run this again with --offsite.")
     say("Log in to the web interface as operator, with the password in ~/.netrc:")
-    say(f"https://{host}:{HTTPS_PORT}/scheduler")
+    say(f"https://{host or machine.name}:{HTTPS_PORT}/scheduler")

@@ -29,4 +29,4 @@ def run(options: argparse.Namespace) -> None:
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
     perform(server_steps(machine, options), options.dry_run)
     if not options.dry_run:
-        features.print_summary(machine)
+        features.print_summary(machine, server.address(machine))

@@ -10,6 +10,7 @@ FIREWALL = f"{PREFIX}/share/aurora-scheduler/local/firewall"
 BUNDLES = "/etc/aurora-bundles"
 SCHEDULER_BUNDLE = f"{BUNDLES}/scheduler"
 CA = f"{BUNDLES}/ca.pem"
+HTTPS_CERTIFICATE = "/run/aurora-scheduler/https.pem"
 MAKE_BUNDLES = f"{PREFIX}/share/aurora-mesos/make-bundles"
 
 SCHEDULER_SETTINGS = "/etc/default/aurora-scheduler"

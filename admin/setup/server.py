@@ -1,9 +1,11 @@
 """One server: a locked scheduler on mesos-local."""
+import re
 from collections.abc import Iterator
+from dataclasses import replace
 
-from . import checks, client, credentials, edge, features, paths, services, settings
+from . import checks, credentials, edge, features, paths, services, settings
 from .machine import Machine, text_of
-from .steps import Step
+from .steps import Step, wait_until
 
 SETTINGS = {
     "MESOS_LOCAL": "true",
@@ -18,6 +20,17 @@ SCHEDULER_PORTS = paths.HTTP_PORT, paths.LIBPROCESS_PORT, paths.HTTPS_PORT, path
 
 def is_server(machine: Machine) -> bool:
     return settings.read(machine, paths.SCHEDULER_SETTINGS).get("MESOS_LOCAL") == "true"
+
+
+def is_registered(machine: Machine) -> bool:
+    return machine.succeeds("curl", "-sf", "-m", "10", f"http://127.0.0.1:{paths.HTTP_PORT}/leaderhealth")
+
+
+def address(machine: Machine) -> str:
+    """The first IPv4 address in the scheduler's certificate that other machines can use, if any."""
+    names = machine.attempt("openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", paths.HTTPS_CERTIFICATE)
+    found = re.search(r"IP Address:(?!127\.)(\d+\.[\d.]+)", text_of(names.stdout))
+    return found[1] if found else ""
 
 
 def other_cluster(machine: Machine) -> Iterator[str]:
@@ -69,7 +82,15 @@ def problems(machine: Machine) -> Iterator[str]:
 
 def configure_steps(machine: Machine) -> Iterator[Step]:
     yield from credentials.key_steps(machine)
-    yield settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS)
+
+    # Only a new server gets it. On one that has lost it, jobs would start without their files.
+    storage = SETTINGS["SHARED_STORAGE"]
+    yield Step(machine, f"create {storage}",
+               lambda: machine.run("install", "-d", "-m", "700", storage, f"{storage}/aurora-storage"),
+               lambda: is_server(machine))
+
+    # Later changes of these settings are the operator's, and stay.
+    yield replace(settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS), is_done=lambda: is_server(machine))
 
 
 def start_steps(machine: Machine) -> Iterator[Step]:
@@ -77,6 +98,8 @@ def start_steps(machine: Machine) -> Iterator[Step]:
     # A running mesos-local is never restarted here, because that restarts every task.
     yield services.start_step(machine, "aurora-local")
     yield services.start_step(machine, "aurora-scheduler", features.SCHEDULER_READS)
-    yield client.ready_step(machine)
+    yield Step(machine, "wait for the scheduler", lambda: wait_until(
+        "the scheduler has reached aurora-local", lambda: is_registered(machine),
+        advice="See `journalctl -u 'aurora-*'`."))
     yield credentials.login_step([machine.name])
     yield from edge.steps(machine, [f"https://127.0.0.1:{paths.HTTPS_PORT}"])
