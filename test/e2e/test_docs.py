@@ -28,6 +28,7 @@ TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make 
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "environments", "health",
                                          "releases",
                                          "https", "routes", "placement", "rotating-passwords", "shared-storage")]
+GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 CREDENTIALS = "docs/credentials.md"
 USERS = "docs/users.md"
 EDGES = "docs/edges.md"
@@ -48,6 +49,7 @@ NOT_RUN = {
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
+    r"sudo aurora-setup init --email": "test/server.py",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
