@@ -501,6 +501,8 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, auro
 test-package: deb ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
 	+@$(SUBMAKE) dist
 	@$(PYTHON) test/package.py --build $(B)
+	@$(call install_missing,$(PKGS_TEST) user-mode-linux kmod)
+	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
 version: ## print the version of what is built here
 	@echo $(VERSION)
 tag: ## give the commit of the last release its tag

@@ -87,7 +87,7 @@ def with_version(deb, version, out):
             lines = [f"Version: {version}\n" if line.startswith("Version: ") else line for line in f]
         with open(f"{d}/DEBIAN/control", "w", encoding="utf-8") as f:
             f.writelines(lines)
-        run("dpkg-deb", "--root-owner-group", "-b", d, out)
+        run("dpkg-deb", "--root-owner-group", "-Znone", "-b", d, out)
 
 
 class Service:
@@ -193,6 +193,16 @@ def try_edge_deb(debian, deb):
     say("aurora-edge: installed with its user, and purged")
 
 
+def try_all_debs(debian, built):
+    """They bring all that one server needs, also without the packages that they recommend."""
+    debs = [shutil.copy(deb, f"{debian.root}/tmp").removeprefix(debian.root) for deb in glob.glob(f"{built}/aurora-*.deb")]
+    debian.install(*debs)
+    debian.run("which", "docker", "dockerd", "haproxy", "lego", "nft", "restic")
+    assert "--offsite" in debian.run("aurora-setup", "init", "--help")
+    assert "aurora-local" not in debian.run("find", "/etc/systemd"), "the unit is enabled"
+    say("aurora-setup: installed with all that it needs")
+
+
 def build_in(suite, build):
     """Returns a directory with the packages and the zip, built from HEAD in a new Debian."""
     out = f"{build}/{suite}"
@@ -228,6 +238,7 @@ def main():
             try_deb(debian, *glob.glob(f"{built}/aurora-scheduler_*.deb"))
             try_mesos_deb(debian, *glob.glob(f"{built}/aurora-mesos_*.deb"))
             try_edge_deb(debian, *glob.glob(f"{built}/aurora-edge_*.deb"))
+            try_all_debs(debian, built)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,8 @@
     install_build(server)
 
 It has what a rented server begins with, and what our packages depend on, but nothing that they only recommend. The user
-`ops` has sudo, and can log in to every such machine with ssh. Images are cached in $TEST_IMAGES, or else in /var/cache.
+`ops` has sudo, and can log in to every such machine with ssh. Its release is $TEST_SUITE, or else this machine's.
+Images are cached in $TEST_IMAGES, or else in /var/cache.
 """
 import atexit
 import fcntl
@@ -25,7 +26,7 @@ from tree import ROOT, make
 
 CACHE = Path(os.environ.get("TEST_IMAGES", "/var/cache/aurora-test-images"))
 BUILD = Path(os.environ.get("BUILD", f"{ROOT}/build")).resolve()
-SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+SUITE = os.environ.get("TEST_SUITE") or platform.freedesktop_os_release().get("VERSION_CODENAME", "")
 BASE = ["systemd-sysv", "dbus", "kmod", "netbase", "procps", "sudo", "openssh-server", "libfaketime"]
 PROGRAMS = ["aurora", "aurora-scheduler", "aurora-names", "aurora-volume", "mesos-local"]
 SATISFY = "DEBIAN_FRONTEND=noninteractive apt-get satisfy -qy --no-install-recommends"
@@ -92,7 +93,8 @@ def debian(extra_packages: Sequence[str] = ()) -> str:
     script = f"{SATISFY} {shlex.join(BASE + dependencies())}{CUSTOMIZE}"
     base = cached(script, lambda path: run(
         "unshare", "--mount", "mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io",
-        '--aptopt=Acquire::Languages "none"', f'--customize-hook=chroot "$1" sh -ec {shlex.quote(script)}', SUITE, path))
+        '--aptopt=Acquire::Languages "none"',
+        f'--customize-hook=chroot "$1" sh -ec {shlex.quote(script)}', SUITE, path))
     if not extra_packages:
         return str(base)
 

@@ -180,6 +180,7 @@ TABLE = {
     "test_package": [CI, "PackageTest.test_installed_files"],
     "test_rig": [CI],
     "test_runner": [CI],
+    "test_setup": [CI],
     "test_supervisors": [CI, "SystemdTest"],
 }
 

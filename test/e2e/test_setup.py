@@ -1,0 +1,219 @@
+"""`aurora-setup init` for one server, under systemd and without Docker. test/server.py tries it in a new Debian."""
+import json
+import shlex
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from debian_image import install_build
+from machines import Machines
+from one_server import OUTSIDE, RESTIC_ENV, RESTIC_PASSWORD, SERVER, SERVER_V6, ServerTest
+from test_docs import steps
+from tiers import extended
+from tree import ROOT
+
+sys.path.insert(0, f"{ROOT}/admin")
+from setup import credentials, machine, settings  # noqa: E402
+
+OPTIONS = f"--email ops@example.com --acme-directory https://{OUTSIDE}:14000/dir --offsite /home/ops/restic.env"
+FILES = "/etc/aurora* /etc/default /etc/systemd/system /var/lib/aurora/*.* /home/ops"
+# Answers on a port that it was not given, by TCP and UDP, on all addresses.
+LISTENER = """from socket import *
+tcp = create_server(("", 20000), family=AF_INET6, dualstack_ipv6=True)
+udp = socket(AF_INET6, SOCK_DGRAM)
+udp.bind(("", 20000))
+while True: udp.sendto(*udp.recvfrom(99))
+"""
+# Kills a command and its children a moment after it has printed a number of lines.
+INTERRUPT = """import os, random, subprocess, sys, time
+p = subprocess.Popen(sys.argv[2:], stdout=subprocess.PIPE, text=True, start_new_session=True)
+lines = [p.stdout.readline() for _ in range(int(sys.argv[1]))]
+time.sleep(random.uniform(0, 0.05))
+os.killpg(p.pid, 9)
+p.wait()
+print(lines[-1])
+"""
+
+
+class InitTest(ServerTest):
+    def setUp(self) -> None:
+        machines = self.enterContext(Machines())
+        self.server, self.outside = machines.add("server", SERVER), machines.add("outside", OUTSIDE)
+        self.server.run("ln -s / /host && useradd -m ops && ln -s /dev/null /etc/systemd/system/docker.service")
+        install_build(self.server)
+        self.server.run("echo LOCAL_FLAGS=--container-engine=none >>/etc/default/aurora-local")
+
+    def init(self, options: str = "", status: int = 0, under: str = "") -> str:
+        """With the umask and the variables of a careful operator."""
+        p = self.server.run("umask 077; SUDO_USER=ops http_proxy=http://127.0.0.1:1 AURORA_URL=http://127.0.0.1:1 "
+                            f"{under} aurora-setup init {options}", check=False)
+        self.assertEqual(p.returncode, status, self.journal() + p.stdout)
+        return p.stdout
+
+    def files(self) -> str:
+        return self.server.run(f"find {FILES} -printf '%p %m %T@\\n'", check=False).stdout
+
+    def run_listener(self) -> None:
+        job = {"command": "/usr/bin/python3 listen.py", "files": {"listen.py": {"text": LISTENER}},
+               "update": {"watch": "1s"}}
+        self.save("job.json", json.dumps(job))
+        self.type("aurora job run www-data/production/listen job.json")
+        self.until("it listens", lambda: 20000 in self.listening_ports())
+
+    def echoes(self, address: str) -> bool:
+        return self.outside.run(f"exec 3<>/dev/udp/{address}/20000; echo >&3; read -t 10 <&3", False).returncode == 0
+
+    def test_a_server_runs_a_job_behind_its_firewall(self) -> None:
+        self.server.run(f"sed -i 's/^{SERVER} /127.0.1.1 /' /etc/hosts")  # as Debian's installer writes it
+        output = self.init()
+        self.assertEqual(self.server.run("journalctl -u aurora-scheduler").stdout.count("dns-agent-loopback"), 1)
+        self.assertRegex(output, r"files +passed")
+        self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
+        self.assertEqual(self.type("stat -c '%a %U' .netrc"), "600 ops\n")
+        self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
+
+        self.server.run("systemd-run -q --socket-property=ListenStream=31500 sleep infinity")
+        self.run_listener()
+        self.add_ipv6()
+        for address in SERVER, SERVER_V6:
+            self.assertEqual(self.reachable(address), {80, 443, 8443, 31500})
+            self.assertFalse(self.echoes(address))
+
+    @extended
+    def test_the_firewall_returns_and_opens(self) -> None:
+        self.init()
+        self.run_listener()
+        for command in "nft flush ruleset", "nft flush table inet aurora", "systemctl kill -s KILL aurora-firewall":
+            self.server.run(command)
+            self.until(f"closed after {command}", lambda: self.reachable(SERVER) == {80, 443, 8443})
+
+        self.add_ipv6()
+        for setting, more in ("OPEN_PORTS=99,19999-20001", {20000}), ("FIREWALL=false", {20000, 8081, 8600}):
+            self.server.run(f"echo {setting} >>/etc/default/aurora-local; systemctl restart aurora-local")
+            self.until(setting, lambda more=more: self.reachable(SERVER) == {80, 443, 8443} | more)
+            self.assertTrue(self.echoes(SERVER) and self.echoes(SERVER_V6))
+
+    @extended
+    def test_a_second_run_changes_only_what_is_asked(self) -> None:
+        self.serve_restic()
+        before = self.files()
+        self.assertIn("would start aurora-local", self.init(f"--dry-run {OPTIONS}"))
+        self.assertEqual((self.files(), self.listening_ports()), (before, set()))
+
+        shown = self.init(OPTIONS, under="strace -f --seccomp-bpf -e execve -s 9999")
+        shown += self.server.run("journalctl; ps axww").stdout
+        secrets = self.server.run("cat /etc/aurora-edge.token /var/lib/aurora/secrets.key").stdout.split()
+        for secret in *secrets, RESTIC_PASSWORD, self.type("cat .netrc").split()[5]:
+            self.assertNotIn(secret, shown)
+
+        self.run_listener()
+        before, pids, tasks = self.files(), self.pids(), self.running("www-data")
+        self.init()
+        self.assertEqual((self.files(), self.pids()), (before, pids))
+
+        self.init("--host aurora.example.com --email new@example.com")
+        self.assertEqual([old == new for old, new in zip(pids, self.pids(), strict=True)], [True, True, False, True])
+        self.assertEqual(self.running("www-data"), tasks)
+        token = self.type("aurora token create laptop 2>/dev/null").strip()
+        self.outside.run(f"ln -s / /host; echo {SERVER} aurora.example.com >>/etc/hosts")
+        install_build(self.outside)
+        for host in SERVER, "aurora.example.com":
+            listed = self.outside.run(f"AURORA_URL=https://{host}:8443 AURORA_TOKEN={token} aurora job list").stdout
+            self.assertIn("production/listen", listed)
+
+    @extended
+    def test_each_step_is_interrupted(self) -> None:
+        self.serve_restic()
+        for number, line in enumerate(self.init(f"--dry-run {OPTIONS}").splitlines(), 1):
+            last = self.init(OPTIONS, under=f"/usr/bin/python3 -c {shlex.quote(INTERRUPT)} {number}")
+            self.assertIn(line.replace("would ", ""), last)
+        self.init(OPTIONS)
+        self.run_listener()
+        self.assertEqual(self.type("aurora token list").count(" valid "), 1)
+        self.assertNotIn(".aurora-setup", self.files())
+
+    @extended
+    def test_an_unfit_machine_stays_as_it_is(self) -> None:
+        def rejects(options: str, *messages: str) -> None:
+            before = self.files()
+            output = self.init(options, status=1)
+            self.assertEqual([m for m in ("nothing was changed", *messages) if m not in output], [], output)
+            self.assertEqual(self.files(), before)
+
+        self.serve_restic()
+        self.server.run(f"{RESTIC_ENV.replace(chr(10), ' ')} restic init")
+        for text, message in ((RESTIC_ENV.split()[0], "RESTIC_PASSWORD"),
+                              (RESTIC_ENV.replace("barley", "oats"), "wrong password"),
+                              (RESTIC_ENV.replace("8000", "8001"), "refused")):
+            self.save("restic.env", text)
+            rejects(OPTIONS, message)
+
+        # The package's scheduler, as after a reboot.
+        self.server.run("systemctl start aurora-scheduler")
+        self.type("aurora job list")
+        self.init("--dry-run")
+        self.type("""echo '{"command": "date"}' | aurora job create www-data/prod/early -""")
+        rejects("", "jobs from before")
+
+        self.server.run("""systemd-run -q --socket-property=ListenStream=443 sleep infinity
+            echo OPEN_PORTS=sql >>/etc/default/aurora-local
+            echo MESOS_MASTER=10.0.0.9:5050 SECRETS_KEY_FILE=/lost >>/etc/default/aurora-scheduler""")
+        rejects("", "needs port 443", "OPEN_PORTS must", "init --mesos", "/lost is missing")
+        self.assertIn("sudo", self.type("/usr/sbin/aurora-setup init", status=1))
+
+    @extended
+    def test_new_credentials_and_a_new_name(self) -> None:
+        self.init()
+        old = self.type("head -1 .netrc")
+        self.server.run("hostname renamed")
+        (_, commands), = steps("docs/reference/one-server.md")
+        for command in commands:
+            self.server.run(command.text.replace("sudo ", "SUDO_USER=ops "))
+        self.assertNotEqual(self.type("head -1 .netrc"), old)
+        self.run_listener()
+        self.until("the edge follows", lambda: "server" in self.type("aurora route list --json"))
+        for path in "/run/aurora-local/own.pem", "/run/aurora-scheduler/https.pem", "/etc/aurora-bundles/ca.pem":
+            self.assertIn(" 9999 GMT", self.server.run(f"openssl x509 -noout -enddate -in {path}").stdout)
+
+
+class FilesTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.path = Path(self.enterContext(tempfile.TemporaryDirectory()), "settings")
+        self.enterContext(mock.patch.object(settings, "SCHEDULER_SETTINGS", str(self.path)))
+        self.machine = machine.Machine()
+
+    def test_settings_keep_the_rest_of_their_file(self) -> None:
+        for encoding in "utf-8-sig", "utf-16":
+            self.path.write_text('# ours\r\nA="1"\r\nB=(x y)\r\nC=$A # why', encoding)
+            self.path.chmod(0o640)
+            settings.update(self.machine, str(self.path), {"A": "$(a b)", "B": "z"})
+            self.assertEqual(self.path.read_text(), "# ours\nA='$(a b)'\nB=(x y)\nC=$A # why\nunset B\nB=z\n")
+            self.assertEqual(self.path.stat().st_mode & 0o777, 0o640)
+
+    def test_a_flag_is_never_repeated(self) -> None:
+        for value in '"-a=1 -aa=1"', "(-aa=1 -a=1)":
+            self.path.write_text(f"EXTRA_SCHEDULER_ARGS={value}\n")
+            settings.update_flags(self.machine, {"a": "2", "b": "3"})
+            words = settings.read(self.machine, str(self.path))["EXTRA_SCHEDULER_ARGS"].split()
+            self.assertCountEqual(words, ["-a=2", "-aa=1", "-b=3"])
+
+    def test_an_error_does_not_quote_the_file(self) -> None:
+        self.path.write_text("PASSWORD=a (barley\n")
+        with self.assertRaisesRegex(machine.Failure, "status 2: it is not a valid shell script$"):
+            settings.read(self.machine, str(self.path))
+
+    def test_half_an_input_is_not_written(self) -> None:
+        self.path.write_text("old")
+        self.machine.attempt(*machine.bash(machine.WRITE, str(self.path), "600", "", "3"), input=b"ne")
+        self.assertEqual([path.read_text() for path in self.path.parent.iterdir()], ["old"])
+
+    def test_other_logins_stay(self) -> None:
+        old = b"default login me password x\nmachine a login operator password old"
+        self.assertEqual(credentials.with_logins(old, ["a"], "new"),
+                         b"machine a login operator password new\ndefault login me password x\n")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,207 @@
+"""Types docs/one-server.md in a new Debian, with the packages in $BUILD, and then puts the server through its life.
+
+`make test-package` runs it, as root. The server is a guest with cgroups v2; with TEST_GUEST=no it is a faster machine
+of namespaces. Its network has only one other machine, which is the CA, the restic repository and the visitor.
+"""
+import json
+import os
+import re
+import shlex
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
+from certs import Authority  # noqa: E402
+from clock import LIBRARY  # noqa: E402
+from debian_image import BUILD, debian  # noqa: E402
+from guest_machine import add_guest  # noqa: E402
+from machines import Machines  # noqa: E402
+from official_images import add_postgres  # noqa: E402
+from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
+from package import with_version  # noqa: E402
+from test_docs import Command, steps  # noqa: E402
+
+PUBLIC_PORTS = {22, 80, 443, 8443}
+# The stand-in for the shop. /cgi-bin/order?N stores order N, and prints the number of orders.
+SHOP = r"""
+cat >/manage.py <<'END'
+#!/bin/sh
+exec psql "$DATABASE_URL" -c 'create table if not exists orders (n int primary key)'
+END
+mkdir /www/cgi-bin
+cat >/www/cgi-bin/order <<'END'
+#!/bin/sh
+printf 'Content-Type: text/plain\r\n\r\n'
+psql "$DATABASE_URL" -qAtc "insert into orders values ($QUERY_STRING) on conflict do nothing;
+    select count(*) from orders"
+END
+chmod +x /manage.py /www/cgi-bin/order
+echo ok >/www/up
+"""
+FAST_CLOCK = f"""[Service]
+Environment=LD_PRELOAD={LIBRARY} FAKETIME_TIMESTAMP_FILE=/etc/%N.clock FAKETIME_NO_CACHE=1
+Environment=FAKETIME_DONT_FAKE_MONOTONIC=0
+"""
+
+
+class Importer:
+    """The server's Docker, as the Engine of official_images.py."""
+
+    def __init__(self, test: "LifeTest") -> None:
+        self.test = test
+
+    def run(self, *args: str, data: bytes) -> None:
+        Path(self.test.dir, "image.tar").write_bytes(data)
+        self.test.server.run(f"docker {shlex.join(args)} </host{self.test.dir}/image.tar")
+
+
+class LifeTest(ServerTest):
+    def setUp(self) -> None:
+        self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="server-", dir=BUILD))
+        self.orders = 0
+        self.volume_copies: set[str] = set()
+        machines = self.enterContext(Machines())
+        self.outside = machines.add("outside", OUTSIDE)
+        if os.environ.get("TEST_GUEST") == "no":
+            self.server = machines.add("server", SERVER, debian())
+        else:
+            self.server = add_guest(machines, "server", SERVER, debian())
+        self.server.run(f"cp /host{BUILD}/aurora-*.deb ~ops; echo 'APT::Get::Assume-Yes 1;' >/etc/apt/apt.conf.d/yes")
+        self.serve_restic()
+        self.serve_acme()
+
+        add_postgres(Importer(self), "postgres:17")
+        self.server.run(f"""docker run --name shop postgres:17 sh -ec {shlex.quote(SHOP)} &&
+            docker commit -c 'CMD ["httpd", "-f", "-p", "8000", "-h", "/www"]' shop registry.example.com/shop:7 &&
+            docker rm shop""")
+
+    def serve_acme(self) -> None:
+        ca = Authority(self.dir)
+        cert, key = ca.issue("pebble", f"IP:{OUTSIDE}")
+        Path(self.dir, "pebble.json").write_text(json.dumps({"pebble": {
+            "listenAddress": f"{OUTSIDE}:14000", "managementListenAddress": f"{OUTSIDE}:15000", "certificate": cert,
+            "privateKey": key, "httpPort": 80, "certificateValidityPeriod": 90 * 86400}}))
+        self.outside.run(f"echo {SERVER} shop.example.com >>/etc/hosts; "
+                         f"systemd-run -q -E PEBBLE_VA_NOSLEEP=1 pebble -config {self.dir}/pebble.json")
+        fetch_root = f"curl -sf --cacert {ca.cert} -o /srv/root.pem https://{OUTSIDE}:15000/roots/0"
+        self.until("Pebble responds", lambda: self.outside.run(fetch_root, check=False).returncode == 0)
+        self.server.run(f"cat /host{ca.cert} >>/etc/ssl/certs/ca-certificates.crt")
+
+    def follow(self, block: list[Command]) -> None:
+        for command in block:
+            own_ca = f" --acme-directory https://{OUTSIDE}:14000/dir" if "--email" in command.text else ""
+            output = self.type(command.text + own_ca)
+            print(f"$ {command.text}\n{output}", flush=True)
+            self.assertTrue(re.search(command.shape(), output, re.S), command.shown)
+            self.assertNotRegex(output, r"(?m)^WARNING  ")
+
+    def sells(self, after: str) -> None:
+        """The shop takes one more order over HTTPS, and has all earlier ones."""
+        self.orders += 1
+        began = time.monotonic()
+        order = f"curl -s -m 10 --cacert /srv/root.pem https://shop.example.com/cgi-bin/order?{self.orders}"
+        self.until(f"three tasks after {after}", lambda: len(self.running("shop")) == 3)
+        self.until(f"an order after {after}", lambda: self.outside.run(order, False).stdout == f"{self.orders}\n")
+        print(f"order {self.orders}: {time.monotonic() - began:.0f} s after {after}", flush=True)
+
+    def check_ports(self) -> None:
+        self.add_ipv6()
+        for address in SERVER, SERVER_V6:
+            self.assertEqual(self.reachable(address), PUBLIC_PORTS)
+
+    def check_containers_are_closed(self) -> None:
+        """One on the host's network, and the database for a neighbor with a route to Docker's bridge."""
+        self.save("open.json", json.dumps({"image": "postgres:17", "command": "httpd -f -p 20000"}))
+        self.type("aurora job create www-data/test/open open.json")
+        self.until("it listens", lambda: 20000 in self.listening_ports())
+        self.check_ports()
+        self.type("aurora job killall www-data/test/open")
+
+        inspect = "docker inspect -f '{{.NetworkSettings.Networks.bridge.IPAddress}}' $(docker ps -qf publish=5432)"
+        address = self.server.run(inspect).stdout.strip()
+        self.outside.run(f"ip route add {address} via {SERVER}")
+        self.assertEqual(self.reachable(address, {5432}), set())
+        self.server.run("nft flush chain inet aurora forward")
+        if self.server.run("docker version -f '{{.Server.Version}}'").stdout < "28":
+            self.assertEqual(self.reachable(address, {5432}), {5432}, "without the rule, Docker admits it")
+        self.server.run("systemctl restart aurora-firewall")
+
+    def kill_each_part(self) -> None:
+        for unit in *UNITS, "containerd", "docker":
+            tasks, (pid,) = self.running("shop"), self.pids(unit)
+            self.assertNotEqual(pid, "0", unit)
+            self.server.run(f"kill -9 {pid}")
+            self.until(f"{unit} is back", lambda unit=unit, pid=pid: self.pids(unit)[0] not in ("0", pid))
+            if unit in ("aurora-local", "docker"):
+                self.until("the tasks have ended", lambda tasks=tasks: not tasks & self.running("shop"))
+            self.sells(f"kill -9 of {unit}")
+            if unit in ("aurora-firewall", "aurora-scheduler", "aurora-edge"):
+                self.assertEqual(self.running("shop"), tasks)
+
+    def upgrade(self) -> None:
+        for deb in BUILD.glob("aurora-*.deb"):
+            with_version(str(deb), "9999", f"{self.dir}/{deb.name}")
+        before = self.running("shop"), self.pids()
+        self.type(f"sudo sh -c 'apt install /host{self.dir}/*.deb'")
+        self.assertEqual(self.type("dpkg-query -Wf '${Version} ' 'aurora-*'"), "9999 " * 5)
+        self.sells("an upgrade")
+        self.assertEqual((self.running("shop"), self.pids()), before)
+        self.assertRegex(self.type("aurora_admin check --probe --image postgres:17"), r"docker +passed")
+
+    def pass_three_days(self) -> None:
+        """The scheduler's clock jumps by an hour whenever no backup is in progress. That of mesos-local follows less
+        often, since a jump makes a running health check time out."""
+        def set_clock(unit: str, hour: int) -> None:
+            self.server.run(f"echo +{hour}h >/etc/clock && mv /etc/clock /etc/{unit}.clock")
+
+        self.server.run(f"""echo +0 | tee /etc/aurora-{{scheduler,local}}.clock; cd /etc/systemd/system
+            for d in aurora-{{scheduler,local}}.service.d; do mkdir $d; echo '{FAST_CLOCK}' >$d/clock.conf; done
+            echo 'EXTRA_SCHEDULER_ARGS+=" -native_log_write_timeout=2hrs"' >>/etc/default/aurora-scheduler
+            systemctl daemon-reload && systemctl restart aurora-scheduler aurora-local""")
+        self.sells("a change of clocks")
+        before = self.pids(), self.running("shop/prod/web")
+        for hour in range(1, 73):
+            set_clock("aurora-scheduler", hour)
+            self.until("the backups have ended", self.is_idle)
+            if hour % 12 == 0:
+                set_clock("aurora-local", hour)
+                self.sells(f"hour {hour}")
+        self.assertEqual((self.pids(), self.running("shop/prod/web")), before)
+        self.assertGreaterEqual(len(self.volume_copies), 3, "one for each night")
+
+    def is_idle(self) -> bool:
+        response = json.loads(self.type("curl -sn http://127.0.0.1:8081/api/v1/listVolumes"))
+        (result,) = response["result"].values()
+        items = result["offsite"]["items"]
+        self.assertEqual([item for item in items if "error" in item], [])
+        self.volume_copies |= {item["copyId"] for item in items if item["kind"] == "VOLUME" and "copyId" in item}
+        return not any(item["pending"] for item in items) and len(self.running("shop")) == 3
+
+    def test_the_life_of_a_server(self) -> None:
+        _, set_up, shop, deploy, open_port, restart = (block for _, block in steps("docs/one-server.md"))
+        self.save("shop.yaml", shop)
+        self.follow(set_up + deploy)
+        self.sells("the release")
+        self.check_containers_are_closed()
+
+        self.server.reboot()
+        self.sells("a reboot")
+        self.kill_each_part()
+        self.check_ports()
+
+        self.upgrade()
+        self.follow(restart + open_port)
+        self.sells("a restart")
+        self.assertEqual(self.reachable(SERVER), PUBLIC_PORTS | {5432})
+        self.pass_three_days()
+
+        self.type("sudo apt purge 'aurora-*'")
+        self.assertEqual(self.server.run("docker ps -q").stdout, "")
+        self.assertIn("PG_VERSION", self.server.run("find /var/lib/aurora-local -name PG_VERSION").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
