@@ -16,6 +16,7 @@ struct host {
     struct host_addresses addresses;
     uint64_t due_ms; /* for the next lookup; 0: there has been none */
     bool is_queued, has_failed;
+    bool was_asked_for;       /* since drop_forgotten() has last examined it */
     struct host *prev, *next; /* in the queue */
     char name[];
 };
@@ -161,6 +162,7 @@ const struct host_addresses *dns_hosts_find(struct dns_hosts *h, struct str name
 {
     if (!name.n) return NULL;
     struct host *host = get_host(h, name);
+    host->was_asked_for = true;
     look_up_if_due(h, host, true);
     return is_known(&host->addresses) ? &host->addresses : NULL;
 }
@@ -172,7 +174,13 @@ static void drop_forgotten(struct dns_hosts *h, const struct store *store)
     if (!l) return;
     h->to_examine = l->next;
 
+    /* A name that is still asked for stays. The scheduler's own is never in the store. */
     struct host *host = container_of(l, struct host, by_name);
+    if (host->was_asked_for) {
+        host->was_asked_for = false;
+        return;
+    }
+
     if (store_host(store, l->key) || store_host_active(store, l->key)) return;
     if (host->is_queued || host == h->resolving || h->cursor.p == host->name) return;
     map_remove(&h->hosts, l);
