@@ -5,6 +5,7 @@
 #include "core/record/record.h"
 #include "core/store/volume_records.h"
 #include "core/volumes/directories.h"
+#include "core/volumes/restore.h"
 
 /* Directories follow the usual time of databases, so that the files that rows refer to are in the copy. */
 #define DIRECTORY_CRON "30 3 * * *"
@@ -14,6 +15,8 @@ enum { DIRECTORY_LIMIT_SECS = 12 * 3600 };
 
 enum offsite_mode offsite_mode(const struct sched *s)
 {
+    /* A rehearsal writes nothing, since its copies would pass for those of the original cluster. */
+    if (s->offsite->mode == OFFSITE_ON && restore_is_rehearsal(s->store)) return OFFSITE_READ_ONLY;
     return s->offsite->mode;
 }
 
