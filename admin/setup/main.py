@@ -6,7 +6,7 @@ import signal
 import sys
 from types import ModuleType
 
-from . import init, mesos_add_agent, mesos_add_servers
+from . import init, mesos_add_agent, mesos_add_servers, restore
 from .machine import Failure
 from .steps import printable
 
@@ -15,6 +15,7 @@ SUBCOMMANDS: dict[str, ModuleType] = {
     "init": init,
     "add-agent": mesos_add_agent,
     "add-servers": mesos_add_servers,
+    "restore": restore,
 }
 LOCK = "/run/aurora-setup.lock"
 INTERRUPTED = 130

@@ -1,0 +1,231 @@
+"""Bring a cluster back from its off-site copy, onto this machine or onto a cluster without jobs."""
+import argparse
+import os
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from functools import partial
+
+from . import checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
+from . import restore_calls as calls
+from . import restore_plan, restore_settings
+from .machine import Failure, Machine
+from .mesos_cluster import Cluster
+from .restore_copies import Repository
+from .restore_plan import Plan, title
+from .steps import Step, file_step, perform, say
+
+
+def time_ms(text: str) -> int:
+    """The end of the day, minute or second that is named, so that a time as it is shown selects its copy."""
+    spans = {"%Y-%m-%d": timedelta(days=1), "%Y-%m-%d %H:%M": timedelta(minutes=1),
+             "%Y-%m-%d %H:%M:%S": timedelta(seconds=1)}
+    for form, span in spans.items():
+        for zone in "", "%z", " %z":
+            try:
+                return int((datetime.strptime(text.replace("T", " "), form + zone) + span).timestamp()) * 1000 - 1
+            except (ValueError, OverflowError):
+                continue
+    raise argparse.ArgumentTypeError(f"must look like 2027-01-05 or 2027-01-05T03:00 (got {text!r})")
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("offsite", type=features.offsite_content, metavar="FILE", help="the old cluster's file of variables for restic")
+    add("--rehearse", action="store_true",
+        help="the old cluster still runs: write no copy, start no cron run, order no certificate, notify nobody")
+    add("--at", type=time_ms, metavar="TIME", help="use no copy that is newer than this day or time")
+    add("--cluster", default="", metavar="ID", help="which one, if the repository has several")
+    add("--yes", action="store_true", help="do not ask for confirmation")
+
+
+# ---------------- checks ----------------
+
+def is_on_mesos(machine: Machine) -> bool:
+    return bool(settings.read(machine, paths.MESOS_SETTINGS).get("IP")) and not server.is_server(machine)
+
+
+def problems(status: calls.Status, is_rehearsal: bool) -> Iterator[str]:
+    if not status.restore:
+        if status.obstacle:
+            yield f"{status.obstacle} A restore never overwrites them. Use new machines."
+    elif status.restore.get("rehearsal") and not is_rehearsal:
+        yield "this is a rehearsal. Continue it with --rehearse, or restore onto new machines."
+    elif is_rehearsal and not status.restore.get("rehearsal"):
+        yield "this cluster has been restored without --rehearse. Rehearse on new machines."
+
+
+def rehearsal_problems(machine: Machine) -> Iterator[str]:
+    for name in sorted(settings.flags(machine).keys() & restore_settings.OUTWARD):
+        yield f"a rehearsal must not have -{name}. Remove it from {paths.SCHEDULER_SETTINGS}."
+
+
+def confirm() -> None:
+    if not sys.stdin.isatty():
+        raise Failure("nothing was changed. Without a terminal, confirm with --yes.")
+    print("Restore this? [y/N] ", end="", flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Failure("nothing was changed")
+
+
+# ---------------- steps ----------------
+
+def backup_path(machine: Machine) -> str:
+    """The file exists from the first change to a scheduler until its state is restored."""
+    directory = settings.read(machine, paths.SCHEDULER_SETTINGS).get("BACKUP_DIR")
+    directory = directory or settings.flags(machine).get("backup_dir")
+    if not directory:
+        raise Failure(f"a restore needs BACKUP_DIR in {paths.SCHEDULER_SETTINGS} on {machine.name}")
+    return f"{directory}/{calls.BACKUP_NAME}"
+
+
+def restart_step(machine: Machine) -> Step:
+    reads = [*features.SCHEDULER_READS, restore_settings.key_path(machine)]
+    return services.start_step(machine, "aurora-scheduler", reads)
+
+
+def server_steps(machine: Machine, plan: Plan) -> Iterator[Step]:
+    local_settings = plan.state.files.get(f"files{paths.LOCAL_SETTINGS}")
+    if local_settings and not server.is_server(machine):
+        yield file_step(machine, paths.LOCAL_SETTINGS, local_settings, 0o644)
+    yield from server.configure_steps(machine)
+    yield from server.start_steps(machine)
+
+
+def bundle_steps(schedulers: Sequence[Machine]) -> Iterator[Step]:
+    """All schedulers begin to use this machine's bundle, and so accept the same password."""
+    local = schedulers[0]
+    for machine in schedulers[1:]:
+        yield file_step(machine, paths.SCHEDULER_BUNDLE, lambda: local.read(paths.SCHEDULER_BUNDLE) or b"")
+    yield from map(restart_step, schedulers)
+
+
+def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Namespace) -> Iterator[Step]:
+    local = schedulers[0]
+    for machine in schedulers:
+        yield file_step(machine, backup_path(machine), plan.state.backup, owner="aurora")
+        yield from restore_settings.steps(machine, plan.state, options.rehearse)
+    yield from restore_settings.login_steps(local, plan.state)
+    yield from bundle_steps(schedulers)
+
+    hosts = Cluster().server_names() if is_on_mesos(local) else [local.name]
+    yield credentials.login_step(hosts)
+    for machine in schedulers[1:]:
+        yield mesos_add_servers.login_step(machine, hosts)
+
+    restore = {"copyId": plan.copy.id, "cluster": plan.copy.cluster, "rehearsal": options.rehearse,
+               "awaited": list(plan.data)}
+    if options.at:
+        restore["untilMs"] = options.at
+    yield Step(local, "restore the state", lambda: calls.commit_state(local, restore))
+
+
+def data_steps(schedulers: Sequence[Machine], plan: Plan, repository: Repository) -> Iterator[Step]:
+    for machine in schedulers:
+        path = backup_path(machine)
+        yield Step(machine, f"remove {path}", partial(machine.run, "rm", "-f", path))
+    for name, copy in plan.data.items():
+        if copy:
+            yield Step(schedulers[0], f"restore the {title(name)}",
+                       partial(calls.import_data, schedulers[0], name, repository.dump_command(copy)))
+
+
+def offsite_steps(schedulers: Sequence[Machine], content: bytes) -> Iterator[Step]:
+    """A scheduler that has a repository keeps it."""
+    for machine in schedulers:
+        if "offsite_file" not in settings.flags(machine):
+            yield file_step(machine, paths.OFFSITE_FILE, content, owner="aurora")
+            yield settings.flags_step(machine, {"offsite_file": paths.OFFSITE_FILE})
+        yield restart_step(machine)
+        yield client.ready_step(machine)
+
+
+def user_steps(schedulers: Sequence[Machine], plan: Plan) -> Iterator[Step]:
+    if flags := restore_settings.user_flags(plan.state):
+        for machine in schedulers:
+            yield restore_settings.flags_step(machine, "the users", flags)
+        yield from map(restart_step, schedulers)
+
+
+# ---------------- the whole ----------------
+
+def report(plan: Plan, missing: list[str]) -> None:
+    say()
+    say("Tokens and logins are as they were in the copy. Revoke again what you have revoked since.")
+    if not missing:
+        say("Everything is restored. `aurora status` shows the jobs as they start.")
+        return
+
+    lines = ["this data is not back, and its tasks wait:"]
+    for name in missing:
+        why = "its import has failed; correct that, and run this again" if plan.data.get(name) else "it has no copy"
+        lines.append(f"  {title(name)}: {why}")
+    lines.append("`aurora volume import` takes a copy of your own. After `aurora volume delete`, tasks start empty.")
+    raise Failure("\n".join(lines))
+
+
+def find_status(machine: Machine, is_mesos: bool) -> calls.Status:
+    """Blank if there is no scheduler to ask yet, or if an interrupted run has left it with another password."""
+    if is_mesos and not machine.exists(backup_path(machine)):
+        return calls.await_status(machine)
+    try:
+        return calls.status(machine)
+    except Failure:
+        return calls.Status({}, "")
+
+
+def restore(local: Machine, repository: Repository, options: argparse.Namespace, directory: str) -> None:
+    is_mesos = is_on_mesos(local)
+    schedulers = Cluster().servers() if is_mesos else [local]
+    status = find_status(local, is_mesos)
+
+    found = {machine: [checks.programs(machine, {"restic": "restic"})] for machine in schedulers}
+    found[local].append(problems(status, options.rehearse))
+    if not is_mesos and not server.is_server(local):
+        found[local].append(server.problems(local))
+    if options.rehearse:
+        for machine in schedulers:
+            found[machine].append(rehearsal_problems(machine))
+    checks.require(found)
+
+    plan = restore_plan.make(repository, options, status.restore, directory)
+    restore_plan.show(local, plan, options.rehearse)
+    if not options.dry_run and not options.yes:
+        confirm()
+
+    if not plan.is_resumed and not is_mesos:
+        perform(server_steps(local, plan), options.dry_run)
+    elif not plan.is_resumed and local.exists(backup_path(local)):
+        perform(bundle_steps(schedulers), options.dry_run)
+
+    # Ask again before keys and logins change: a scheduler that was not running may have jobs, or the restored state.
+    if not plan.is_resumed and not options.dry_run:
+        status = calls.await_status(local)
+        checks.require({local: [problems(status, options.rehearse)]})
+        if status.restore:
+            plan = restore_plan.make(repository, options, status.restore, directory)
+
+    if not plan.is_resumed:
+        perform(state_steps(schedulers, plan, options), options.dry_run)
+    perform(data_steps(schedulers, plan, repository), options.dry_run)
+    if not options.rehearse:
+        perform(offsite_steps(schedulers, options.offsite), options.dry_run)
+
+    # Keep the login of `operator` for as long as another run may bring more back.
+    missing = [] if options.dry_run else calls.awaited(local)
+    if not any(plan.data.get(name) for name in missing):
+        perform(user_steps(schedulers, plan), options.dry_run)
+    if not options.dry_run:
+        report(plan, missing)
+
+
+def run(options: argparse.Namespace) -> None:
+    # The repository's keys stay in memory, so that not even a killed run leaves them on the disk.
+    offsite_file = os.memfd_create("offsite")
+    os.fchmod(offsite_file, 0o600)
+    os.write(offsite_file, options.offsite)
+
+    local = Machine()
+    with tempfile.TemporaryDirectory(prefix="aurora-restore.") as directory:
+        restore(local, Repository(local, f"/proc/{os.getpid()}/fd/{offsite_file}"), options, directory)

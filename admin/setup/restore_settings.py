@@ -1,0 +1,168 @@
+"""Gives new schedulers the settings, keys and logins of the old ones, except what belongs to the old machines."""
+import re
+from collections.abc import Iterator, Mapping
+
+from . import credentials, paths, settings
+from .machine import Failure, Machine
+from .restore_copies import State
+from .steps import Step, file_step
+
+RESTORED = "/var/lib/aurora/restored"
+FLAGS_FILE = f"{RESTORED}/scheduler.flags"
+UNPACKED_BUNDLE = "/run/aurora-scheduler"
+OLD_BUNDLE = f"files{UNPACKED_BUNDLE}/scheduler"
+
+# Setting a cluster up decides these.
+OF_THE_SETUP = re.compile(
+    r"(zk|native_log|serverset|framework|mesos|offsite)_.*|(http|https|dns)_port|backup_dir|shared_storage|"
+    r"secrets_key_file|require_https|private_reads|public_dns|allow_fetched_docker_config|"
+    r"allow_secrets_on_command_lines")
+# These may name an address or a path that the new machines lack, so the operator is told of them.
+OF_THE_MACHINES = re.compile(r"hostname|ip|allowed_hosts|trusted_(proxies|edges)|task_files_url|tls_.*|audit_log")
+# One server has these by default, and they would harm a larger cluster.
+OF_ONE_SERVER = ("max_leading_duration", "reconciliation_initial_delay", "mass_failure_max_tasks",
+                 "initial_flapping_task_delay")
+# The operator's own users. They come last, since `operator` may not be among them.
+OF_USERS = re.compile(r"(shiro|kerberos)_.*|http_authentication_mechanism")
+# A rehearsal has none of these, since they reach beyond the cluster.
+OUTWARD = ("offsite_file", "acme_email", "acme_directory", "notify_config", "webhook_config")
+# The start script makes these flags from variables.
+VARIABLES = {flag: flag.upper() for flag in (
+    "cluster_name", "thermos_executor_path", "thermos_executor_resources", "thermos_executor_flags",
+    "allowed_container_types", "allowed_docker_parameters", "allowed_host_paths")} | {"vlog": "LOG_LEVEL"}
+
+
+def old_text(state: State, path: str) -> str:
+    return settings.decode(state.files.get(f"files{path}", b""))
+
+
+def old_variable(state: State, path: str, name: str) -> str:
+    """The file is not run, since it may read others that are gone."""
+    values: list[str] = re.findall(rf"(?m)^{name}=(.*)", old_text(state, path))
+    return values[-1].strip("\"' ") if values else ""
+
+
+def chosen_flags(state: State) -> dict[str, str]:
+    """Without those that only the old set-up has given."""
+    flags = {name: value for name, value in state.flags.items()
+             if not OF_THE_SETUP.fullmatch(name) and not value.startswith(f"{UNPACKED_BUNDLE}/")}
+    if old_variable(state, paths.SCHEDULER_SETTINGS, "MESOS_LOCAL") == "true":
+        for name in OF_ONE_SERVER:
+            if f"-{name}" not in old_text(state, paths.SCHEDULER_SETTINGS):
+                flags.pop(name, None)
+    if "shiro_ini_path" not in flags:
+        flags = {name: value for name, value in flags.items() if not OF_USERS.fullmatch(name)}
+    return flags
+
+
+def restored_flags(state: State, is_rehearsal: bool) -> dict[str, str]:
+    flags = {}
+    for name, value in chosen_flags(state).items():
+        if OF_THE_MACHINES.fullmatch(name) or (is_rehearsal and name in OUTWARD):
+            continue
+        has_files = f"flags/{name}" in state.files or name == "secrets_dir"
+        flags[name] = f"{RESTORED}/flags/{name}" if has_files else value
+    return flags
+
+
+def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
+    restored, present = restored_flags(state, is_rehearsal), settings.flags(machine)
+    names = [f"-{name}" for name in chosen_flags(state)
+             if name not in restored or present.get(name, restored[name]) != restored[name]]
+    if old_variable(state, paths.EDGE_SETTINGS, "EDGE_FLAGS"):
+        names.append("EDGE_FLAGS")
+    return names
+
+
+def add_to_flags_file(machine: Machine, flags: Mapping[str, str]) -> None:
+    lines = settings.decode(machine.read(FLAGS_FILE) or b"").splitlines()
+    lines = [line for line in lines if line[1:].partition("=")[0] not in flags]
+    lines += [f"-{name}={value}" for name, value in flags.items()]
+    machine.write(FLAGS_FILE, settings.encode("\n".join(lines) + "\n"), owner="aurora")
+
+    text = settings.load(machine, paths.SCHEDULER_SETTINGS)
+    if f"@{FLAGS_FILE}" not in text:
+        text = settings.with_argument(text, f"@{FLAGS_FILE}")
+    machine.rewrite(paths.SCHEDULER_SETTINGS, settings.encode(text))
+
+
+def flags_step(machine: Machine, text: str, flags: Mapping[str, str]) -> Step:
+    """A flag that the machine has already stays, so the operator can override one that does not suit it."""
+    def missing() -> dict[str, str]:
+        present = {name.removeprefix("no_") for name in settings.flags(machine)}
+        variables = settings.read(machine, paths.SCHEDULER_SETTINGS)
+        present |= {name for name, variable in VARIABLES.items() if variables.get(variable, "") == flags.get(name)}
+        return {name: value for name, value in flags.items() if name not in present}
+
+    def add() -> None:
+        variables, plain, special = {}, {}, {}
+        for name, value in missing().items():
+            if name in VARIABLES:
+                variables[VARIABLES[name]] = value
+            elif settings.FLAG_VALUE.fullmatch(value):
+                plain[name] = value
+            else:
+                special[name] = value
+        settings.update(machine, paths.SCHEDULER_SETTINGS, variables)
+        settings.update_flags(machine, plain)
+        if special:
+            add_to_flags_file(machine, special)
+
+    return Step(machine, f"restore {text} in {paths.SCHEDULER_SETTINGS}", add, lambda: not missing(),
+                writes=[paths.SCHEDULER_SETTINGS])
+
+
+def files_step(machine: Machine, state: State) -> Step:
+    """What the flags name, and the old settings files for the operator to read."""
+    unused = {OLD_BUNDLE} | {f"flags/{name}" for name in state.flags.keys() - chosen_flags(state).keys()}
+    files = {f"{RESTORED}/{name}": content for name, content in state.files.items() if name not in unused}
+
+    def write() -> None:
+        if "secrets_dir" in state.flags:
+            machine.run("install", "-d", f"{RESTORED}/flags/secrets_dir")
+        for path, content in files.items():
+            machine.write(path, content, owner="aurora")
+
+    return Step(machine, f"put the old settings files into {RESTORED}", write)
+
+
+def key_path(machine: Machine) -> str:
+    return credentials.configured_key(machine) or paths.SECRETS_KEY
+
+
+def keys_step(machine: Machine, old_keys: bytes) -> Step:
+    """The present keys stay after the old ones, so that nothing becomes unreadable if the restore goes no further."""
+    path = key_path(machine)
+
+    def merged() -> bytes:
+        present = machine.read(path)
+        if present is None:
+            raise Failure(f"{path} is missing on {machine.name}. Run `aurora-setup init` again.")
+        lines = settings.decode(old_keys).splitlines() + settings.decode(present).splitlines()
+        return settings.encode("".join(f"{line}\n" for line in dict.fromkeys(lines) if line))
+
+    return file_step(machine, path, merged, owner="aurora")
+
+
+def steps(machine: Machine, state: State, is_rehearsal: bool) -> Iterator[Step]:
+    yield files_step(machine, state)
+    if keys := state.files.get("flags/secrets_key_file"):
+        yield keys_step(machine, keys)
+
+    flags = restored_flags(state, is_rehearsal)
+    yield flags_step(machine, "the flags", {name: flags[name] for name in flags if not OF_USERS.fullmatch(name)})
+
+    public_name = old_variable(state, paths.SCHEDULER_SETTINGS, "PUBLIC_NAME")
+    if public_name and not is_rehearsal and not settings.read(machine, paths.SCHEDULER_SETTINGS).get("PUBLIC_NAME"):
+        yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"PUBLIC_NAME": public_name})
+
+
+def login_steps(machine: Machine, state: State) -> Iterator[Step]:
+    if bundle := state.files.get(OLD_BUNDLE):
+        yield Step(machine, f"take over the old passwords and the old CA's trust in {paths.SCHEDULER_BUNDLE}",
+                   lambda: machine.run(paths.MAKE_BUNDLES, "--inherit", paths.BUNDLES, input=bundle),
+                   writes=[paths.SCHEDULER_BUNDLE])
+
+
+def user_flags(state: State) -> dict[str, str]:
+    return {name: value for name, value in restored_flags(state, False).items() if OF_USERS.fullmatch(name)}
