@@ -48,6 +48,7 @@ NOT_RUN = {
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
+    r"sudo aurora-setup restore": "test_setup_restore",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"sudo aurora-setup init --email": "test/server.py",
     r"make (run|run-ha|demo)": "test_run, test_demo",
