@@ -183,7 +183,7 @@ class Import(TaskClientTest):
 
     def test_a_password_is_followed_through_files(self):
         self.shell = {"DB_PASSWORD": "pw1", "API_TOKEN": PASSWORD, "BUILT": f"a/{PASSWORD}", "APP": "pw1-shop"}
-        dotenv = "X_SECRET=pw2\nHALF=u:$X_SECRET\nFULL=$HALF@db\nPG=pw3\nLATE=u:$PG\nRAW=pw4\nDSN='host=db password=pw6'"
+        dotenv = "X_SECRET=pw2\nHALF=u:$X_SECRET\nFULL=$HALF@db\nPG=pw3\nLATE=u:$PG\nRAW=pw4\nDSN='host=a password=x'"
         lines = ("A=u:${DB_PASSWORD}@db", "B=$FULL", "C=$LATE", "D=x$RAW", "D_PASSWORD=$RAW", "E_PASS=pw5", "E=$E_PASS",
                  "E=$E$E", "BUILT", "NAME=$APP", "CACHE_KEY=$APP-1", "HAS=${DB_PASSWORD:+set}")
         job = self.job("env_file: a.env\nenvironment: {PG_PASSWORD: $PG, F: $FULL, G: $DSN, LATE: null}",
