@@ -176,7 +176,9 @@ static bool delete_of_directory(struct command *c, const struct api_job_key *key
         return REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
 
     if (!id.n) {
-        if (!d->lost) return REJECT(c, "The directory is not lost, so only its spares can be deleted. Give --id.");
+        if (!d->lost && !directory_has_vanished(c->s, key))
+            return REJECT(c, "The directory is not lost, so only its spares can be deleted. Give --id. If you have "
+                             "removed it from the disk, let an export find that out first.");
         if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);
         return true;
     }

@@ -10,7 +10,7 @@
 #include "core/thrift/job_key.h"
 #include "core/transfer/transfer_impl.h"
 
-#define NO_ROOM "the agent of the shared storage is down, or has no CPU and memory free"
+#define NO_ROOM "the agent of the shared storage " COPY_LACKS_ROOM
 
 enum { TASKS_PER_STEP = 32 };
 
@@ -181,15 +181,17 @@ static bool handle_wiped_storage(struct sched *s, struct operation *op)
     return false;
 }
 
-/* The operator deletes a directory by removing it, so its record goes too. */
+/* The record of a vanished directory stays, so its backups fail until a user restores it or gives it up. */
 static bool handle_missing_files(struct sched *s, struct operation *op)
 {
     const struct api_volume_transfer *api = op->record.transfer;
     if (copy_of(api).n) return operation_fail(s, op, "the spare is not in the shared storage");
 
     const struct api_shared_directory *d = directory_find(s->store, api->job);
-    if (d && !d->lost) directory_note_absent(s, api->job);
-    return operation_fail(s, op, "the shared storage has no such directory");
+    if (!d || d->absent) return operation_fail(s, op, "the shared storage has no such directory");
+    transfer_of(op)->listed.found_no_directory = true;
+    return operation_fail(s, op,
+                          "the directory has vanished; restore it, or give it up with 'aurora volume delete --shared'");
 }
 
 static bool try_other_agent(struct sched *s, struct operation *op)
@@ -200,7 +202,7 @@ static bool try_other_agent(struct sched *s, struct operation *op)
 
     /* The first agent may be tried twice. */
     bool is_local = storage_site_of(s->config.shared_storage).host.p != NULL;
-    if (is_local || ++w->n_failed_agents > offers_end(&s->placement->offers)) return operation_fail(s, op, why);
+    if (is_local || ++w->n_failed_agents > map_count(&s->placement->offers.by_agent)) return operation_fail(s, op, why);
     w->script = SCRIPT_NONE;
     return operation_wait(op, why);
 }

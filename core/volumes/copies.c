@@ -113,6 +113,16 @@ const struct listed_transfer *transfer_blocking_config(const struct sched *s, co
     return NULL;
 }
 
+bool directory_has_vanished(const struct sched *s, const struct api_job_key *key)
+{
+    const struct listed_transfer *last = NULL;
+    for (struct operation *op = s->operations->ended; op; op = op->next) {
+        const struct listed_transfer *t = transfer_of_operation(op);
+        if (t && t->api.shared && job_key_eq(t->api.job, key)) last = t;
+    }
+    return last && last->found_no_directory;
+}
+
 struct str directories_obstacle(struct sched *s, const struct config *config)
 {
     struct arena *a = &s->step.scratch;

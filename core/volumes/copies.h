@@ -13,6 +13,7 @@ struct listed_transfer {
     struct operation op;            /* first member */
     struct api_volume_transfer api; /* op.record.transfer */
     bool blocks_launch;             /* of its instance, or of all tasks that mount its directory */
+    bool found_no_directory;
 };
 
 /* NULL if the operation is NULL, or no transfer. */
@@ -41,6 +42,8 @@ struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *j
 struct str directories_obstacle(struct sched *s, const struct config *config);
 /* The transfer of a shared directory that keeps tasks with this config from running; NULL: none. */
 const struct listed_transfer *transfer_blocking_config(const struct sched *s, const struct config *config);
+/* Whether its last transfer, under this leader, has found that the directory is not in the shared storage. */
+bool directory_has_vanished(const struct sched *s, const struct api_job_key *key);
 /* The id of the task that renames a shared directory begins with this. */
 #define SWITCH_TASK_PREFIX VOLUME_OPENER_PREFIX "switch."
 

@@ -38,6 +38,7 @@ class DirectoryCase(TransferCase):
         if IS_REAL:
             self.enterContext(container_agents(self.c, engine, []))
             install_on_agents(self.c)
+            os.chmod(self.c.dir, 0o755)
             host = AGENT_IP
         self.c.scheduler.argv.append(f"-shared_storage={self.site}" + f"@{host}" * is_local)
         self.c.start()
@@ -129,6 +130,17 @@ class CopiesTest(DirectoryCase):
         self.wait(lambda: len(self.c.tasks(statuses=["RUNNING"])) == 4, "all run")
 
     @extended
+    def test_copies_need_no_free_cpu(self):
+        self.start()
+        cpus = self.wait(lambda: json.loads(self.aurora("agent list --json"))[0]["total"]["cpus"], "the agent's size")
+        self.aurora("job run @web", service(f"printf x >>up/starts; {IDLE}", storage={"up": "up"}, cpus=cpus))
+        self.wait_text("up/starts", "x")
+        self.aurora("volume export --live @web/0 web.tar")
+        self.aurora("volume export --shared --live @up up.tar")
+        self.aurora("volume import --shared --stop --yes @up up.tar")
+        self.wait_text("up/starts", "xx")
+
+    @extended
     def test_mistakes(self):
         self.start()
         self.assertIn("no job has mounted", self.load("--shared @-up", archive(("file", b""))))
@@ -141,7 +153,9 @@ class CopiesTest(DirectoryCase):
             self.assertIn(message, self.aurora(f"volume {line}", status=status))
 
         shutil.rmtree(self.scope / "-up")
-        self.aurora("volume export --shared @-up x", status=4)
+        self.assertIn("has vanished", self.aurora("volume export --shared @-up x", status=4))
+        self.assertEqual(len(self.directories()), 1)
+        self.aurora("volume delete --shared @-up")
         self.assertEqual(self.directories(), [])
 
 

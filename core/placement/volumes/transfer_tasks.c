@@ -20,11 +20,11 @@ static milli spare_for_task(const struct sched *s, struct held_offer *o, const s
     return holds_leave_to_transfer(s, offer_agent(s, o), v, kind, bag_available(&o->bag, kind, revocable, &s->config));
 }
 
+/* It needs no free CPU: an agent gives each executor a small share, and a full agent must have backups too. */
 static bool has_room_for_task(const struct sched *s, struct held_offer *o, const struct api_persistent_volume *v,
                               bool revocable)
 {
-    return o && o->is_held && spare_for_task(s, o, v, RES_CPUS, revocable) > 0 &&
-           spare_for_task(s, o, v, RES_RAM_MB, revocable) >= LEAST_RAM;
+    return o && o->is_held && spare_for_task(s, o, v, RES_RAM_MB, revocable) >= LEAST_RAM;
 }
 
 /* ---------------- choosing an agent ---------------- */
@@ -92,8 +92,7 @@ static bool agent_suits(struct sched *s, const struct copy_search *search, struc
     const struct copy_wish *w = search->wish;
     buf_reset(why);
     buf_addf(why, "%.*s: ", STR_ARG(o->offer.hostname));
-    if (!has_room_for_task(s, o, &w->volume, search->request.revocable))
-        return unsuited(why, "no CPU or memory is free");
+    if (!has_room_for_task(s, o, &w->volume, search->request.revocable)) return unsuited(why, "no memory is free");
     if (!disk_for_volume(&o->bag, w->volume.size_mb * MILLI)) return unsuited(why, "Insufficient: disk");
 
     if (!w->config) {
@@ -273,7 +272,7 @@ const char *copy_launch_sender(struct sched *s, struct operation *op, const stru
                                struct transfer_task task)
 {
     struct held_offer *o = data_agent(s, v);
-    if (!has_room_for_task(s, o, v, false)) return "the agent of the volume is down, or has no CPU and memory free";
+    if (!has_room_for_task(s, o, v, false)) return "the agent of the volume " COPY_LACKS_ROOM;
 
     /* Only an offer proves that no task writes the volume, not even an unknown one. */
     if (!task.is_live && (!volume_in_offer(v, &o->offer) || volume_busy_ms(s, v)))

@@ -9,6 +9,9 @@
 
 struct held_offer;
 
+/* Completes "the agent ...". */
+#define COPY_LACKS_ROOM "is down, or has less than 32 MB of memory free; start it, or lower the \"ram\" of a job there"
+
 /* A further volume for an instance. */
 struct copy_wish {
     struct api_persistent_volume volume; /* without a state and an agent */
