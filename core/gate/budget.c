@@ -3,6 +3,7 @@
 
 #include "core/base/limits.h"
 #include "core/gate/surge.h"
+#include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/holds.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
@@ -212,6 +213,19 @@ static bool is_returning(struct sched *s, const struct task *t)
     return false;
 }
 
+/* Whether the instance has been stopped on purpose, and is about to get its room. */
+static bool is_being_replaced(const struct sched *s, const struct hold *h)
+{
+    if (h->state == HOLD_COMMITTED) return true;
+    if (!h->is_claim || !h->predecessor || !task_planned_stop(h->predecessor)) return false;
+    if (task_was_stopped_for(h->predecessor, API_STOP_CAUSE_PREEMPTION)) return false;
+    if (h->state == HOLD_PREEMPTING) return true;
+
+    /* Its place is not lost while its agent offers nothing in spite of free resources, as during a restart. */
+    struct fit_agent agent = hold_agent(s, h);
+    return agent.host && !agent.offer && host_is_in_service(agent.host) && !roster_seems_full(s, agent.host->host);
+}
+
 /* The caller keeps its own stops within the batch, so it waits only if those of others fill the rest. */
 static bool batch_is_taken(struct sched *s, const struct job *j, const struct wish *w)
 {
@@ -228,7 +242,7 @@ static bool batch_is_taken(struct sched *s, const struct job *j, const struct wi
         /* A catch-up or an earlier update may have stopped it, or a rollback that does not wait for it. */
         if (!w->successor || w->cause == GATE_AURORA_UPDATE) continue;
         const struct hold *h = hold_of(s, &j->key, t->instance_id);
-        if (h && h->state == HOLD_COMMITTED && ++replaced >= w->batch) return true;
+        if (h && is_being_replaced(s, h) && ++replaced >= w->batch) return true;
     }
     return false;
 }

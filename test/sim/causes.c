@@ -97,6 +97,7 @@ static void rare_coincidences_break_no_rule(void **state)
         8400721, /* an instance that has lost its place is exported */
         8410519, /* a version that fits nowhere is forced, and rolled back */
         8420158, /* a drain has planned places that need a preemption */
+        9301151, /* an update begins while a stopped instance waits for its room */
     };
     for (size_t i = 0; i < sizeof(seeds) / sizeof(*seeds); i++) {
         char why[256] = "";
