@@ -120,6 +120,11 @@ class Commands(Case):
         self.assertEqual(processes_with(word), [])
 
     @extended
+    def test_a_task_does_not_inherit_the_oom_score(self):
+        Path(f"/proc/{self.c.pid_of('mesos-local')}/oom_score_adj").write_text("7")
+        self.assertIn("score 0", self.batch("score", "echo score $(cat /proc/self/oom_score_adj)"))
+
+    @extended
     def test_memory(self):
         command = "python3 -c 'import time; x = b\"x\" * (300 << 20); time.sleep(999)'; sleep 999"
         self.deploy("large", command, until="FAILED", service=False)

@@ -104,7 +104,8 @@ class Restarts(Case):
     def test_mesos_local_crashes_with_its_janitor(self):
         self.start_both("b")
         before, pid = set(ENGINE.containers()), self.c.pid_of("mesos-local")
-        (janitor,) = [p for p in processes_with("mesos-janitor") if f"PPid:\t{pid}\n" in Path(f"/proc/{p}/status").read_text()]
+        (janitor,) = [p for p in processes_with("mesos-janitor")
+                      if f"PPid:\t{pid}\n" in Path(f"/proc/{p}/status").read_text()]
         for process in janitor, pid:
             os.kill(process, signal.SIGKILL)
         self.assertEqual(self.log_after(2), ["start", "start"])
@@ -134,7 +135,8 @@ class TwoAgents(Case):
     def test_two_environments_have_a_database_on_the_same_port(self):
         for env in "production", "pr-12":
             self.deploy("db", f"echo I am {env} >/db/index.html; httpd -f -p 5432 -h /db", job=f"shop/{env}/db",
-                        docker=DOCKER, ports={"sql": {"host": 5432, "container": 5432}}, data={"size": 10, "mount": "/db"})
+                        docker=DOCKER, ports={"sql": {"host": 5432, "container": 5432}},
+                        data={"size": 10, "mount": "/db"})
         for env in "production", "pr-12":
             command = "until wget -qO- http://db:5432; do sleep 1; done"
             self.assertIn(f"I am {env}", self.batch(f"shop/{env}/web", command, docker=DOCKER))

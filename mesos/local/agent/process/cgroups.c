@@ -76,9 +76,8 @@ static bool enable_controllers(const char *root)
     bool ok = (mkdir(agent, 0755) == 0 || errno == EEXIST) && cgroup_enter(agent) &&
               kernel_file_write(root, "cgroup.subtree_control", "+memory +pids");
 
-    /* mesos-local gets the CPU before busy commands do, since it relays the calls between containers. */
-    if (ok && kernel_file_write(root, "cgroup.subtree_control", "+cpu"))
-        (void)kernel_file_write(agent, "cpu.weight", "%d", MAX_WEIGHT);
+    /* The CPU controller is optional. The agent keeps the weight of one CPU: with more, a backup would starve commands. */
+    if (ok) (void)kernel_file_write(root, "cgroup.subtree_control", "+cpu");
     buf_release(&path);
     return ok;
 }
