@@ -500,8 +500,8 @@ static void on_network(const char *failure, void *arg)
 
 /* ---------------- the start ---------------- */
 
-/* An engine gives a Docker task its own processes. The program of an `image` must not be process 1, so it joins those of
- * its group's holder. */
+/* An engine gives a Docker task its own processes. The program of an `image` must not be process 1, so it joins those
+ * of its group's holder. */
 static bool joins_processes_of_holder(const struct run *run)
 {
     return run->confinement.is_isolated && task_info_image(run->info) && !task_info_is_docker(run->info);

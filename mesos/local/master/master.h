@@ -35,8 +35,8 @@ struct master_io {
     void (*kill)(void *run, int64_t grace_ms, void *arg);
     /* Ends the command at once. Its task no longer exists, so no event may follow. */
     void (*forget)(void *run, void *arg);
-    /* Stores all reservations and volumes of the agent with this number, and returns them (NULL: see err_text) when an agent
-     * with that number is added. Both may be NULL. */
+    /* Stores all reservations and volumes of the agent with this number, and returns them (NULL: see err_text) when an
+     * agent with that number is added. Both may be NULL. */
     void (*checkpoint)(uint32_t agent, const Mesos__Offer__Operation__Reserve *list, void *arg);
     const Mesos__Offer__Operation__Reserve *(*recover)(uint32_t agent, struct arena *a, struct buf *err_text,
                                                        void *arg);

@@ -1,4 +1,5 @@
-/* The file with the reservations and volumes of an agent. It is a Reserve message of Mesos, after two fields of our own:
+/* The file with the reservations and volumes of an agent. It is a Reserve message of Mesos, after two fields of our
+ * own:
  *
  *     field 1000, fixed32    the CRC-32 of all that follows
  *     field 1001, fixed32    the version

@@ -1,5 +1,5 @@
-/* Keeps the checkpoints of all agents (volumes.h). They are written and synced in the thread pool, in their order. Until
- * then nothing may rely on them: the master makes no offers, and tasks with a volume wait. */
+/* Keeps the checkpoints of all agents (volumes.h). They are written and synced in the thread pool, in their order.
+ * Until then nothing may rely on them: the master makes no offers, and tasks with a volume wait. */
 #ifndef AURORA_MESOS_LOCAL_VOLUME_STORE_H
 #define AURORA_MESOS_LOCAL_VOLUME_STORE_H
 

@@ -17,8 +17,8 @@
 /* Whether this system allows it: root needs CAP_SYS_ADMIN, and others need user namespaces. Waits for one short
  * process. */
 bool own_hosts_are_possible(void);
-/* As uv_spawn(), which it is if hosts_file is NULL and the other two are empty. Otherwise o->env must be set. A bind has three
- * words: a directory, the name of its mount point in o->cwd, and "ro" or "rw". */
+/* As uv_spawn(), which it is if hosts_file is NULL and the other two are empty. Otherwise o->env must be set. A bind
+ * has three words: a directory, the name of its mount point in o->cwd, and "ro" or "rw". */
 int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_options_t *o, const char *hosts_file,
                     const struct words *binds, const struct isolation *isolation);
 

@@ -76,7 +76,8 @@ static bool enable_controllers(const char *root)
     bool ok = (mkdir(agent, 0755) == 0 || errno == EEXIST) && cgroup_enter(agent) &&
               kernel_file_write(root, "cgroup.subtree_control", "+memory +pids");
 
-    /* The CPU controller is optional. The agent keeps the weight of one CPU: with more, a backup would starve commands. */
+    /* The CPU controller is optional. The agent keeps the weight of one CPU: with more, a backup would starve
+     * commands. */
     if (ok) (void)kernel_file_write(root, "cgroup.subtree_control", "+cpu");
     buf_release(&path);
     return ok;
