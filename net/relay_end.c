@@ -62,9 +62,14 @@ static long request(struct relay_end *e, const char *action, struct str body)
     return status;
 }
 
+uint64_t relay_sum(uint64_t sum, const uint8_t *bytes, size_t n)
+{
+    return crc64_ecma_refl(sum, bytes, n);
+}
+
 static void count(struct relay_end *e, const uint8_t *bytes, size_t n)
 {
-    e->sum = crc64_ecma_refl(e->sum, bytes, n);
+    e->sum = relay_sum(e->sum, bytes, n);
     e->bytes += (int64_t)n;
 }
 

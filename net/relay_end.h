@@ -26,6 +26,9 @@ struct relay_end {
     struct buf response; /* the last one; the caller releases it */
 };
 
+/* Continues the checksum of an archive, which starts at 0. */
+uint64_t relay_sum(uint64_t sum, const uint8_t *bytes, size_t n);
+
 /* Each returns false if the transfer cannot go on. */
 bool relay_send(struct relay_end *e, int fd);
 bool relay_receive(struct relay_end *e, int fd);

@@ -3,8 +3,10 @@
 
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "core/placement/agents/agent_roster.h"
 #include "core/record/record.h"
 #include "core/release/release.h"
+#include "core/store/volume_records.h"
 
 #include <assert.h>
 
@@ -97,6 +99,15 @@ static struct str find_obstacle(struct sched *s, const struct item *it, enum api
     return transfer_is_possible(s, &request, &refusal) ? (struct str){ 0 } : refusal.why;
 }
 
+/* Only a user may copy from a drained host: a transfer makes it DRAINING again, while it may be shut down. */
+static struct str find_obstacle_to_schedule(struct sched *s, const struct item *it)
+{
+    const struct api_persistent_volume *v = store_volume(s->store, it->series);
+    const struct api_host_attributes *host = v ? store_host(s->store, v->host) : NULL;
+    if (host && !host_is_in_service(host)) return STR("its agent is being drained, or is drained");
+    return find_obstacle(s, it, it->policy.mode);
+}
+
 static int64_t review_request(struct sched *s, struct item *it)
 {
     /* A user waits, so it goes before all that is scheduled. */
@@ -120,7 +131,7 @@ static void skip_late_stop(struct sched *s, struct item *it)
     /* Keep the reason of an attempt that was made for this time. */
     if (it->api->error.p && it->stored.failed_ms >= due_ms) return;
 
-    struct str why = find_obstacle(s, it, it->policy.mode);
+    struct str why = find_obstacle_to_schedule(s, it);
     if (!why.p) why = STR("other backups were in progress, or no scheduler was leading");
     note_failure(s, it, arena_strf(&s->step.scratch, "it could not begin within 4 hours: %.*s", STR_ARG(why)));
 }
@@ -141,7 +152,7 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
     skip_late_stop(s, it);
     int64_t due_ms = scheduled_ms(s, it);
     if (due_ms < retry_ms(it)) due_ms = retry_ms(it);
-    if (due_ms <= s->wall_ms && find_obstacle(s, it, it->policy.mode).p) return s->wall_ms + OBSTACLE_POLL_MS;
+    if (due_ms <= s->wall_ms && find_obstacle_to_schedule(s, it).p) return s->wall_ms + OBSTACLE_POLL_MS;
     return due_ms;
 }
 
@@ -246,8 +257,8 @@ static void remember_repository(struct sched *s, const struct offsite_result *re
 
 static bool may_go_on(struct sched *s, const struct lane *lane, struct item *it)
 {
-    if (find_obstacle(s, it, lane->mode).p) return false;
-    return lane->is_requested || (it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms);
+    if (lane->is_requested) return !find_obstacle(s, it, lane->mode).p;
+    return it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms && !find_obstacle_to_schedule(s, it).p;
 }
 
 static void on_opened(struct sched *s, struct lane *lane, const struct offsite_result *result)

@@ -68,8 +68,10 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
 {
     struct transfer_refusal refusal;
     struct transfer_request request = offsite_export_of(it, mode);
-    if (!transfer_is_possible(c->s, &request, &refusal) && refusal.kind == REFUSED_INVALID)
-        return REJECT(c, "%.*s", STR_ARG(refusal.why));
+    if (!transfer_is_possible(c->s, &request, &refusal)) {
+        if (refusal.kind == REFUSED_INVALID) return REJECT(c, "%.*s", STR_ARG(refusal.why));
+        command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why)));
+    }
     return it->series.p || REJECT(c, "There is no such data. See 'aurora volume list'.");
 }
 
@@ -194,7 +196,7 @@ void cmd_restore_volume(struct command *c)
     struct lane *upkeep = &c->s->offsite->lanes[LANE_UPKEEP];
     if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(c->s, upkeep, "a restore has begun");
 
-    /* Permissions are checked for the source. The item names the file in the copy, so the id of another's copy fails. */
+    /* Permissions are checked for the source. The item names the file in the copy, so another item's copy fails. */
     struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
     lane_start(c->s, lane, work, 0, NULL);

@@ -148,14 +148,24 @@ static void start_if_due(struct sched *s, struct str key)
     offsite_save_item(s, &it);
 }
 
+/* A requested copy of the state follows the data, so that one is enough and it knows those copies. */
+static bool state_awaits_data(struct sched *s)
+{
+    const struct offsite *all = s->offsite;
+    const struct lane *data = &all->lanes[LANE_DATA];
+    struct item state = offsite_item(s, NULL, 0);
+    if (!state.stored.has_request) return false;
+    if (all->has_data_requests || (data->work && data->is_requested)) return true;
+
+    /* Scheduled data delays it only until its next full hour. */
+    return (data->work || all->to_copy.key.len) && offsite_next_time(&state, state.stored.served_ms) > s->wall_ms;
+}
+
 static void start_backups(struct sched *s)
 {
-    /* A requested copy of the state follows the requested data, so that it knows those copies. */
     struct offsite *all = s->offsite;
-    const struct lane *data = &all->lanes[LANE_DATA];
-    bool data_is_first = all->has_data_requests || (data->work && data->is_requested);
-    if (!data_is_first || !offsite_item(s, NULL, 0).stored.has_request) start_if_due(s, STATE_KEY);
-    if (!data->work) start_if_due(s, str_c(buf_cstr(&all->to_copy.key)));
+    if (!state_awaits_data(s)) start_if_due(s, STATE_KEY);
+    if (!all->lanes[LANE_DATA].work) start_if_due(s, str_c(buf_cstr(&all->to_copy.key)));
 }
 
 static void start_work(struct sched *s)

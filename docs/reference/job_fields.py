@@ -139,8 +139,8 @@ TYPES: dict[str, tuple[str, Schema]] = {
         ["host"], host=STRING, path=STRING, port=STRING, redirect=STRING, timeout=WORD,
         certificate={"anyOf": [STRING, object_of(["secret"], secret=STRING)]}))),
     "backup": ("boolean or object", {"anyOf": [BOOLEAN, object_of(
-        [], cron=STRING, time_limit=WORD, keep=object_of([], hours=INTEGER, days=INTEGER, weeks=INTEGER, months=INTEGER),
-        **{"while": STRING})]}),
+        [], cron=STRING, time_limit=WORD, **{"while": STRING},
+        keep=object_of([], hours=INTEGER, days=INTEGER, weeks=INTEGER, months=INTEGER))]}),
     "files": ("object", by_name(FILE)),
     "sidecars": ("object", {}),
     "secrets": ("object", {"type": "object", "additionalProperties": STRING}),

@@ -54,7 +54,7 @@ def run(build, rounds):
                 repository.kill9()
 
     backup_s, tar_s = (median([r[name] for r in results]) for name in ("backup", "tar"))
-    row(f"volume backup, {MEGABYTES} MB", f"{backup_s:.1f} s", f"tar into restic: {tar_s:.1f} s", f"{tar_s / backup_s:.2f}",
-        ">= 0.8")
+    row(f"volume backup, {MEGABYTES} MB", f"{backup_s:.1f} s", f"tar into restic: {tar_s:.1f} s",
+        f"{tar_s / backup_s:.2f}", ">= 0.8")
     row("the leader's growth, without restic", f"{max(r['memory'] for r in results):.0f} MB", aim="< 64 MB")
     row("its longest iteration, CPU time", f"{max(r['loop'] for r in results):.1f} ms", aim="< 10 ms")

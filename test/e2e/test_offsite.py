@@ -12,11 +12,13 @@ from pathlib import Path
 
 import test_docs
 from clock import LIBRARY
+from container_agents import container_agents
+from engines import Engine
 from offsite import LOGIN, PASSWORD, Repository
 from schedules import MIDDAY_FLAG
 from secured import USERS, login, require_logins
 from tiers import extended
-from transfers import DEADLINE_S, FLAGS, TaskProxy, TransferCase, service, tree
+from transfers import DEADLINE_S, FLAGS, TaskProxy, TransferCase, install_on_agents, service, tree
 
 ITEM = "volume/www-data/prod/db/0"
 
@@ -105,15 +107,17 @@ class CopiesTest(OffsiteCase):
         self.deploy(keep={"days": 2})
         self.shell("aurora_admin offsite_backup_now")
         own = ",".join(self.repository.copies(ITEM)[0]["tags"])
-        for day, tags in enumerate((own.replace("cluster=", "cluster=x"), own.replace("series=", "series=x"), own, own)):
-            self.repository.restic("backup", "--stdin", "--tag", tags, f"--time=2020-01-0{day + 1} 12:00:00", input=b"x")
+        others = [own.replace(tag, tag + "x") for tag in ("cluster=", "series=")]
+        for day, tags in enumerate([*others, own, own], 1):
+            self.repository.restic("backup", "--stdin", "--tag", tags, f"--time=2020-01-0{day} 12:00:00", input=b"x")
         self.aurora("volume backup --live @db/0")
         self.wait(lambda: [c["time"][:10] for c in self.repository.copies(ITEM)][:-2] ==
                   ["2020-01-01", "2020-01-02", "2020-01-04"], "one copy goes")
 
     @extended
     def test_a_restore_needs_the_permission_for_its_source(self):
-        require_logins(self.c, users=USERS.replace(":*:www\n", ":*:www:prod:db, thrift.AuroraSchedulerManager:*:www:test\n"))
+        users = USERS.replace(":*:www\n", ":*:www:prod:db, thrift.AuroraSchedulerManager:*:www:test\n")
+        require_logins(self.c, users=users)
         self.c.start()
         for name, shared, is_denied in (("db", False, False), ("other", False, True), ("db", True, True)):
             args = {"job": {"role": "www", "environment": "test", "name": "db"}, "copyId": "0" * 8, "shared": shared,
@@ -121,7 +125,21 @@ class CopiesTest(OffsiteCase):
             body = self.c.scheduler.request("POST", "/api/v1/restoreVolume", json.dumps(args), login("owner"))[2]
             self.assertIn(b"exportVolume" if is_denied else b"is no job with", body)
 
-    @extended
+
+@extended
+class GuideTest(OffsiteCase):
+    def setUp(self):
+        if not os.environ.get("TEST_MESOS_BIN"):
+            super().setUp()
+            return
+
+        # A plain agent cannot mount a shared directory. The engine comes first, because it enters a new network.
+        engine = Engine("docker").start()
+        self.addCleanup(engine.stop)
+        super().setUp()
+        self.enterContext(container_agents(self.c, engine, []))
+        install_on_agents(self.c)
+
     def test_the_guide(self):
         self.start()
         files = ["restic.env.example", "diary.yaml", "dump.yaml"]

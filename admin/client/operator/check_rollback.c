@@ -9,6 +9,7 @@
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_options.h"
 #include "core/transfer/transfer.h"
+#include "core/thrift/task_backup.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
 
@@ -220,6 +221,8 @@ static void find_in_config(struct check *c, enum target target, const struct api
     else if (target < TARGET_0_6)
         find_ignored_fields(c, job, task);
 
+    if (task_option(task, OPTION_DATA_BACKUP).p)
+        check_add_finding(c, LEVEL_WARNING, NULL, "The volumes of %s would no longer be copied off-site.", job);
     if (task_has_routes(task))
         check_add_finding(c, LEVEL_WARNING, NULL,
                           "Edges would no longer follow the instances of %s, and its certificates would be lost.", job);

@@ -1,6 +1,5 @@
 #include "admin/server/offsite/handover.h"
 
-#include <isa-l/crc64.h>
 #include <stdlib.h>
 
 enum { POLL_NS = 100 * 1000 * 1000, REPORT_MS = 1000 };
@@ -19,7 +18,7 @@ void handover_release(struct handover *h)
 
 enum relay_status handover_ask(struct handover *h, enum handover_request request, struct child *child)
 {
-    if (request == HANDOVER_PUT) h->sum = crc64_ecma_refl(h->sum, h->piece.data, h->piece.len);
+    if (request == HANDOVER_PUT) h->sum = relay_sum(h->sum, h->piece.data, h->piece.len);
     if (request == HANDOVER_GET) buf_release(&h->piece);
 
     uv_mutex_lock(&h->lock);
@@ -31,7 +30,7 @@ enum relay_status handover_ask(struct handover *h, enum handover_request request
     h->request = HANDOVER_NONE;
     uv_mutex_unlock(&h->lock);
 
-    if (request == HANDOVER_GET && status == RELAY_OK) h->sum = crc64_ecma_refl(h->sum, h->piece.data, h->piece.len);
+    if (request == HANDOVER_GET && status == RELAY_OK) h->sum = relay_sum(h->sum, h->piece.data, h->piece.len);
     return status;
 }
 

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -51,11 +53,11 @@ struct launch {
     char *const *environment;
     int fds[CHILD_FDS]; /* by their numbers in the child */
     pid_t parent;
-    volatile int error;
+    int error;
 };
 
 /* Runs in the child, which shares the scheduler's memory, so it makes only system calls. Returns after a failure. */
-static void become_program(const struct launch *l)
+static __attribute__((no_sanitize_address)) void become_program(const struct launch *l)
 {
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != l->parent || setsid() < 0) return;
     for (int fd = 0; fd < CHILD_FDS; fd++)
@@ -69,22 +71,26 @@ static void become_program(const struct launch *l)
     execvpe(l->argv[0], (char *const *)l->argv, l->environment);
 }
 
-/* fork() copies the page tables, which would stall the loop, and posix_spawn() cannot set PR_SET_PDEATHSIG. */
-static __attribute__((noinline)) pid_t spawn(struct launch *l)
+static int run_child(void *launch)
 {
+    struct launch *l = launch;
+    become_program(l);
+    l->error = errno;
+    return NOT_STARTED;
+}
+
+/* fork() copies the page tables, which would stall the loop, and posix_spawn() cannot set PR_SET_PDEATHSIG. */
+static pid_t spawn(struct launch *l)
+{
+    enum { STACK_BYTES = 256 << 10 };
+    char *stack = xmalloc(STACK_BYTES);
     sigset_t all, before;
     sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    /* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
-    pid_t pid = vfork();
-    if (pid == 0) {
-        become_program(l);
-        l->error = errno;
-        _exit(NOT_STARTED);
-    }
-    /* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
+    pid_t pid = clone(run_child, stack + STACK_BYTES, CLONE_VM | CLONE_VFORK | SIGCHLD, l);
     if (pid < 0) l->error = errno;
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    free(stack);
     return pid;
 }
 

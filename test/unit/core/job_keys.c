@@ -1,5 +1,6 @@
 /* A call acts only on the job for which its caller was authorized. */
 #include "core/methods.h"
+#include "core/offsite/offsite.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>
@@ -27,6 +28,9 @@ static void every_method_rejects_tasks_of_another_job(void **state)
     struct rig *r = *state;
     struct arena a = { 0 };
     int methods = 0;
+    rig_fail_over(r, 0);
+    offsite_configure(r->s, OFFSITE_READ_ONLY);
+    rig_lead(r);
     for (const struct method *m = method_table; m < method_table + API_METHODS; m++) {
         const struct tdesc *args = m->idl->args;
         for (unsigned f = 0; f < args->n_fields; f++) {
@@ -35,6 +39,7 @@ static void every_method_rejects_tasks_of_another_job(void **state)
             for (int i = 0; i < 3; i++) {
                 const char *job = job_json(others[i], strstr(m->idl->name, "Cron") != NULL, &a);
                 const char *more = method_id(m) == API_METHOD_IMPORT_VOLUME ? ",\"job\":" MINE : "";
+                if (method_id(m) == API_METHOD_RESTORE_VOLUME) more = ",\"copyId\":\"01234567\",\"job\":" MINE;
                 const char *json = arena_strf(&a, "{\"%s\":%s%s}", args->fields[f].name, job, more).p;
                 const char *response = rig_answer(r, rig_call_json(r, m->idl->name, json));
                 if (!strstr(response, "taskConfig.job must equal")) fail_msg("%s: %s", m->idl->name, response);

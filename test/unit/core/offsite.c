@@ -426,6 +426,42 @@ static void a_stop_waits_for_an_update_but_not_until_noon(void **state)
     assert_says(failure(), "could not begin within 4 hours");
 }
 
+static void a_drained_agent_is_left_alone(void **state)
+{
+    (void)state;
+    deploy(RUNNING, ",'instances':3");
+    assert_says(call("drainHosts", "{'hosts':{'hostNames':['a']}}"), "OK");
+    nights(1);
+    assert_int_equal(ATTEMPTS, 0);
+
+    int states = w.started[OFFSITE_COPY_STATE];
+    call("endMaintenance", "{'hosts':{'hostNames':['a']}}");
+    pass(5 * MINUTE);
+    assert_int_equal(ATTEMPTS, 3);
+    assert_int_equal(w.started[OFFSITE_COPY_STATE], states + 1);
+}
+
+static void a_stop_waits_for_a_migration(void **state)
+{
+    (void)state;
+    const char *file = "application: role/prod/shop\njobs:\n"
+                       "- {job: role/prod/db, command: x, data: {size: 10, backup: {while: stopped}}}\n"
+                       "- {job: role/prod/migrate, command: x, service: false, data: {size: 10}}";
+    struct api_release_request request = { .file = str_c(file) };
+    struct jobspec *specs = jobspec_read_release(&request, &(struct jobspec_report){ .arena = &w.arena });
+    struct api_deploy_request jobs[] = { { .description = specs[0].job }, { .description = specs[1].job } };
+    request.file = (struct str){ 0 };
+    THRIFT_SET(&request, jobs, jobs);
+    if (!rig_call(&w.rig, "startRelease", &(struct api_start_release_args){ .request = &request })) rig_finish(&w.rig);
+    pass(3 * MINUTE);
+    nights(1);
+    assert_true(w.starts == 2 && ATTEMPTS == 0);
+
+    end_process(&w.processes[1], RIG_FINISHED);
+    pass(3 * MINUTE);
+    assert_int_equal(w.n_copies, 1);
+}
+
 static void a_clock_that_was_ahead_suspends_nothing(void **state)
 {
     (void)state;
@@ -695,6 +731,8 @@ int main(void)
         TEST(the_state_goes_first_and_hourly),
         TEST(a_copy_follows_each_successful_run),
         TEST(a_stop_waits_for_an_update_but_not_until_noon),
+        TEST(a_drained_agent_is_left_alone),
+        TEST(a_stop_waits_for_a_migration),
         TEST(a_clock_that_was_ahead_suspends_nothing),
         TEST(everything_on_request_across_a_failover),
         TEST(a_broken_repository_stops_no_instance),

@@ -1,0 +1,61 @@
+/* The list of restic's snapshots, and the input of a child. test/e2e/test_offsite.py runs restic itself. */
+#include "admin/server/offsite/layout.h"
+#include "admin/server/process/child.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define DIGITS "0123456789abcdef"
+#define SNAPSHOT(time, tags) "{\"id\":\"" DIGITS DIGITS DIGITS DIGITS "\",\"time\":\"" time "\",\"tags\":[" tags "]},"
+
+static atomic_bool never;
+
+static void copies_of_format_1_are_sorted_across_zones(void **state)
+{
+    (void)state;
+    /* clang-format off */
+    struct str list = STR("["
+        SNAPSHOT("1970-01-01T05:30:01.5+05:30", "\"aurora=1\",\"item=volume/a/b/c/12\",\"bytes=7\"")
+        SNAPSHOT("1970-01-01T00:00:02Z", "\"aurora=1\",\"item=directory/a/b/3\",4")
+        SNAPSHOT("1970-01-01T00:00:03Z", "\"aurora=2\"")
+        SNAPSHOT("yesterday", "\"aurora=1\"")
+        "{\"id\":\"--prune\",\"time\":\"1970-01-01T00:00:03Z\",\"tags\":[\"aurora=1\"]},null]");
+    /* clang-format on */
+    struct arena a = { 0 };
+    struct api_offsite_copies all;
+    assert_true(layout_read_copies(list, &all, &a));
+    assert_int_equal(all.n_copies, 2);
+    assert_true(all.copies[0].time_ms == 2000 && !all.copies[0].has_instance);
+    assert_true(all.copies[1].time_ms == 1500 && all.copies[1].instance == 12 && all.copies[1].bytes == 7);
+
+    while (list.n--) assert_false(layout_read_copies(list, &all, &a));
+    arena_release(&a);
+}
+
+static void closing_the_input_does_not_end_it(void **state)
+{
+    (void)state;
+    for (int ends = 0; ends < 2; ends++) {
+        struct child c = { .data = CHILD_READS_DATA, .is_cancelled = &never, .limit_secs = ends ? 60 : 1 };
+        assert_int_equal(child_start(&c, (const char *const[]){ "wc", "-c", NULL }, environ), 0);
+        (void)child_write(&c, "half", 4);
+        if (ends) child_end_input(&c);
+        close(c.data_fd);
+        c.data_fd = -1;
+        assert_int_equal(child_finish(&c), ends);
+        assert_string_equal(buf_cstr(&c.messages), ends ? "4\n" : "");
+        buf_release(&c.messages);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(copies_of_format_1_are_sorted_across_zones),
+        cmocka_unit_test(closing_the_input_does_not_end_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
