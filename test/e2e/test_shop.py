@@ -2,6 +2,7 @@
 import base64
 import os
 import pathlib
+import subprocess
 import unittest
 
 import test_stack
@@ -55,6 +56,20 @@ class Shop(unittest.TestCase):
         text = self.aurora("job", "plan", SHOP)
         self.assertEqual(2, text.count("Would create"), text)
         self.assertNotRegex(text, "(?i)warning.*(health|stop)")
+
+    @extended
+    def test_the_database_survives_heavy_writes(self):
+        def sql(statement):
+            return subprocess.check_output(["psql", "postgres://shop:change-me@127.0.0.1/postgres", "-Atc", statement])
+        self.aurora("job", "run", DB, SHOP)
+        first, log_mb = self.ids("db"), []
+        sql("create table t as select g, repeat(md5(g::text), 30) from generate_series(1, 100000) g")
+        for _ in range(12):
+            sql("update t set g = g + 1")
+            log_mb.append(int(sql("select sum(size) from pg_ls_waldir()")) >> 20)
+            sql("vacuum t")
+        self.assertLessEqual(max(log_mb), 3 * 256)
+        self.assertEqual(self.ids("db"), first)
 
     @extended
     def test_release_restart_and_an_outage_of_the_database(self):
