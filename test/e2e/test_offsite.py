@@ -137,6 +137,7 @@ class GuideTest(OffsiteCase):
         engine = Engine("docker").start()
         self.addCleanup(engine.stop)
         super().setUp()
+        os.chmod(self.c.dir, 0o755)
         self.enterContext(container_agents(self.c, engine, []))
         install_on_agents(self.c)
 
