@@ -1,5 +1,5 @@
-/* The records of shared directories (core/launch/shared_storage.h). They outlast their jobs, and say what must be backed
- * up, and that an agent without the storage has lost it. A record is valid until its next change. */
+/* The records of shared directories (core/launch/shared_storage.h). They outlast their jobs, and say what must be
+ * backed up, and that an agent without the storage has lost it. A record is valid until its next change. */
 #ifndef AURORA_CORE_VOLUMES_DIRECTORIES_H
 #define AURORA_CORE_VOLUMES_DIRECTORIES_H
 

@@ -7,6 +7,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
+import test_offsite
+from browser import Browser, axe_source, violations
 from command_line import run_aurora
 from container_agents import container_agents
 from engines import Engine
@@ -268,6 +270,30 @@ class PermissionsTest(DirectoryCase):
         self.log_in("exporter")
         client.send_signal(signal.SIGINT)
         self.assertIn(b"aborted by exporter", client.communicate(timeout=DEADLINE_S)[1])
+
+
+@extended
+@unittest.skipIf(IS_REAL, "its agents would need isolators")
+class BackupAgesTest(test_offsite.OffsiteCase):
+    def test_the_client_check_and_the_web_interface_show_them(self):
+        self.start()
+        self.aurora("job run @web", service(storage={"up": "up"}))
+        self.aurora("volume backup --shared @up")
+
+        listed = self.shell("aurora volume list")
+        self.assertRegex(listed.stdout, r"\AINSTANCE +STATE +SIZE +HOST +USED +ID\n.*\n\Z")
+        for text in (listed.stderr, self.aurora("check local", program="aurora_admin", status=None)):
+            self.assertRegex(text, r"state was backed up \d.* ago")
+            self.assertRegex(text, r"prod/up \(shared\) was backed up \d.* ago")
+            self.assertIn("prod/web/0 has no backup; its job has no", text)
+
+        browser = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
+        self.addCleanup(browser.close)
+        for page in ("/scheduler", "/scheduler/www-data/prod/web"):
+            browser.open(page, "Its job has no data.backup")
+            table = browser.find("table[aria-label='Off-site backups']").text
+            self.assertRegex(table, r"(?s)web/0.*no backup.*up \(shared\)\s.* ago")
+        self.assertFalse(violations(browser, axe_source()))
 
 
 if __name__ == "__main__":

@@ -30,7 +30,8 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
 /* Launches the task on the volume's agent. Returns NULL, or why it cannot start yet. */
 const char *copy_launch_sender(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                struct transfer_task task);
-/* For a shared directory: whether the offer, which may be NULL, has room for the task, and the launch on such an offer. */
+/* For a shared directory: whether the offer, which may be NULL, has room for the task, and the launch on such an
+ * offer. */
 bool copy_fits_offer(const struct sched *s, const struct operation *op, struct held_offer *o);
 void copy_launch_on(struct sched *s, struct operation *op, struct held_offer *o, struct transfer_task task);
 
