@@ -177,7 +177,7 @@ def find_status(machine: Machine, is_mesos: bool) -> calls.Status:
 
 def restore(local: Machine, repository: Repository, options: argparse.Namespace, directory: str) -> None:
     is_mesos = is_on_mesos(local)
-    schedulers = Cluster().servers() if is_mesos else [local]
+    schedulers = [local, *Cluster().servers()[1:]] if is_mesos else [local]
     status = find_status(local, is_mesos)
 
     found = {machine: [checks.programs(machine, {"restic": "restic"})] for machine in schedulers}
