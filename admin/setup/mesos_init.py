@@ -10,6 +10,7 @@ from .steps import Step, perform, say
 
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
          "private_data": "true"}
+ENVIRONMENTS = "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$"  # as on one server: admin/trial/scheduler.flags
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -44,6 +45,8 @@ def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
     own = settings.flags(here)
     if missing := {name: value for name, value in FLAGS.items() if name not in own and f"no_{name}" not in own}:
         yield settings.flags_step(here, missing)
+    if not cluster.setting("ALLOWED_JOB_ENVIRONMENTS"):
+        yield settings.step(here, SCHEDULER_SETTINGS, {"ALLOWED_JOB_ENVIRONMENTS": ENVIRONMENTS})
     yield settings.step(here, MESOS_SETTINGS, {"MASTER": master, "IP": ip})
 
     # This comes last, because a reboot can start the scheduler from here on.

@@ -9,7 +9,8 @@ from .mesos_cluster import SCHEDULER, Cluster, has_log
 from .paths import SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step
 
-# The flags that name a file or directory which the scheduler reads.
+# The flags that name a file or directory which the scheduler reads. A new one may also belong in file_flags of
+# admin/server/backup/state_copy.c.
 FILE_FLAGS = ("custom_executor_config", "framework_authentication_file", "kerberos_server_keytab",
               "mesos_master_http_authentication_file", "notify_config", "offsite_file", "secrets_dir", "shiro_ini_path",
               "tier_config", "tls_cert", "tls_key", "webhook_config")
@@ -31,16 +32,27 @@ def offsite_variables(machine: Machine) -> dict[str, str]:
     return {name: value.strip().strip("\"'") for name, value in lines}
 
 
-def flag_files(machine: Machine) -> list[str]:
+def arguments(machine: Machine) -> list[str]:
     own = settings.read(machine, SCHEDULER_SETTINGS)
-    words = f"{own.get('AURORA_FLAGS', '')} {own.get(settings.FLAGS, '')}".split()
-    return [word[1:] for word in words if word.startswith("@")]
+    return f"{own.get('AURORA_FLAGS', '')} {own.get(settings.FLAGS, '')}".split()
+
+
+def flag_files(machine: Machine) -> list[str]:
+    return [word[1:] for word in arguments(machine) if word.startswith("@")]
+
+
+def included_files(machine: Machine) -> list[str]:
+    """Those of -offsite_include, which may be repeated. A leader that lacks one makes no copy of its state."""
+    lines = [*arguments(machine), *(settings.decode(machine.read(path) or b"") for path in flag_files(machine))]
+    lists = [value for name, value in settings.FLAG.findall("\n".join(lines)) if name == "offsite_include"]
+    return [path.strip("\"' ") for value in lists for path in value.split(",")]
 
 
 def named_paths(machine: Machine) -> list[str]:
     flags = settings.flags(machine)
     paths = [credentials.configured_key(machine) or "", *flag_files(machine), *DIRECTORIES]
     paths += [flags.get(name, "").removeprefix("file:") for name in FILE_FLAGS]
+    paths += included_files(machine)
 
     in_unit = shlex.split(machine.run("systemctl", "show", "--value", "-p", "Environment", SCHEDULER))
     for variables in (settings.read(machine, SCHEDULER_SETTINGS), offsite_variables(machine),

@@ -34,6 +34,7 @@ class ChecksTest(unittest.TestCase):
         m.run(f"{NO_MASTER}; printf %s {shlex.quote(MASTER)} >mesos-master")
         self.assertIn("https://aurora1:8443/scheduler", m.run(INIT).stdout)
         self.assertIn("edge-aurora1", m.run("HOME=/root aurora token list").stdout)
+        m.run("""HOME=/root aurora job create www-data/pr-12/web - <<<'{"command": "true"}'""")
 
         m.run("echo 'echo --work_dir' >/usr/local/sbin/mesos-agent")
         self.assert_refused(m, "unshare -m sh -c 'mount -t tmpfs tmpfs /sys/fs/cgroup; aurora-setup add-agent aurora1'",

@@ -11,7 +11,8 @@ from pathlib import Path
 import test_docs
 from edges import web_job
 from engines import PROGRAM, root_file_system
-from setup_cluster import AGENTS, SERVERS, SetupCluster
+from restored_shop import Shop, serve_repository
+from setup_cluster import AGENTS, SERVERS, SetupCluster, lend
 
 PAGE = [command for where, block in test_docs.steps(test_docs.WITH_SETUP) if where for command in block]
 INIT, ADD_AGENTS, HELLO, ADD_SERVERS, LIST_REPLICAS, STOP, STATUS, START = (command.text for command in PAGE)
@@ -52,18 +53,20 @@ def dropping(port):
 
 NO_SSL = replaced("/usr/local/sbin/mesos-agent", "echo --work_dir")
 WRONG_CLOCK = replaced("/usr/bin/date", 'exec date.real -d "1 hour" "$@"')
-UNFIT_AGENTS = [
+# Each of these would hide other faults.
+UNUSABLE_AGENTS = [
     (hidden("/usr/local/sbin/mesos-agent"), "mesos-agent is not in PATH; install Mesos"),
-    (("mkdir /sys/fs/cgroup/unified", "rmdir /sys/fs/cgroup/unified"), "mixes cgroups.*unified_cgroup_hierarchy=1"),
-    (NO_SSL, "has no SSL support"),
-    (hidden("/usr/bin/docker"), "Install the package docker-cli"),
-    (listening(5051), "needs port 5051, which systemd"),
-    (WRONG_CLOCK, "its clock differs .* timedatectl"),
     (hidden("/etc/sudoers.d/ops"), "sudo must work on node2 without a password"),
     (hidden("/home/ops/.ssh/authorized_keys"), "`ssh node2` must work for ops"),
+    (edited("/etc/default/aurora-mesos", "$a IP=10.0.0.4"), "it has the address of node1"),
+]
+UNFIT_AGENTS = [
+    (("mkdir /sys/fs/cgroup/unified", "rmdir /sys/fs/cgroup/unified"), "mixes cgroups.*unified_cgroup_hierarchy=1"),
+    (hidden("/usr/bin/docker"), "Install the package docker-cli"),
+    (listening(5051), "needs port 5051, which systemd"),
+    (WRONG_CLOCK, "its clock differs .*timedatectl"),
     (edited("/etc/hosts", "/aurora1/d"), "does not resolve aurora1 to 10.0.0.1"),
     (edited("/etc/default/aurora-mesos", "$a SUBNET=10.0.0.0/16"), "Set another SUBNET"),
-    (edited("/etc/default/aurora-mesos", "$a IP=10.0.0.4"), "it has the address of node1"),
     (dropping(5051), "cannot reach 10.0.0.5 on port 5051"),
     (("/usr/share/aurora-mesos/make-bundles /etc/aurora-bundles", "rm -r /etc/aurora-bundles"), "another cluster's"),
 ]
@@ -126,14 +129,14 @@ class GuideTest(Growing):
         self.type(f"sudo aurora-setup add-agent --no-probe {node.name}")
 
     def test_2_task_ssh_enters_each_kind_of_container(self):
-        node = self.machines["node1"]
+        node = self.machines[self.guests[0]]
         self.add_image(node)
         node.run("sed -i /Welcome/d ~ops/.bashrc")
         common = {"command": f"({VIEW}) >$MESOS_SANDBOX/view; sleep 9999", "env": {"PLAIN": "it's\\n $a & b"}}
         sidecar = common | {"env": {"PLAIN": "beside"}, "secrets": {"SECRET": "db"}}
         for name, fields in {"plain": {}, "image": {"image": "shell"}, "docker": {"docker": {"image": "shell"}},
                              "group": {"image": "shell", "sidecars": {"side": sidecar}}}.items():
-            self.run_job(name, **common, **fields, secrets={"SECRET": "db"}, ports=["http"], where={"host": "node1"})
+            self.run_job(name, **common, **fields, secrets={"SECRET": "db"}, ports=["http"], where={"host": node.name})
             for option in ["--container", "--sidecar side"] if name == "group" else ["--container"]:
                 with self.subTest(name=name, option=option):
                     ssh = f"aurora task ssh {option} www-data/prod/{name}/0"
@@ -168,7 +171,8 @@ class InterruptionTest(Growing):
         self.set_up(INIT)
 
     def test_2_an_unfit_agent_keeps_all_unchanged(self):
-        for fault in UNFIT_AGENTS:
+        self.assert_refused(ADD_AGENTS, "node2", UNFIT_AGENTS)
+        for fault in UNUSABLE_AGENTS:
             with self.subTest(fault[1]):
                 self.assert_refused(ADD_AGENTS, "node2", [fault])
 
@@ -233,6 +237,10 @@ class AdoptionTest(Growing):
         with self.nothing_changes():
             self.type("sudo aurora-setup add-agent --no-probe node1")
         self.type("sudo aurora-setup add-agent --no-probe aurora1 node2")
+        lend(self.machines["node1"], "/usr/bin/rclone")
+        serve_repository(self.machines["node1"], "/mnt", "10.0.0.4")
+        self.type("ssh node1 sudo cat /srv/restic.env | grep RESTIC >restic.env")
+        self.type("sudo aurora-setup init --mesos --offsite restic.env")
 
         # One agent is down while the cluster grows, and joins later.
         self.machines["node2"].run("systemctl stop ssh aurora-mesos-agent")
@@ -240,10 +248,32 @@ class AdoptionTest(Growing):
         self.machines["node2"].run("systemctl start ssh")
         self.type("sudo aurora-setup add-agent --no-probe node2")
 
-        self.type("sudo aurora-setup init --mesos")
         self.assertRegex(self.type(LIST_REPLICAS), PAGE[4].shape())
         self.assertRegex(self.type("aurora agent list"), r"(?s)10\.0\.0\.1 .*10\.0\.0\.4 .*node2 ")
         self.assert_same_tasks(before)
+
+        self.type(STOP)
+        self.wait_for(STATUS, "RUNNING", "aurora2")
+        self.type("aurora_admin offsite_backup_now local", "aurora2")
+
+
+class RestoreTest(SetupCluster):
+    def test_1_three_commands_make_the_cluster(self):
+        for command in INIT, f"{ADD_AGENTS} --no-probe", ADD_SERVERS:
+            self.type(command)
+        self.assertRegex(self.type(LIST_REPLICAS), PAGE[4].shape())
+
+    def test_2_the_backup_of_one_server_is_restored_onto_it(self):
+        shop, first = Shop(self), self.machines["aurora1"]
+        shop.back_up_and_lose()
+        for machine in self.machines.values():
+            lend(machine, "/usr/lib/postgresql", "/usr/share/postgresql", "/usr/bin/rclone")
+        subprocess.run(["cp", "-r", f"{shop.directory}/.", f"/proc/{first.pid}/root/mnt"], check=True)
+        serve_repository(first, "/mnt", first.address)
+
+        print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))
+        shop.compare(first)
+        self.type("aurora_admin offsite_backup_now local", "aurora3")
 
 
 if __name__ == "__main__":

@@ -34,6 +34,7 @@ END
 systemctl daemon-reload
 """
 # Runs its arguments again and again, and kills each run with its children within the first step that no run has begun.
+# The steps of aurora2 and node1 are left alone: aurora3 and node2 have the same ones, when half of the work is done.
 INTERRUPTER = r"""
 import collections, os, random, re, signal, subprocess, sys, time
 begun = set()
@@ -45,7 +46,8 @@ while True:
         lines.append(line)
         text = line.removesuffix(" (already done)\n").strip()
         counts[text] += 1
-        if re.match(r"(aurora|node)\d: ", line) and "(already done)" not in line and (text, counts[text]) not in begun:
+        is_new = "(already done)" not in line and (text, counts[text]) not in begun
+        if is_new and re.match("(aurora[13]|node2): ", line):
             break
     else:
         print(*lines, sep="")
@@ -67,6 +69,12 @@ def lend_libraries(machine: Machine, *programs: Path) -> None:
     listing = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
     machine.run("\n".join(f"test -e {path} || ln -sf /host{Path(path).resolve()} /usr/lib/{Path(path).name}"
                           for path in set(re.findall(r"=> (/\S+)", listing))))
+
+
+def lend(machine: Machine, *paths: str) -> None:
+    """Links to programs of this machine, or to directories with some."""
+    lend_libraries(machine, *(p for path in map(Path, paths) for p in (path, *path.glob("*/bin/*"))))
+    machine.run("\n".join(f"ln -sfn /host{path} {path}" for path in paths))
 
 
 def install_mesos(machine: Machine) -> None:
