@@ -18,7 +18,8 @@ OF_THE_SETUP = re.compile(
     r"secrets_key_file|require_https|private_reads|public_dns|allow_fetched_docker_config|"
     r"allow_secrets_on_command_lines")
 # These may name an address or a path that the new machines lack, so the operator is told of them.
-OF_THE_MACHINES = re.compile(r"hostname|ip|allowed_hosts|trusted_(proxies|edges)|task_files_url|tls_.*|audit_log")
+OF_THE_MACHINES = re.compile(
+    r"hostname|ip|allowed_hosts|trusted_(proxies|edges)|task_files_url|tls_.*|audit_log|cni_network")
 # One server has these by default, and they would harm a larger cluster.
 OF_ONE_SERVER = ("max_leading_duration", "reconciliation_initial_delay", "mass_failure_max_tasks",
                  "initial_flapping_task_delay")
@@ -38,8 +39,8 @@ def old_text(state: State, path: str) -> str:
 
 def old_variable(state: State, path: str, name: str) -> str:
     """The file is not run, since it may read others that are gone."""
-    values: list[str] = re.findall(rf"(?m)^{name}=(.*)", old_text(state, path))
-    return values[-1].strip("\"' ") if values else ""
+    values: list[str] = re.findall(rf"""(?m)^[ \t]*(?:export +)?{name}=(".*?"|'.*?'|\S*)""", old_text(state, path))
+    return values[-1].strip("\"'") if values else ""
 
 
 def chosen_flags(state: State) -> dict[str, str]:

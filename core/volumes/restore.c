@@ -22,7 +22,7 @@ static struct str volume_name(const struct api_persistent_volume *v, struct aren
     return arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance);
 }
 
-/* A job that has ended does not count, since `check --probe` leaves some on each new cluster. */
+/* A job that has ended does not count: only its history is lost, and the operator may have tried the new cluster. */
 static bool find_live_job(const struct job *j, void *found)
 {
     bool is_live =

@@ -1,13 +1,20 @@
 """docs/recovery.md: after the loss of every machine, `aurora-setup restore` brings everything back."""
 import json
 import re
+import sys
 import unittest
 from pathlib import Path
 
+from cluster import Cluster
 from plain_server import PlainServer
 from restored_shop import DB, DB_PASSWORD, RESTIC_PASSWORD, UPLOADS, WEB, Shop, eventually, put
+from secured import job
 from tiers import extended
 from tree import ROOT
+
+sys.path.append(f"{ROOT}/admin")
+from setup import restore_copies, restore_settings
+from setup.machine import Failure
 
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
 RESTIC = "aurora-scheduler restic /srv/restic.env"
@@ -40,10 +47,45 @@ def shown(option: str) -> str:
     return "cd /srv; " + str(re.findall(rf"sudo (aurora-setup restore {option} ?restic.env)", page)[0])
 
 
-def statuses(server: PlainServer, job: str) -> list[str]:
-    url = f"127.0.0.1:8081/api/v1/getTasksWithoutConfigs?jobKeys={job}"
+def statuses(server: PlainServer, key: str) -> list[str]:
+    url = f"127.0.0.1:8081/api/v1/getTasksWithoutConfigs?jobKeys={key}"
     result = json.loads(eventually(server, f"curl -sfn '{url}'"))["result"]
     return [task["status"] for task in result["scheduleStatusResult"]["tasks"]]
+
+
+class RulesTest(unittest.TestCase):
+    def test_the_newest_state_with_jobs_of_one_cluster(self) -> None:
+        rows = [("newer", "09:30:00.123456789Z", "a", 1), ("older", "10:00:00+02:00", "a", 1),
+                ("empty", "11:00:00Z", "b", 0), ("other", "12:00:00Z", "c", 5)]
+        listing = [{"id": name, "time": f"2027-01-05T{time}",
+                    "tags": ["aurora=1", "item=state", f"cluster={cluster}", f"jobs={jobs}"]}
+                   for name, time, cluster, jobs in rows]
+        copies = restore_copies.parse_copies(json.dumps([*listing, {"id": "foreign"}]).encode())
+        self.assertEqual(restore_copies.choose_state(copies[:3], "").id, "newer")
+        self.assertEqual(restore_copies.choose_state(copies, "c").id, "other")
+        with self.assertRaisesRegex(Failure, "several clusters"):
+            restore_copies.choose_state(copies, "")
+
+    def test_the_flags_that_come_back(self) -> None:
+        own = {"acme_email": "a@b", "reconciliation_initial_delay": "5secs"}
+        flags = own | {"notify_config": "/etc/n", "hostname": "old", "zk_endpoints": "old:2181",
+                       "mass_failure_max_tasks": "0", "shiro_ini_path": "/run/aurora-scheduler/shiro.ini"}
+        settings = b"MESOS_LOCAL=true\r\nEXTRA_SCHEDULER_ARGS=-reconciliation_initial_delay=5secs\r\n"
+        files = {"files/etc/default/aurora-scheduler": settings, "flags/notify_config": b""}
+        state = restore_copies.State(b"", flags, files)
+        self.assertEqual(restore_settings.restored_flags(state, is_rehearsal=False),
+                         own | {"notify_config": "/var/lib/aurora/restored/flags/notify_config"})
+        self.assertEqual(restore_settings.restored_flags(state, is_rehearsal=True),
+                         {"reconciliation_initial_delay": "5secs"})
+
+    def test_a_job_that_is_created_at_the_last_moment_is_not_overwritten(self) -> None:
+        with Cluster(simulate=True) as c:
+            c.rpc("stageRecovery", backupId=c.rpc("performBackup")["result"]["writtenBackup"]["backupId"])
+            restore = {"copyId": "a", "cluster": "b"}
+            self.assertIn("awaited must have", str(c.rpc("relocateRecovery", restore=restore | {"awaited": ["x"]})))
+            self.assertEqual(c.rpc("relocateRecovery", restore=restore)["responseCode"], "OK")
+            c.rpc("createJob", description=job("late"))
+            self.assertIn("This cluster has jobs", str(c.rpc("commitRecovery")))
 
 
 class RestoreTest(unittest.TestCase):
@@ -82,7 +124,6 @@ class RestoreTest(unittest.TestCase):
         while (p := new.run(f"python3 /srv/interrupt.py {RESTORE}", check=False)).returncode:
             self.assertEqual(p.returncode, 99, new.run("cat /srv/seen").stdout + p.stdout)
         seen = new.run("cat /srv/seen").stdout
-        print(seen)
         for step in "old passwords", "the state", "the volume", "the shared directory", "-offsite_file":
             self.assertIn(step, seen)
         self.shop.compare(new)
@@ -111,7 +152,8 @@ class RestoreTest(unittest.TestCase):
 
         before, new = repository(), self.shop.new_server("new")
         untouched = new.run(SETTINGS).stdout
-        self.assertRegex(new.run(shown("--dry-run")).stdout, rf"(?s){NOTES}/0 +NO COPY.*would restore the volume {DB}/0")
+        preview = new.run(shown("--dry-run")).stdout
+        self.assertRegex(preview, rf"(?s){NOTES}/0 +NO COPY.*would restore the volume {DB}/0")
         self.assertEqual(new.run(SETTINGS).stdout, untouched)
         self.is_rejected(new, shown(""), "confirm with --yes")
         self.is_rejected(new, f"{RESTORE} --at 2001-01-01", "no copy of a state")
@@ -146,6 +188,32 @@ class RestoreTest(unittest.TestCase):
         self.shop.address(new, WEB)
         self.assertEqual(statuses(new, DB), ["PENDING"])
         new.run(f"{RESTORE} --at 2098-12-31")
+        self.shop.compare(new)
+
+    @extended
+    def test_a_move_with_stopped_jobs_an_old_host_and_own_users(self) -> None:
+        pinned = {"command": "echo >>data/starts; wc -l data/starts; sleep 9999", "data": {"size": "10 MB"},
+                  "update": {"watch": "1s"}, "where": {"host": "127.0.0.1"}}
+        self.shop.old.run(f"""set -e
+            aurora job run {NOTES} - <<<'{json.dumps(pinned)}'
+            aurora job stop {DB}
+            aurora volume backup --live {NOTES}/0
+            sed '1a ann = own-password' /run/aurora-scheduler/shiro.ini >/srv/users.ini
+            echo 'EXTRA_SCHEDULER_ARGS+=" -shiro_ini_path=file:/srv/users.ini"' >>/etc/default/aurora-scheduler
+            sed -i '$s/"$/ --attributes=host:other"/' /etc/default/aurora-local  # only the next server reads it
+            systemctl restart aurora-scheduler""")
+        as_ann = "curl -sSf -u ann:own-password 127.0.0.1:8081/leaderhealth 127.0.0.1:8081/api/v1/getRoleSummary"
+        eventually(self.shop.old, as_ann)
+        self.shop.back_up_and_lose()
+
+        new = self.shop.new_server("new")
+        self.fails(new, RESTORE, "no agent has room")
+        self.assertEqual(statuses(new, DB), [])
+        new.run(f"aurora job run --detach {NOTES} - <<<'{json.dumps(pinned | {'where': {'host': 'other'}})}'")
+        new.run(RESTORE)
+        eventually(new, as_ann)
+        eventually(new, f"aurora task logs {NOTES}/0 | grep '2 data/starts'")
+        new.run(f"aurora job start {DB}")
         self.shop.compare(new)
 
 

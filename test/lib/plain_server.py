@@ -1,4 +1,4 @@
-"""A machine for aurora-setup that is cheap to start: namespaces with the installed programs, and a stand-in for systemd.
+"""A cheap machine for aurora-setup: namespaces with the installed programs, and a stand-in for systemd.
 
 Its only network is its loopback. Its files vanish with it, except for one directory of this machine, which is its /mnt.
 """

@@ -99,7 +99,8 @@ class Shop:
     def __init__(self, test: unittest.TestCase) -> None:
         self.test = test
         self.directory = Path(test.enterContext(tempfile.TemporaryDirectory()))
-        subprocess.run(["tar", "-C", self.directory, "-xf", offsite.FORMAT_1, "config", "keys"], check=True)  # a fast key
+        # An empty repository with a weak key, with which restic starts quickly.
+        subprocess.run(["tar", "-C", self.directory, "-xf", offsite.FORMAT_1, "config", "keys"], check=True)
         self.old = self.new_server("old")
         self.old.run("""set -e
             install -Do aurora -m600 /dev/stdin /srv/secrets/www-data/$(printf 'long%.0s' {1..30}) <<<from-a-file
