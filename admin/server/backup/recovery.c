@@ -310,13 +310,15 @@ static void run_staged(struct recovery *r)
 }
 
 /* NULL unless the first turn commits a relocated backup, and must not. It is asked again while changes are barred. */
-static const char *relocation_obstacle(const struct recovery *r)
+static const char *relocation_obstacle(const struct recovery *r, enum api_response_code *ret_code)
 {
     if (r->head->kind != KIND_COMMIT || !r->staged.is_relocated) return NULL;
 
-    /* An older leader would start the tasks without their data. */
-    if (!sched_group_supports(r->c.sched, GROUP_FEATURES_0_7))
+    /* An older leader would start the tasks without their data. A member may only be restarting, so retry. */
+    if (!sched_group_supports(r->c.sched, GROUP_FEATURES_0_7)) {
+        *ret_code = API_RESPONSE_CODE_ERROR_TRANSIENT;
         return "A restore onto new machines needs release 0.7.0 or later on all schedulers.";
+    }
     return restore_obstacle(sched_store(r->c.sched), &r->head->arena).p;
 }
 
@@ -324,7 +326,7 @@ static const char *relocation_obstacle(const struct recovery *r)
 static const char *obstacle(const struct recovery *r, enum api_response_code *ret_code)
 {
     *ret_code = API_RESPONSE_CODE_ERROR;
-    const char *why = relocation_obstacle(r);
+    const char *why = relocation_obstacle(r, ret_code);
     if (why) return why;
     if (r->head->kind == KIND_COMMIT && !r->staged.store) return "No backup loaded.";
     if (r->head->kind == KIND_BACKUP && !snapshots_has_backups(r->c.snapshots)) return "Flag -backup_dir is not set.";
