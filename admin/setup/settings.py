@@ -41,7 +41,10 @@ def load(machine: Machine, path: str) -> str:
     content = machine.read(path)
     if content is None:
         raise Failure(f"{path} is missing on {machine.name}. Install Aurora's packages there.")
-    return decode(content).rstrip("\n") + "\n"
+    text = decode(content)
+    if "\r" in text:
+        raise Failure(f"{path} on {machine.name} has lines that end in CR. A shell needs LF.")
+    return text.rstrip("\n") + "\n"
 
 
 def evaluate(machine: Machine, path: str, text: str) -> dict[str, str]:

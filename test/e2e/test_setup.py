@@ -17,8 +17,8 @@ from tree import ROOT
 sys.path.insert(0, f"{ROOT}/admin")
 from setup import credentials, machine, settings  # noqa: E402
 
-OPTIONS = f"--email ops@example.com --acme-directory https://{OUTSIDE}:14000/dir --offsite /home/ops/restic.env"
-FILES = "/etc/aurora* /etc/default /etc/systemd/system /var/lib/aurora/*.* /home/ops"
+OPTIONS = f"--email ops@example.com --acme-directory https://{OUTSIDE}:14000/dir --offsite ~ops/restic.env"
+FILES = "/etc/aurora* /etc/default /etc/systemd/system /var/lib/aurora/*.* ~ops"
 # Answers on a port that it was not given, by TCP and UDP, on all addresses.
 LISTENER = """from socket import *
 tcp = create_server(("", 20000), family=AF_INET6, dualstack_ipv6=True)
@@ -202,6 +202,11 @@ class FilesTest(unittest.TestCase):
     def test_an_error_does_not_quote_the_file(self) -> None:
         self.path.write_text("PASSWORD=a (barley\n")
         with self.assertRaisesRegex(machine.Failure, "status 2: it is not a valid shell script$"):
+            settings.read(self.machine, str(self.path))
+
+    def test_lines_that_a_shell_would_miss(self) -> None:
+        self.path.write_bytes(b"# ours\rA=1\r")
+        with self.assertRaisesRegex(machine.Failure, "end in CR"):
             settings.read(self.machine, str(self.path))
 
     def test_half_an_input_is_not_written(self) -> None:
