@@ -501,7 +501,7 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, auro
 test-package: deb ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
 	+@$(SUBMAKE) dist
 	@$(PYTHON) test/package.py --build $(B)
-	@$(call install_missing,$(PKGS_TEST) user-mode-linux kmod)
+	@$(call install_missing,$(PKGS_TEST))
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
 version: ## print the version of what is built here
 	@echo $(VERSION)

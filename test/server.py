@@ -1,7 +1,8 @@
 """Types docs/one-server.md in a new Debian, with the packages in $BUILD, and then puts the server through its life.
 
-`make test-package` runs it, as root. The server is a guest with cgroups v2; with TEST_GUEST=no it is a faster machine
-of namespaces. Its network has only one other machine, which is the CA, the restic repository and the visitor.
+`make test-package` runs it, as root. The server's network has only one other machine, which is the CA, the restic
+repository and the visitor. With TEST_GUEST=yes the server has a kernel of its own, and so all limits of cgroups v2.
+That needs a linux.uml with NF_TABLES_INET, which Debian's lacks.
 """
 import json
 import os
@@ -65,7 +66,7 @@ class LifeTest(ServerTest):
         self.volume_copies: set[str] = set()
         machines = self.enterContext(Machines())
         self.outside = machines.add("outside", OUTSIDE)
-        if os.environ.get("TEST_GUEST") == "no":
+        if os.environ.get("TEST_GUEST") != "yes":
             self.server = machines.add("server", SERVER, debian())
         else:
             self.server = add_guest(machines, "server", SERVER, debian())

@@ -35,7 +35,7 @@ SATISFY = "DEBIAN_FRONTEND=noninteractive apt-get satisfy -qy --no-install-recom
 CUSTOMIZE = r"""
 useradd -m -s /bin/bash ops
 echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
-runuser -u ops -- sh -ec 'cd /home/ops; mkdir -m 700 .ssh; ssh-keygen -qt ed25519 -N "" -f .ssh/id_ed25519
+runuser -u ops -- sh -ec 'cd ~ops; mkdir -m 700 .ssh; ssh-keygen -qt ed25519 -N "" -f .ssh/id_ed25519
     cp .ssh/id_ed25519.pub .ssh/authorized_keys'
 echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/etc/ssh/ssh_known_hosts
 printf '127.0.0.1 localhost\n::1 localhost\n' >/etc/hosts

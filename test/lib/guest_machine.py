@@ -16,7 +16,7 @@ from machines import ENVIRONMENT, Machine, Machines, lasting_boot
 
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
 MEMORY = "4G"
-DISK = "8G"
+DISK = "32G"  # sparse
 COMMAND_S = 300
 
 # Runs the files 0.sh, 1.sh, ... of its working directory, which it keeps when the guest changes its root.
