@@ -153,6 +153,36 @@ static void the_plan_says_why_nothing_moves(void **state)
     expect_no_move(m, "no other agent");
 }
 
+/* With more instances than agents, uneven racks, a full agent, or a constraint that keeps an agent empty. */
+static void a_second_run_moves_nothing(void **state)
+{
+    (void)state;
+    const char *rules[] = { NULL, METADATA("placement", "SPREAD_RACKS"),
+                            ",'constraints':[{'name':'rack','constraint':{'value':{'values':['r0']}}}]" };
+    for (int i = 0; i < 3 * 6; i++) {
+        struct small_cluster *m = WEB(CLUSTER(8, 1, 8), 2 + i / 3, .more = rules[i % 3]);
+        begin(m);
+        small_run(m, 5 * MINUTE);
+        assert_int_equal(newest(m)->state, API_RESTART_STATE_COMPLETED);
+        least_available = n_wanted;
+        expect_no_move(m, "");
+    }
+}
+
+static void drains_of_two_agents_stop_one_instance_at_a_time(void **state)
+{
+    (void)state;
+    struct small_cluster *m = WEB(CLUSTER(4, 4, 4), 2);
+    begin(m);
+    expect_end(m, API_RESTART_STATE_COMPLETED, 1, "1 1 0");
+    small_drain(m, "'host-a0'", false);
+    small_drain(m, "'host-a1'", false);
+    small_run(m, 2 * MINUTE);
+    assert_string_equal(small_spread(m, "web"), "0 0 2");
+    assert_int_equal(least_available, 1);
+    small_cluster_free(m);
+}
+
 static void it_never_preempts(void **state)
 {
     (void)state;
@@ -306,6 +336,8 @@ int main(void)
         cmocka_unit_test(the_successor_starts_on_the_target),
         cmocka_unit_test(the_extra_leaves_the_target_to_the_instance),
         cmocka_unit_test(the_plan_says_why_nothing_moves),
+        cmocka_unit_test(a_second_run_moves_nothing),
+        cmocka_unit_test(drains_of_two_agents_stop_one_instance_at_a_time),
         cmocka_unit_test(it_never_preempts),
         cmocka_unit_test(previews_count_an_offer_that_has_just_been_declined),
         cmocka_unit_test(a_new_leader_continues_at_any_moment),
