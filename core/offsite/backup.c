@@ -108,8 +108,21 @@ static struct str find_obstacle_to_schedule(struct sched *s, const struct item *
     return find_obstacle(s, it, it->policy.mode);
 }
 
+static bool last_run_has_failed(const struct item *it)
+{
+    const struct api_stored_run *run = it->runs && !run_in_progress(it->runs) ? run_last_completed(it->runs) : NULL;
+    return run && state_after_run(run->outcome) != API_JOB_STATE_SUCCEEDED;
+}
+
 static int64_t review_request(struct sched *s, struct item *it)
 {
+    /* Half a dump must not become the newest copy, which a restore takes. */
+    if (it->stored.request == it->policy.mode && last_run_has_failed(it)) {
+        it->stored.has_request = false;
+        note_failure(s, it, STR("its last run did not succeed; 'aurora volume backup --live' copies its files anyway"));
+        return NEVER;
+    }
+
     /* A user waits, so it goes before all that is scheduled. */
     struct str obstacle = find_obstacle(s, it, it->stored.request);
     if (!obstacle.p) return 0;

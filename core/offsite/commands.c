@@ -173,6 +173,15 @@ static struct lane *find_restore_lane(struct command *c)
     return NULL;
 }
 
+/* The copy may be the cause of a failure, so the newest one is verified now. */
+static void on_restored(struct sched *s, struct lane *lane, const struct offsite_result *result)
+{
+    struct item it;
+    if (!result->error.p || !offsite_find_item(s, lane->work->item, &it) || it.api->verify_error.p) return;
+    it.stored.verify_attempt_ms = 0;
+    offsite_save_item(s, &it);
+}
+
 void cmd_restore_volume(struct command *c)
 {
     const struct api_restore_volume_args *args = c->args;
@@ -199,7 +208,7 @@ void cmd_restore_volume(struct command *c)
     /* Permissions are checked for the source. The item names the file in the copy, so another item's copy fails. */
     struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
-    lane_start(c->s, lane, work, 0, NULL);
+    lane_start(c->s, lane, work, 0, on_restored);
 }
 
 /* ---------------- listVolumes ---------------- */

@@ -77,7 +77,7 @@ void lanes_take_result(struct sched *s, const struct offsite_result *result)
     if (result->error.p && lane->work->transfer_id.p) transfer_abort(s, lane->work->transfer_id, explained.error.p);
 
     arena_join(&s->step.scratch, &lane->arena);
-    if (lane->on_result) lane->on_result(s, lane, &explained);
+    lane->on_result(s, lane, &explained);
     if (lane->work->id == result->id) lane->work = NULL;
     offsite_sweep_soon(s);
 }

@@ -107,7 +107,7 @@ static enum status await_backup(void)
     }
     arena_join(&client.arena, &a);
     if (st) return st;
-    if (!item) return fail(STATUS_FAILED, "The data was deleted during its backup.");
+    if (!item) return fail(STATUS_FAILED, "The data has been deleted, so it was not copied.");
 
     if (client.json) print_json(&api_offsite_item_desc, item);
     st = print_outcome(watch.cluster, item);
@@ -197,7 +197,7 @@ static enum status list_copies(void)
     else if (all.n_copies)
         print_copies(&all);
     else
-        say("There is no off-site copy.");
+        say("There is no off-site copy.%s", watch.is_shared ? "" : " For a shared directory, add --shared.");
     return STATUS_OK;
 }
 
@@ -272,7 +272,8 @@ static enum status restore(void)
 
     const struct api_offsite_copy *copy = choose_copy(&all);
     if (!copy)
-        return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups'.", target_name(&source));
+        return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups%s'.", target_name(&source),
+                    watch.is_shared ? " --shared" : "");
     say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(&source),
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
     if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");

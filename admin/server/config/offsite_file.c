@@ -69,12 +69,17 @@ const char *offsite_file_read(const char *path, struct offsite_file *ret, struct
     return problem;
 }
 
-static void mask_value(struct str text, struct str secret)
+/* The mask does not show the secret's length. */
+static struct str mask_value(struct str text, struct str secret, struct arena *a)
 {
-    const char *end = text.p + text.n;
-    for (char *at = (char *)text.p; secret.n && (at = memmem(at, (size_t)(end - at), secret.p, secret.n));
-         at += secret.n)
-        memset(at, '*', secret.n);
+    struct buf out = { 0 };
+    const char *rest = text.p, *end = text.p + text.n;
+    for (const char *at; secret.n && (at = memmem(rest, (size_t)(end - rest), secret.p, secret.n));
+         rest = at + secret.n)
+        buf_addf(&out, "%.*s***", (int)(at - rest), rest);
+    text = arena_strf(a, "%s%s", buf_cstr(&out), rest);
+    buf_release(&out);
+    return text;
 }
 
 struct str offsite_file_mask(const struct offsite_file *f, struct str text, struct arena *a)
@@ -83,13 +88,14 @@ struct str offsite_file_mask(const struct offsite_file *f, struct str text, stru
     struct str password = f->login;
     text = arena_str(a, text);
     if (password.n) (void)str_cut(&password, ':');
-    mask_value(text, password);
 
-    /* Go's error about a URL quotes a password with a slash only up to there. */
-    if (password.n) mask_value(text, (struct str){ password.p, (uint32_t)strcspn(password.p, "/?#@") });
+    /* Go's error about an invalid URL may quote any part of the password. */
+    if (password.n && text.n && (strstr(text.p, "parse \"") || strcspn(password.p, "/?#") < password.n))
+        return arena_str(a, STR("RESTIC_REPOSITORY is not a valid URL; percent-encode the symbols in its password"));
+    text = mask_value(text, password, a);
 
     for (const struct env_variable *v = f->variables.v; v < f->variables.v + f->variables.n; v++)
         for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
-            if (memmem(v->name.p, v->name.n, words[i], strlen(words[i]))) mask_value(text, v->value);
+            if (memmem(v->name.p, v->name.n, words[i], strlen(words[i]))) text = mask_value(text, v->value, a);
     return text;
 }

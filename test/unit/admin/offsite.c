@@ -1,4 +1,5 @@
 /* The list of restic's snapshots, and the input of a child. test/e2e/test_offsite.py runs restic itself. */
+#include "admin/server/config/offsite_file.h"
 #include "admin/server/offsite/layout.h"
 #include "admin/server/process/child.h"
 
@@ -51,10 +52,21 @@ static void closing_the_input_does_not_end_it(void **state)
     }
 }
 
+static void errors_show_no_part_of_a_password(void **state)
+{
+    (void)state;
+    struct arena a = { 0 };
+    struct offsite_file f = { .login = STR("u:a@long%SECRET") };
+    assert_string_equal(offsite_file_mask(&f, STR("unable: u:a@long%SECRET@host"), &a).p, "unable: u:***@host");
+    assert_null(strstr(offsite_file_mask(&f, STR("parse \"x\": invalid URL escape \"%SE\""), &a).p, "%SE"));
+    arena_release(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(copies_of_format_1_are_sorted_across_zones),
+        cmocka_unit_test(errors_show_no_part_of_a_password),
         cmocka_unit_test(closing_the_input_does_not_end_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

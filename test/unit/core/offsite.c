@@ -410,6 +410,37 @@ static void a_copy_follows_each_successful_run(void **state)
     assert_no_problem();
 }
 
+static void a_request_does_not_copy_what_a_failed_run_has_left(void **state)
+{
+    (void)state;
+    deploy("true", ",'cron':'0 3 * * *'");
+    nights(1);
+    assert_says(call("backupOffsite", "{}"), "OK");
+    pass(MINUTE);
+    end_process(instance(), RIG_FAILED);
+    pass(2 * MINUTE);
+    assert_int_equal(w.n_copies, 0);
+    assert_says(failure(), "last run did not succeed");
+    assert_false(volumes()->offsite->pending);
+
+    assert_says(call("backupVolume", "{" DB ",'instance':0,'live':true}"), "OK");
+    pass(2 * MINUTE);
+    assert_int_equal(w.n_copies, 1);
+}
+
+static void a_failed_restore_has_the_copy_verified(void **state)
+{
+    (void)state;
+    deploy(RUNNING, "");
+    nights(1);
+    assert_no_problem();
+    w.behavior[OFFSITE_VERIFY] = FAILS;
+    assert_says(call("restoreVolume", TEXT("{" DB ",'instance':0,'stop':true,'copyId':'%s'}", w.copies[0].id.p)), "OK");
+    assert_says(call("abortVolumeTransfer", "{" DB ",'instance':0}"), "OK");
+    pass(2 * MINUTE);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_FAILING), "cannot be read back");
+}
+
 static void a_stop_waits_for_an_update_but_not_until_noon(void **state)
 {
     (void)state;
@@ -731,6 +762,8 @@ int main(void)
         TEST(the_state_goes_first_and_hourly),
         TEST(a_copy_follows_each_successful_run),
         TEST(a_stop_waits_for_an_update_but_not_until_noon),
+        TEST(a_request_does_not_copy_what_a_failed_run_has_left),
+        TEST(a_failed_restore_has_the_copy_verified),
         TEST(a_drained_agent_is_left_alone),
         TEST(a_stop_waits_for_a_migration),
         TEST(a_clock_that_was_ahead_suspends_nothing),
