@@ -19,7 +19,7 @@ from setup.machine import Failure
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
 RESTIC = "aurora-scheduler restic /srv/restic.env"
 NOTES = "www-data/production/notes"
-SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} /root/.netrc -type f -exec md5sum {} + | sort"
+SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.netrc -type f -exec md5sum {} + | sort"
 # Runs a command, and kills it with its children in the first step that /srv/seen lacks. The steps that take long are
 # killed several times, each time later.
 INTERRUPT = """

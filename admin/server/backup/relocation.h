@@ -1,7 +1,7 @@
 /* Turns a loaded backup into the first state of a cluster on new machines.
  *
- * Nothing that names an old machine is left: no host, edge, operation or task. So a new machine may have an old
- * name, and a rehearsal never contacts the original cluster. Each instance gets a pending task, which waits for its data
+ * Nothing that names an old machine is left: no host, edge, operation or task. So a new machine may have an old name,
+ * and a rehearsal never contacts the original cluster. Each instance gets a pending task, which waits for its data
  * (core/volumes/restore.h).
  *
  * It visits the whole backup, so it belongs in libuv's pool. */

@@ -1,6 +1,6 @@
 /* A backup that is loaded to be restored, separate from the scheduler's state, and the methods that show and change it:
- * listBackups, downloadBackup, stageRecovery, queryRecovery, compareRecovery, deleteRecoveryTasks, relocateRecovery, unloadRecovery. They
- * block on files and on large stores, so they run in libuv's pool, one at a time. */
+ * listBackups, downloadBackup, stageRecovery, queryRecovery, compareRecovery, deleteRecoveryTasks, relocateRecovery,
+ * unloadRecovery. They block on files and on large stores, so they run in libuv's pool, one at a time. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 #define AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 
