@@ -57,7 +57,7 @@ WRONG_CLOCK = replaced("/usr/bin/date", 'exec date.real -d "1 hour" "$@"')
 UNUSABLE_AGENTS = [
     (hidden("/usr/local/sbin/mesos-agent"), "mesos-agent is not in PATH; install Mesos"),
     (hidden("/etc/sudoers.d/ops"), "sudo must work on node2 without a password"),
-    (hidden("/home/ops/.ssh/authorized_keys"), "`ssh node2` must work for ops"),
+    (hidden("~ops/.ssh/authorized_keys"), "`ssh node2` must work for ops"),
     (edited("/etc/default/aurora-mesos", "$a IP=10.0.0.4"), "it has the address of node1"),
 ]
 UNFIT_AGENTS = [
@@ -186,7 +186,7 @@ class InterruptionTest(Growing):
 
     def test_4_an_unfit_server_keeps_all_unchanged(self):
         self.assert_refused(ADD_SERVERS, "aurora3", UNFIT_SERVERS)
-        self.assert_refused(ADD_SERVERS, "node1", [(hidden("/home/ops/.ssh/authorized_keys"), "--without node1")])
+        self.assert_refused(ADD_SERVERS, "node1", [(hidden("~ops/.ssh/authorized_keys"), "--without node1")])
         self.assertIn("name two or four", self.type("sudo aurora-setup add-servers aurora2", status=1))
 
     def test_5_add_servers_while_the_site_is_used(self):
@@ -249,7 +249,8 @@ class AdoptionTest(Growing):
         self.type("sudo aurora-setup add-agent --no-probe node2")
 
         self.assertRegex(self.type(LIST_REPLICAS), PAGE[4].shape())
-        self.assertRegex(self.type("aurora agent list"), r"(?s)10\.0\.0\.1 .*10\.0\.0\.4 .*node2 ")
+        agents = re.findall(r"(\S+) +ACTIVE", self.type("aurora agent list"))
+        self.assertCountEqual(agents, ["10.0.0.1", "10.0.0.4", "node2"])
         self.assert_same_tasks(before)
 
         self.type(STOP)
@@ -268,7 +269,7 @@ class RestoreTest(SetupCluster):
         shop.back_up_and_lose()
         for machine in self.machines.values():
             lend(machine, "/usr/lib/postgresql", "/usr/share/postgresql", "/usr/bin/rclone")
-        subprocess.run(["cp", "-r", f"{shop.directory}/.", f"/proc/{first.pid}/root/mnt"], check=True)
+        subprocess.run(["cp", "-r", f"{shop.directory}/.", Path(f"/proc/{first.pid}", "root", "mnt")], check=True)
         serve_repository(first, "/mnt", first.address)
 
         print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))

@@ -84,7 +84,7 @@ def install_mesos(machine: Machine) -> None:
 
 
 def as_ops(command: str) -> str:
-    become = "setpriv --reuid=ops --regid=ops --init-groups env -C /home/ops HOME=/home/ops"
+    become = "setpriv --reuid=ops --regid=ops --init-groups env -C ~ops HOME=~ops"
     return f"{become} bash -c {shlex.quote(command)}"
 
 

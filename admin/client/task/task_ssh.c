@@ -36,7 +36,8 @@ static const struct option ssh_options[] = {
     VALUE("sidecar", 0, "NAME", parse_text, &o.sidecar, "enter the container of this sidecar"),
     VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
           "forward a local port to the task's named port; may be repeated"),
-    VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file; -: standard output"),
+    VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file,
+          "write the process id of ssh into this file; -: standard output"),
     OPTIONS_END,
 };
 
