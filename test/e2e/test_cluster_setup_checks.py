@@ -31,7 +31,7 @@ class ChecksTest(unittest.TestCase):
         self.assert_refused(m, "aurora-setup add-agent aurora1", "begin with `aurora-setup init --mesos`")
         self.assert_refused(m, f"{INIT}1", "install Mesos", "its addresses are 10.0.0.1.")
 
-        m.run(f"{NO_MASTER}; printf %s {shlex.quote(MASTER)} >mesos-master")
+        m.run(f"{NO_MASTER}; printf %s {shlex.quote(MASTER)} >mesos-master; cp mesos-agent mesos-executor")
         self.assertIn("https://aurora1:8443/scheduler", m.run(INIT).stdout)
         self.assertIn("edge-aurora1", m.run("HOME=/root aurora token list").stdout)
         m.run("""HOME=/root aurora job create www-data/pr-12/web - <<<'{"command": "true"}'""")

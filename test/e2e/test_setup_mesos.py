@@ -132,7 +132,7 @@ class GuideTest(Growing):
         node = self.machines[self.guests[0]]
         self.add_image(node)
         node.run("sed -i /Welcome/d ~ops/.bashrc")
-        common = {"command": f"({VIEW}) >$MESOS_SANDBOX/view; sleep 9999", "env": {"PLAIN": "it's\\n $a & b"}}
+        common = {"command": f"({VIEW}) >$MESOS_SANDBOX/view; sleep 9999", "env": {"PLAIN": "it's\n $a & b"}}
         sidecar = common | {"env": {"PLAIN": "beside"}, "secrets": {"SECRET": "db"}}
         for name, fields in {"plain": {}, "image": {"image": "shell"}, "docker": {"docker": {"image": "shell"}},
                              "group": {"image": "shell", "sidecars": {"side": sidecar}}}.items():
