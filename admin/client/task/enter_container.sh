@@ -70,7 +70,7 @@ enter_process() {
     # The variables travel as the value of a single one: on a command line, other users could read the secrets.
     for key in $(compgen -e); do [[ $key == TERM ]] || export -n "${key?}"; done
     AURORA_VARIABLES=$(print_variables) exec "$setpriv" --no-new-privs --regid="$gid" "$groups" \
-        "$nsenter" --target="$pid" --mount --uts --ipc --net --pid --root --wd --setuid="$uid" \
+        "$nsenter" --target="$pid" --mount --uts --ipc --net --pid --cgroup --root --wd --setuid="$uid" \
         /bin/sh -c "eval \"\$AURORA_VARIABLES\"; unset AURORA_VARIABLES; $script"
 }
 
