@@ -103,7 +103,8 @@ static void put_content(struct writer *w, int fd, const char *path, int64_t left
 {
     char chunk[CHUNK_BYTES];
     while (left && !w->err) {
-        ssize_t n = read(fd, chunk, left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES);
+        ssize_t n = read(fd, chunk, sizeof(chunk));
+        if (n > left) n = left; /* the file has grown */
         if (n <= 0) {
             fail(w, "read", path, n ? errno : ENODATA);
             return;
