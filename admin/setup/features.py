@@ -4,8 +4,8 @@ import json
 import re
 from collections.abc import Callable, Iterator
 
-from . import checks, client, settings
-from .machine import Machine, bash, text_of
+from . import checks, client, restore_calls, settings
+from .machine import Failure, Machine, bash, text_of
 from .paths import HTTP_PORT, HTTPS_PORT, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, file_step, say
 
@@ -67,7 +67,16 @@ def offsite_problems(machine: Machine, content: bytes) -> Iterator[str]:
     yield f"correct the file of --offsite: {without_login or 'its repository does not respond'}"
 
 
+def is_rehearsal(machine: Machine) -> bool:
+    try:
+        return bool(restore_calls.status(machine).restore.get("rehearsal"))
+    except Failure:
+        return False  # a new machine has no scheduler to ask
+
+
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
+    if (options.email or options.offsite is not None) and is_rehearsal(machine):
+        yield "this is a rehearsal, which takes neither --email nor --offsite. Restore onto a new machine."
     if options.email:
         yield from checks.programs(machine, {"lego": "lego"})
     elif options.acme_directory and "acme_email" not in settings.flags(machine):

@@ -1,6 +1,8 @@
 """Chooses what a restore brings back, and shows it."""
 import argparse
 import json
+import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
@@ -79,6 +81,23 @@ def title(name: str) -> str:
     return f"shared directory {name}" if is_directory(name) else f"volume {name}"
 
 
+def account_advice(data: Iterable[str], old_passwd: str, new_passwd: str) -> Iterator[str]:
+    """Files keep their numeric owners, so a role with data needs the id that it had."""
+    old, new = (dict(re.findall(r"(?m)^([^:\n]+):[^:\n]*:(\d+):", text)) for text in (old_passwd, new_passwd))
+    for role in sorted({name.partition("/")[0] for name in data} & old.keys()):
+        if new.get(role) == old[role]:
+            continue
+        command = "usermod" if role in new else "useradd -r -s /usr/sbin/nologin"
+        yield (f"WARNING: the files of {role} belong to user id {old[role]}. Where its commands run, type: "
+               f"sudo {command} -u {old[role]} {role}")
+
+
+def show_accounts(machine: Machine, plan: Plan) -> None:
+    old_passwd = restore_settings.old_text(plan.state, "/etc/passwd")
+    for line in account_advice(plan.data, old_passwd, machine.run("getent", "passwd")):
+        say(line)
+
+
 def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
     parts: dict[str, Copy | None] = {"state (already restored)" if plan.is_resumed else "state and settings": plan.copy}
     parts |= {title(name): copy for name, copy in plan.data.items()}
@@ -89,6 +108,7 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
         say(f"{part:{width}}  " + (f"{copy.time:%F %T %z}  {age(copy.time)}" if copy else "NO COPY"))
     say()
 
+    show_accounts(machine, plan)
     if None in plan.data.values():
         say("Tasks whose data has no copy will wait until you import it or give it up.")
     if plan.is_resumed:

@@ -13,7 +13,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import restore_copies, restore_settings
+from setup import restore_copies, restore_plan, restore_settings
 from setup.machine import Failure
 
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
@@ -65,6 +65,12 @@ class RulesTest(unittest.TestCase):
         self.assertEqual(restore_copies.choose_state(copies, "c").id, "other")
         with self.assertRaisesRegex(Failure, "several clusters"):
             restore_copies.choose_state(copies, "")
+
+    def test_roles_with_data_need_their_old_ids(self) -> None:
+        data = [f"{role}/prod/db/0" for role in ("gone", "moved", "same", "image")]
+        old, new = "gone:x:995:1\nmoved:x:7:1\nsame:x:8:1\nidle:x:9:1", "moved:x:70:1\nsame:x:8:1"
+        self.assertEqual([line.partition("sudo ")[2] for line in restore_plan.account_advice(data, old, new)],
+                         ["useradd -r -s /usr/sbin/nologin -u 995 gone", "usermod -u 7 moved"])
 
     def test_the_flags_that_come_back(self) -> None:
         own = {"acme_email": "a@b", "reconciliation_initial_delay": "5secs"}
@@ -162,6 +168,8 @@ class RestoreTest(unittest.TestCase):
         self.fails(new, f"{shown('--rehearse')} --yes", f"volume {NOTES}/0: it has no copy")
         self.shop.compare(new)
         self.is_rejected(new, RESTORE, "this is a rehearsal")
+        self.is_rejected(new, "aurora-setup init --offsite /srv/restic.env", "this is a rehearsal")
+        self.assertIn("www-data:", new.run("cat /var/lib/aurora/restored/files/etc/passwd").stdout)
         self.assertEqual(new.run("grep -rl RESTIC_PASSWORD /etc/default /var/lib/aurora /run", check=False).stdout, "")
 
         # Not even with the keys does it write.
