@@ -70,7 +70,8 @@ class LifeTest(ServerTest):
             self.server = machines.add("server", SERVER, debian())
         else:
             self.server = add_guest(machines, "server", SERVER, debian())
-        self.server.run(f"cp /host{BUILD}/aurora-*.deb ~ops; echo 'APT::Get::Assume-Yes 1;' >/etc/apt/apt.conf.d/yes")
+        self.server.run(f"cp /host{BUILD}/aurora-*.deb ~ops; rm -f ~ops/*-dbgsym_*")
+        self.server.run("echo 'APT::Get::Assume-Yes 1;' >/etc/apt/apt.conf.d/yes")
         self.serve_restic()
         self.serve_acme()
 
@@ -143,7 +144,7 @@ class LifeTest(ServerTest):
                 self.assertEqual(self.running("shop"), tasks)
 
     def upgrade(self) -> None:
-        for deb in BUILD.glob("aurora-*.deb"):
+        for deb in set(BUILD.glob("aurora-*.deb")) - set(BUILD.glob("*-dbgsym_*")):
             with_version(str(deb), "9999", f"{self.dir}/{deb.name}")
         before = self.running("shop"), self.pids()
         self.type(f"sudo sh -c 'apt install /host{self.dir}/*.deb'")
