@@ -96,12 +96,15 @@ static void list_directories(struct command *c, struct str role, const struct ap
     uint32_t n_all = store_record_count(store, API_RECORD_KIND_SHARED_DIRECTORY);
     const struct api_task_config *task = job && n_all ? volumes_last_config(store, job) : NULL;
     const struct launch_plan *plan = task ? launch_plan_make(task, c->a) : NULL;
-    for (const struct api_shared_directory *d = NULL; (d = directory_next(store, d));) {
-        if (role.p && !str_eq(role, d->key->role)) continue;
+
+    /* A list makes no path of a name, so it saves the costly checks of directory_next(). */
+    const struct api_feature_record *record = NULL;
+    while ((record = store_next_record(store, API_RECORD_KIND_SHARED_DIRECTORY, record))) {
+        const struct api_shared_directory *d = record->shared_directory;
+        if (!d || !d->key || (role.p && !str_eq(role, d->key->role))) continue;
         if (job && !job_key_eq(job, d->key) && !(plan && storage_is_mounted(plan, d->key))) continue;
         if (!r->has_directories) THRIFT_SET(r, directories, ARENA_ARRAY(c->a, struct api_shared_directory, n_all));
-        const struct api_shared_directory *copy = thrift_clone(&api_shared_directory_desc, d, c->a);
-        r->directories[r->n_directories++] = *copy;
+        r->directories[r->n_directories++] = *d;
     }
 }
 
@@ -125,7 +128,7 @@ void cmd_list_volumes(struct command *c)
     struct api_volumes_result *r = ARENA_NEW(c->a, struct api_volumes_result);
     THRIFT_SET(r, volumes, ARENA_ARRAY(c->a, struct api_persistent_volume, n));
     list_directories(c, role, args->job, r);
-    if (n) (void)step_image(&c->s->step, 0);
+    if (n || r->n_directories) (void)step_image(&c->s->step, 0);
     for (v = first; v; v = store_next_volume(store, index, v)) {
         if (!is_listed(v, args->job)) continue;
         struct api_persistent_volume *shown = &r->volumes[r->n_volumes++];
@@ -141,7 +144,7 @@ void cmd_list_volumes(struct command *c)
     }
     transfers_list(c->s, role, args->job, r, c->a);
     command_result(c)->volumes_result = r;
-    if (n > LIMIT_READ_ROWS) read_is_large(c, 0);
+    if (n + r->n_directories > LIMIT_READ_ROWS) read_is_large(c, 0);
     read_complete(c, sort_volumes, r, false);
 }
 

@@ -220,11 +220,11 @@ static struct api_offsite_item show_item(struct command *c, const struct api_job
     if (!r || !r->offsite_item || !r->offsite_item->item) return offsite_blank_item(job, instance, c->a);
 
     /* The store has 0 for an unset number. */
-    struct api_offsite_item *item = thrift_clone(&api_offsite_item_desc, r->offsite_item->item, c->a);
-    item->has_instance = item->kind == API_OFFSITE_KIND_VOLUME;
-    item->has_copied_ms = item->has_bytes = item->copy_id.p != NULL;
-    item->has_verified_ms = item->verified_ms != 0;
-    return *item;
+    struct api_offsite_item item = *r->offsite_item->item;
+    item.has_instance = item.kind == API_OFFSITE_KIND_VOLUME;
+    item.has_copied_ms = item.has_bytes = item.copy_id.p != NULL;
+    item.has_verified_ms = item.verified_ms != 0;
+    return item;
 }
 
 void cmd_list_volumes_with_copies(struct command *c)
@@ -238,6 +238,9 @@ void cmd_list_volumes_with_copies(struct command *c)
     status->cluster_id = arena_str(c->a, repository->cluster_id);
     THRIFT_SET(status, read_only, offsite_mode(c->s) == OFFSITE_READ_ONLY);
     THRIFT_SET(status, items, ARENA_ARRAY(c->a, struct api_offsite_item, 1 + r->n_volumes + r->n_directories));
+
+    /* The copies are shallow, so an image must keep the records. */
+    (void)step_image(&c->s->step, 0);
 
     /* The state is the last that backupOffsite copies. */
     status->items[status->n_items++] = show_item(c, NULL, 0);

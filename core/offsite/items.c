@@ -51,7 +51,9 @@ void offsite_save_item(struct sched *s, struct item *it)
 struct str offsite_key(const struct api_job_key *job, int32_t instance, struct arena *a)
 {
     if (!job) return STATE_KEY;
-    if (instance == SHARED_DIRECTORY) return arena_strf(a, "directory/%s", job_key_text(job, a).p);
+    if (instance == SHARED_DIRECTORY)
+        return arena_strf(a, "directory/%.*s/%.*s/%.*s", STR_ARG(job->role), STR_ARG(job->environment),
+                          STR_ARG(job->name));
     return arena_strf(a, "volume/%s/%d", job_key_text(job, a).p, instance);
 }
 
