@@ -7,6 +7,8 @@
 #include "core/volumes/directories.h"
 #include "core/volumes/restore.h"
 
+#include <stdio.h>
+
 /* Directories follow the usual time of databases, so that the files that rows refer to are in the copy. */
 #define DIRECTORY_CRON "30 3 * * *"
 #define STATE_CRON "0 * * * *"
@@ -51,10 +53,15 @@ void offsite_save_item(struct sched *s, struct item *it)
 struct str offsite_key(const struct api_job_key *job, int32_t instance, struct arena *a)
 {
     if (!job) return STATE_KEY;
+
+    /* A list needs thousands of keys in one step, so this avoids the heap. */
+    char text[3 * LIMIT_IDENTIFIER_BYTES + 32];
     if (instance == SHARED_DIRECTORY)
-        return arena_strf(a, "directory/%.*s/%.*s/%.*s", STR_ARG(job->role), STR_ARG(job->environment),
-                          STR_ARG(job->name));
-    return arena_strf(a, "volume/%s/%d", job_key_text(job, a).p, instance);
+        (void)snprintf(text, sizeof(text), "directory/%.*s/%.*s/%.*s", STR_ARG(job->role), STR_ARG(job->environment),
+                       STR_ARG(job->name));
+    else
+        (void)snprintf(text, sizeof(text), "volume/%s/%d", job_key_text(job, a).p, instance);
+    return arena_str(a, str_c(text));
 }
 
 struct api_offsite_item offsite_blank_item(const struct api_job_key *job, int32_t instance, struct arena *a)
