@@ -245,7 +245,7 @@ class FaultsTest(OffsiteCase):
         url = self.repository.variables["RESTIC_REPOSITORY"]
         for changes, reason in (({"RESTIC_PASSWORD": "other"}, "wrong password"),
                                 ({"RESTIC_REPOSITORY": url.replace("aurora:", "nobody:")}, "401"),
-                                ({"RESTIC_REPOSITORY": url.replace("@", "/x@")}, "invalid port"),
+                                ({"RESTIC_REPOSITORY": url.replace("@", "/x@")}, "not a valid URL"),
                                 ({"RESTIC_REPOSITORY": "bucket/aurora"}, "must start with its kind"),
                                 ({"RESTIC_PASSWORD": ""}, "must set RESTIC_PASSWORD")):
             self.repository.write_file(**changes)
