@@ -280,8 +280,9 @@ static void on_opened(struct sched *s, struct lane *lane, const struct offsite_r
     if (!result->error.p) remember_repository(s, result);
     if (!offsite_find_item(s, lane->work->item, &it)) return;
 
-    /* A request that has come during the check needs no copy of its own. */
-    if (it.stored.has_request && it.stored.request == lane->mode && !result->error.p) {
+    /* A request that has come during the check needs no copy of its own. One for the state stays, because it
+     * must follow the requested data, and marks the end of backupOffsite. */
+    if (it.api->job && it.stored.has_request && it.stored.request == lane->mode && !result->error.p) {
         it.stored.has_request = false;
         lane->is_requested = true;
     }

@@ -428,6 +428,24 @@ static void a_request_does_not_copy_what_a_failed_run_has_left(void **state)
     assert_int_equal(w.n_copies, 1);
 }
 
+static void a_request_during_a_backup_of_the_state_awaits_the_data(void **state)
+{
+    (void)state;
+    deploy(RUNNING, "");
+    w.behavior[OFFSITE_OPEN] = w.behavior[OFFSITE_COPY_DATA] = HANGS;
+    w.rig.clock_set_ms += HOUR;
+    pass(70 * SECOND);
+    assert_says(call("backupOffsite", "{}"), "OK");
+    pass(10 * SECOND);
+    w.behavior[OFFSITE_OPEN] = WORKS;
+    pass(MINUTE);
+    assert_true(volumes()->offsite->pending);
+
+    w.behavior[OFFSITE_COPY_DATA] = WORKS;
+    pass(MINUTE);
+    assert_true(w.n_copies == 1 && !volumes()->offsite->pending);
+}
+
 static void a_failed_restore_has_the_copy_verified(void **state)
 {
     (void)state;
@@ -763,6 +781,7 @@ int main(void)
         TEST(a_copy_follows_each_successful_run),
         TEST(a_stop_waits_for_an_update_but_not_until_noon),
         TEST(a_request_does_not_copy_what_a_failed_run_has_left),
+        TEST(a_request_during_a_backup_of_the_state_awaits_the_data),
         TEST(a_failed_restore_has_the_copy_verified),
         TEST(a_drained_agent_is_left_alone),
         TEST(a_stop_waits_for_a_migration),
