@@ -167,19 +167,23 @@ class LifeTest(ServerTest):
         before = self.pids(), self.running("shop/prod/web")
         for hour in range(1, 73):
             set_clock("aurora-scheduler", hour)
-            self.until("the backups have ended", self.is_idle)
+            half_an_hour_ago_ms = (time.time() + (hour - 0.5) * 3600) * 1000
+            self.until("the backups have ended", lambda since_ms=half_an_hour_ago_ms: self.is_idle(since_ms))
             if hour % 12 == 0:
                 set_clock("aurora-local", hour)
                 self.sells(f"hour {hour}")
         self.assertEqual((self.pids(), self.running("shop/prod/web")), before)
         self.assertGreaterEqual(len(self.volume_copies), 3, "one for each night")
 
-    def is_idle(self) -> bool:
+    def is_idle(self, since_ms: float) -> bool:
+        """The hourly copy of the state must be over, or the next jump could hit its time limit."""
         response = json.loads(self.type("curl -sn http://127.0.0.1:8081/api/v1/listVolumes"))
         (result,) = response["result"].values()
         items = result["offsite"]["items"]
         self.assertEqual([item for item in items if "error" in item], [])
         self.volume_copies |= {item["copyId"] for item in items if item["kind"] == "VOLUME" and "copyId" in item}
+        if items[0]["copiedMs"] < since_ms:
+            return False
         return not any(item["pending"] for item in items) and len(self.running("shop")) == 3
 
     def test_the_life_of_a_server(self) -> None:
