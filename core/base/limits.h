@@ -38,7 +38,7 @@
 /* The files of a task with their placeholders expanded; requests for files that wait for the values of secrets. */
 #define LIMIT_TASK_ARCHIVE_BYTES (4u << 20)
 #define LIMIT_TASK_DOWNLOADS 4096
-/* The files of one task, and the size of all. They are part of its config, which every change of a task logs. */
+/* The files of one task, and the size of all. They are part of its config. */
 #define LIMIT_TASK_FILES 100
 #define LIMIT_TASK_FILE_BYTES (256u << 10)
 #define LIMIT_TASK_FILE_PATH_BYTES 255
@@ -438,6 +438,8 @@
 /* Launches that failed locally and whose status updates are not delivered yet. The timeout of transient states takes
  * care of further ones. */
 #define LIMIT_DRIVER_LOCAL_UPDATES 10000
+/* While launches of more bytes wait for the log or for the master, no further tasks are placed. */
+#define LIMIT_LAUNCH_BACKLOG_BYTES (32u << 20)
 /* Memory of one decoded message. */
 #define LIMIT_MESOS_DECODED_BYTES (1u << 30)
 /* The file of -custom_executor_config: its executors and its size. */

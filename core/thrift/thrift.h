@@ -189,6 +189,8 @@ enum json_flags {
     JSON_REQUEST = 64,
     /* Read a number or a boolean also from a string, as templates produce it. */
     JSON_QUOTED = 128,
+    /* Read a JobKey also from a string, "role/environment/name". */
+    JSON_SHORT_KEYS = 256,
 };
 int json_write(struct buf *out, const struct tdesc *d, const void *obj, int flags);
 /* Fails as the other readers do, and with ERR_INVALID for JSON that does not fit the type. On failure err_text, an

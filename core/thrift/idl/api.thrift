@@ -434,6 +434,8 @@ struct AssignedTask {
   4: TaskConfig task
   5: map<string, i32> assignedPorts
   6: i32 instanceId
+  /** Only in the replicated log, in place of `task`: the id of a task with the same config. Empty: its own id. */
+  100: optional string configOf
 }
 
 struct ScheduledTask {
@@ -1041,6 +1043,14 @@ struct Login {
   7: optional string caFingerprint
   /** Whether applyJob is allowed for any job at all. */
   8: bool mayDeploySome
+  /** Whether setSecret is allowed for any role or environment at all. */
+  9: bool maySetSomeSecret
+  /** Whether POST /massfailure is allowed. */
+  10: bool mayConfirmMassFailure
+  /** Whether users log in with Kerberos tickets. */
+  11: bool usesKerberos
+  /** What the user lacks for `method` of getLogin, in plain words. Unset if it is allowed, and without a login. */
+  12: optional string denial
 }
 
 /** A stored secret, without its value. Not in Aurora. */
@@ -2457,7 +2467,7 @@ service ReadOnlyScheduler {
   /** The moves that rebalanceJob would make. */
   Response planRebalance(1: JobKey job)
   /** Who is calling, and what the caller may do with a job. A part of the key that is left out stands for all. */
-  Response getLogin(1: JobKey job)
+  Response getLogin(1: JobKey job, 2: string method)
   /** The stored secrets of a role, or of all roles, with the jobs that use them. No method returns a value. */
   Response listSecrets(1: string role, 2: string environment)
 }

@@ -384,6 +384,8 @@ struct RemoveTasks {
   8: optional NotifiedProblems notified
   9: optional Operation operation
   10: optional FeatureRecord featureRecord
+  /** In place of the key and taskConfig of jobVersion.job: the id of a task that has them. */
+  11: optional string versionConfigOf
 }
 
 struct SaveQuota {
