@@ -55,7 +55,7 @@ void notifications_test(struct app *a, struct rpc_call *call)
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, why);
     else if (!a->notifier || !notifier_receivers(a->notifier))
         rpc_call_refuse(call, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The leading scheduler has no receiver: that needs -notify_config (docs/notifications.md).");
+                        "The leading scheduler has no receiver: that needs -notify_config (docs/monitoring.md).");
     else if (rpc_call_options(call)->dry_run)
         rpc_call_refuse(call, API_RESPONSE_CODE_OK, "Dry run: nothing has been done.");
     else if (notifier_test(a->notifier, rpc_call_user(call), on_tested, call) != 0)

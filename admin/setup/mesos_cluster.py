@@ -115,7 +115,7 @@ class Cluster:
             yield "the credentials are being replaced. Finish the round `drop` first."
         elif in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:
             yield ("its cluster has no strict bundles. Lock it (docs/reference/locking.md), and make it strict "
-                   "(docs/credentials.md).")
+                   "(docs/reference/credentials.md).")
 
     def bundle_step(self, machine: Machine, kind: str) -> Step:
         path = f"{BUNDLES}/{kind}"

@@ -1,4 +1,4 @@
-# A web service with PostgreSQL, explained in docs/applications.md.
+# A web service with PostgreSQL, explained in docs/reference/example-stack.md.
 
 - job: www-data/prod/db
   command: |

@@ -21,7 +21,8 @@ def cell(text):
     """Text in a table. Flags and paths are marked, and pages of the manual become links."""
     text = text.replace("\\\\", "\\").replace('\\"', '"').replace("|", "\\|").replace("<", "&lt;")
     text = re.sub(r"(?<![\w`./])(-[a-z]+_\w+(?:=[\w*]+)?|/[a-z][\w/]+(?:\.\w+)?|\?\w+=[\w=&,/]*)", r"`\1`", text)
-    return re.sub(r"docs/(\w+)\.md", r"[\1](../\1.md)", text)
+    text = re.sub(r"docs/reference/([\w-]+)\.md", r"[\1](\1.md)", text)
+    return re.sub(r"docs/([\w-]+)\.md", r"[\1](../\1.md)", text)
 
 
 def code(text):
@@ -130,7 +131,7 @@ ENDPOINTS = """# Endpoints
 They are on `-http_port` and `-https_port` of every scheduler. Those marked *leader* are served by the leader: a
 standby redirects to it, or responds with 503 if there is none. With *no redirect*, a standby responds with 500.
 
-Reading needs no permission, unless [reads are private](../security.md#private-reads). With
+Reading needs no permission, unless [reads are private](access.md#private-reads). With
 [authentication](../security.md), a POST needs the permission in the table.
 
 ## Pages
@@ -192,7 +193,7 @@ def special_methods() -> str:
         if ".urgent" in traits:
             urgent.append(name)
     rows = [["These reads have no [stale form](../rpc.md#stale-reads), so a standby redirects them.", ", ".join(need_leader)],
-            ["These calls skip the [queue](../security.md#per-client-limits).", ", ".join(urgent)]]
+            ["These calls skip the [queue](client-limits.md).", ", ".join(urgent)]]
     return "### Methods with special handling\n\n" + table(["handling", "methods"], rows)
 
 

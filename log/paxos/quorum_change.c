@@ -82,7 +82,7 @@ static int check(const struct quorum_change *c, struct buf *why)
     }
     if (c->znode.size && !quorum_is_related(&c->own, &c->znode))
         return refuse(why, "the group's record lists no replica that this directory knows, so it may be of another "
-                           "log; keep the directory, and see docs/two-logs.md");
+                           "log; keep the directory, and see docs/reference/two-logs.md");
     if (c->znode.size == 0 || has_begun(c)) return 0;
     if (c->znode.size == c->own.size && c->znode.changes == c->own.changes) return 0;
     if (c->znode.changes > c->own.changes && c->znode.size == c->to)

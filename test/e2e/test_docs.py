@@ -25,13 +25,12 @@ FIRST = "docs/reference/cluster-by-hand.md"
 WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
-GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "environments", "health",
-                                         "releases",
-                                         "https", "routes", "placement", "rotating-passwords", "shared-storage")]
+GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
+                                         "routes", "placement", "shared-storage", "reference/own-proxy")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
-CREDENTIALS = "docs/credentials.md"
-USERS = "docs/users.md"
-EDGES = "docs/edges.md"
+CREDENTIALS = "docs/reference/credentials.md"
+USERS = "docs/reference/users.md"
+EDGES = "docs/reference/running-edges.md"
 ROUNDS = ("trust", "switch", "drop")
 NAMES = ("aurora1", "aurora2", "aurora3")
 PATIENCE_S = 40
@@ -262,7 +261,7 @@ class TextTest(unittest.TestCase):
         self.assertEqual([part for part in parts if part not in sources], [])
 
     def test_pages_that_the_programs_name(self):
-        named = subprocess.run(["grep", "-IhoE", r"docs/[a-z-]+\.md", *files("*")], cwd=ROOT, check=True, capture_output=True,
+        named = subprocess.run(["grep", "-IhoE", r"docs/[a-z/-]+\.md", *files("*")], cwd=ROOT, check=True, capture_output=True,
                                text=True).stdout
         self.assertEqual([path for path in sorted(set(named.split())) if not os.path.exists(os.path.join(ROOT, path))], [])
 

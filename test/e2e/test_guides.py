@@ -85,17 +85,13 @@ class GuidesTest(unittest.TestCase):
     def test_a_database_and_its_new_password(self):
         add_postgres(self.engine, "postgres:17")
         self.follow("database")
-        self.follow("rotating-passwords")
         self.assertIn("authentication failed", self.shell("PGPASSWORD=$(cat password) psql $DB -c ''").stdout)
 
-    def test_https(self):
-        self.follow("https")
+    def test_own_proxy(self):
+        self.follow("reference/own-proxy")
 
     def test_routes(self):
         self.follow("routes")
-
-    def test_environments(self):
-        self.follow("environments")
 
     def test_releases(self):
         self.follow("releases")

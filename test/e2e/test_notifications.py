@@ -1,4 +1,4 @@
-"""docs/notifications.md, with real receivers. The timing and the text are tested in test/unit/admin/notifications.c."""
+"""docs/monitoring.md, with real receivers. The timing and the text are tested in test/unit/admin/notifications.c."""
 
 import http.client
 import http.server

@@ -1,4 +1,4 @@
-"""docs/traffic.md: from requests through real edges to figures, problems and rollbacks."""
+"""docs/routes.md: from requests through real edges to figures, problems and rollbacks."""
 import contextlib
 import os
 import re
