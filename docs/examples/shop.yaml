@@ -16,7 +16,12 @@
   data: {size: 2 GB}
   files:
     password: {template: true, text: "%secret:db%"}
-  health: {command: /usr/lib/postgresql/*/bin/pg_isready -q -h 127.0.0.1, every: 1s, grace: 5m, failures: unlimited}
+  health:
+    command: /usr/lib/postgresql/*/bin/pg_isready -q -t 0 -h 127.0.0.1
+    every: 1s
+    timeout: 1m  # a failed check takes the database out of DNS
+    grace: 5m
+    failures: unlimited
   stop_signal: SIGINT  # on SIGTERM, PostgreSQL waits for its clients to leave
   stop: 60s
   update: {watch: 1s}

@@ -51,6 +51,7 @@ NOT_RUN = {
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"sudo aurora-setup init --email": "test/server.py",
     r"make (run|run-ha|demo)": "test_run, test_demo",
+    r"make test$": ".ci/run",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
