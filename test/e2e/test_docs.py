@@ -26,7 +26,7 @@ WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
-                                         "routes", "placement", "shared-storage", "reference/own-proxy")]
+                                         "routes", "placement", "shared-storage", "https")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 CREDENTIALS = "docs/reference/credentials.md"
 USERS = "docs/reference/users.md"

@@ -87,8 +87,8 @@ class GuidesTest(unittest.TestCase):
         self.follow("database")
         self.assertIn("authentication failed", self.shell("PGPASSWORD=$(cat password) psql $DB -c ''").stdout)
 
-    def test_own_proxy(self):
-        self.follow("reference/own-proxy")
+    def test_https(self):
+        self.follow("https")
 
     def test_routes(self):
         self.follow("routes")
