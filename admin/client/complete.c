@@ -89,10 +89,9 @@ static void complete_verb(struct completion *c, const struct verb *v, const stru
 
 static const struct verb *add_or_find(struct completion *c, const struct verb *const *v, const char *name)
 {
-    for (; *v; v++) {
-        if (!name) completion_add(c, str_c((*v)->name), "");
-        if (name && strcmp((*v)->name, name) == 0) return *v;
-    }
+    if (name) return verb_find(v, name);
+    for (; *v; v++)
+        if (!verb_is_heading(*v)) completion_add(c, str_c((*v)->name), "");
     return NULL;
 }
 

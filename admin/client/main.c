@@ -1,5 +1,6 @@
 /* aurora and aurora_admin, the command line of the scheduler. They are one program under two names. */
 #include "admin/client/lib/clusters.h"
+#include "admin/client/command_list.h"
 #include "admin/client/complete.h"
 #include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/output.h"
@@ -12,32 +13,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static void add_verbs(struct buf *out, const struct verb *const *v)
-{
-    int width = 0;
-    for (const struct verb *const *w = v; *w; w++)
-        if ((int)strlen((*w)->name) > width) width = (int)strlen((*w)->name);
-    for (; *v; v++) buf_addf(out, "  %-*s  %s\n", width, (*v)->name, (*v)->summary);
-}
-
-static void add_noun_rows(struct buf *out, const struct noun *table)
-{
-    for (const struct noun *n = table; n->name; n++) {
-        buf_addf(out, "  %-11s %s%s", n->name, n->summary, noun_verb(n) ? "" : ":");
-        for (const struct verb *const *v = n->verbs; *v && !noun_verb(n); v++)
-            buf_addf(out, "%s %s", v == n->verbs ? "" : ",", (*v)->name);
-        buf_addc(out, '\n');
-    }
-}
-
-static void add_nouns(struct buf *out)
-{
-    buf_adds(out, "usage: aurora COMMAND SUBCOMMAND [options] [arguments]\n\n");
-    add_noun_rows(out, nouns);
-    buf_adds(out,
-             "\n'aurora COMMAND SUBCOMMAND --help' describes a subcommand. 'aurora --version' prints the version.\n");
-}
-
 static bool is_help(const char *text)
 {
     return strcmp(text, "--help") == 0 || strcmp(text, "-h") == 0;
@@ -47,12 +22,6 @@ static enum status print_version(void)
 {
     fprintf(stderr, "%s\n", *BUILD_TAG ? BUILD_TAG : BUILD_REVISION);
     return STATUS_OK;
-}
-
-static const struct verb *find_verb(const struct verb *const *v, const char *name)
-{
-    while (*v && strcmp((*v)->name, name) != 0) v++;
-    return *v;
 }
 
 static enum status run(const struct verb *v, const char *command, int argc, char **argv)
@@ -76,27 +45,13 @@ static enum status run(const struct verb *v, const char *command, int argc, char
 static enum status list_verbs(const struct noun *n, enum status st)
 {
     struct buf out = { 0 };
-    buf_addf(&out, "usage: %s %s SUBCOMMAND [options] [arguments]\n\n%s:\n\n", client.program, n->name, n->summary);
-    add_verbs(&out, n->verbs);
+    list_subcommands(&out, n);
     if (st)
         say("%s", buf_cstr(&out));
     else
         print_buf(&out);
     buf_release(&out);
     return st;
-}
-
-/* "; did you mean 'aurora task logs'?" if other commands have a subcommand of this name; otherwise "". */
-static const char *suggest_commands(const char *verb)
-{
-    if (!client.is_admin && (strcmp(verb, "rollback") == 0 || strcmp(verb, "undo") == 0))
-        return "; did you mean 'aurora job revert', or during an update 'aurora update rollback'?";
-
-    const char *found = "";
-    for (const struct noun *n = nouns; n->name && !client.is_admin; n++)
-        if (!noun_verb(n) && find_verb(n->verbs, verb))
-            found = arena_strf(&client.arena, "%s%s'aurora %s %s'", found, *found ? " or " : "", n->name, verb).p;
-    return *found ? arena_strf(&client.arena, "; did you mean %s?", found).p : "";
 }
 
 /* argv: the words after the noun. */
@@ -106,10 +61,11 @@ static enum status run_noun(const struct noun *n, int argc, char **argv)
     if (noun_verb(n)) return run(noun_verb(n), command, argc, argv);
     if (argc < 1) return list_verbs(n, STATUS_USAGE);
     if (is_help(argv[0])) return list_verbs(n, STATUS_OK);
-    const struct verb *v = find_verb(n->verbs, argv[0]);
+    const struct verb *v = verb_find(n->verbs, argv[0]);
     if (!v) {
         list_verbs(n, STATUS_USAGE);
-        return fail(STATUS_USAGE, "%s: error: unknown subcommand '%s'%s", command, argv[0], suggest_commands(argv[0]));
+        return fail(STATUS_USAGE, "%s: error: unknown subcommand '%s'%s", command, argv[0],
+                    suggest_commands(n, argv[0]));
     }
     return run(v, arena_strf(&client.arena, "%s %s", command, v->name).p, argc - 1, argv + 1);
 }
@@ -117,7 +73,7 @@ static enum status run_noun(const struct noun *n, int argc, char **argv)
 static enum status aurora(int argc, char **argv)
 {
     struct buf help = { 0 };
-    add_nouns(&help);
+    list_aurora_commands(&help);
 
     /* "aurora help job run" is "aurora job run --help". */
     if (argc > 1 && strcmp(argv[1], "help") == 0) {
@@ -132,26 +88,17 @@ static enum status aurora(int argc, char **argv)
     }
     if (strcmp(argv[1], "--version") == 0) return print_version();
     const struct noun *n = noun_find(nouns, argv[1]);
-    if (!n) say("%s\naurora: error: unknown command '%s'%s", buf_cstr(&help), argv[1], suggest_commands(argv[1]));
+    if (!n) say("%s\naurora: error: unknown command '%s'%s", buf_cstr(&help), argv[1], suggest_commands(NULL, argv[1]));
     buf_release(&help);
     return n ? run_noun(n, argc - 2, argv + 2) : STATUS_USAGE;
 }
 
 /* ---- aurora_admin: other statuses, and options only after the command ---- */
 
-static void add_commands(struct buf *out)
-{
-    buf_adds(out, "usage: aurora_admin COMMAND [options] [arguments]\n\n");
-    add_verbs(out, admin_commands);
-    buf_addc(out, '\n');
-    add_noun_rows(out, admin_nouns);
-    buf_adds(out, "\n'aurora_admin help COMMAND' describes a command. 'aurora_admin --version' prints the version.\n");
-}
-
 static enum status list_commands(enum status st)
 {
     struct buf out = { 0 };
-    add_commands(&out);
+    list_admin_commands(&out);
     if (st) return fail(st, "%s", buf_cstr(&out));
     print_buf(&out);
     return st;
@@ -159,7 +106,7 @@ static enum status list_commands(enum status st)
 
 static enum status run_command(const char *name, int argc, char **argv)
 {
-    const struct verb *v = find_verb(admin_commands, name);
+    const struct verb *v = verb_find(admin_commands, name);
     const struct noun *n = noun_find(admin_nouns, name);
     if (!v && !n) return fail(STATUS_CRASH, "Unknown command '%s'. 'aurora_admin help' lists all commands.", name);
     enum status st =

@@ -5,10 +5,20 @@
 
 #include "admin/client/lib/options.h"
 
+#define FROM_AURORA "For scripts and habits from Apache Aurora"
+
+/* A list of verbs also has the headings of its help, which have only a summary. */
+bool verb_is_heading(const struct verb *v);
+/* The last heading of a list, if it has such verbs. */
+extern const struct verb from_aurora;
+/* NULL if the list lacks it. */
+const struct verb *verb_find(const struct verb *const *list, const char *name);
+
 struct noun {
+    const char *heading; /* in the help; nouns with the same one are adjacent */
     const char *name;
     const char *summary;
-    const struct verb *verbs[24]; /* ends with NULL */
+    const struct verb *verbs[32]; /* ends with NULL */
 };
 
 /* `aurora NOUN VERB`, or only `aurora NOUN` if its only verb has the same name. Ends with a noun without a name. */

@@ -217,22 +217,20 @@ def page(template, groups, examples, **values):
                            surroundings=SURROUNDINGS, **values)
 
 
+def commands_of(build, program, name):
+    """A noun without a list of verbs is a command itself."""
+    text = ask(build, program, name)
+    verbs = [[verb] for verb, _ in rows(text)] if " SUBCOMMAND " in text else [[]]
+    return [Command(build, program, name, *verb) for verb in verbs]
+
+
 def nouns(build):
-    """The commands of `aurora`. A noun without a list of verbs is a command itself."""
-    groups = {}
-    for noun, summary in rows(ask(build, "aurora")):
-        title, _, verbs = summary.partition(": ")
-        groups[title] = [Command(build, "aurora", noun, *verb.split()) for verb in verbs.split(", ")]
-    return groups
+    """The commands of `aurora`, by title."""
+    return {summary.partition(": ")[0]: commands_of(build, "aurora", noun) for noun, summary in rows(ask(build, "aurora"))}
 
 
 def admin_commands(build):
-    commands = []
-    for name, _ in rows(ask(build, "aurora_admin")):
-        text = ask(build, "aurora_admin", name)
-        verbs = [[verb] for verb, _ in rows(text)] if " SUBCOMMAND " in text else [[]]
-        commands += [Command(build, "aurora_admin", name, *verb) for verb in verbs]
-    return commands
+    return [c for name, _ in rows(ask(build, "aurora_admin")) for c in commands_of(build, "aurora_admin", name)]
 
 
 def pages(build, **values):

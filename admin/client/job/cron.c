@@ -72,7 +72,7 @@ static enum status schedule(void)
 
 const struct verb cron_schedule = {
     .name = "schedule",
-    .summary = "Create a cron job, or replace its configuration",
+    .summary = "Create a cron job, or replace its configuration; see 'job run'",
     .description = "A run in progress is not affected.",
     .options = schedule_options,
     .run = schedule,
@@ -96,7 +96,7 @@ static enum status deschedule(void)
 
 const struct verb cron_deschedule = {
     .name = "deschedule",
-    .summary = "Remove a cron job",
+    .summary = "Remove a cron job; 'job stop' can be undone",
     .description = "A run in progress continues; 'aurora job killall' stops it.",
     .options = job_options,
     .run = deschedule,

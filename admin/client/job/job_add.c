@@ -91,7 +91,7 @@ static enum status run(void)
 
 const struct verb job_add = {
     .name = "add",
-    .summary = "Add instances to a job",
+    .summary = "Add instances to a job; see 'job scale'",
     .options = options,
     .run = run,
 };

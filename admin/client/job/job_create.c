@@ -92,7 +92,7 @@ static enum status run(void)
 
 const struct verb job_create = {
     .name = "create",
-    .summary = "Create a job",
+    .summary = "Create a job; 'job run' also updates it, and waits",
     .description = "As in Aurora, the exit status is 0 even if the tasks then fail. That of 'aurora job run' is not.",
     .options = options,
     .run = run,

@@ -61,7 +61,7 @@ static enum status run(void)
 
 const struct verb job_diff = {
     .name = "diff",
-    .summary = "Show what an update with a job file would change",
+    .summary = "Show what an update with a job file would change; see 'job plan'",
     .description = "Differences are shown by the program in $DIFF_VIEWER, or by diff.",
     .options = options,
     .run = run,

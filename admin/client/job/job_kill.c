@@ -207,7 +207,7 @@ const struct verb job_kill = {
 
 const struct verb job_killall = {
     .name = "killall",
-    .summary = "Kill all instances of a job",
+    .summary = "Kill all instances of a job; 'job stop' can be undone",
     .options = killall_options,
     .run = killall_each,
 };

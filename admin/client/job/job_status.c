@@ -360,7 +360,7 @@ static enum status run(void)
 
 const struct verb job_status = {
     .name = "status",
-    .summary = "Show the tasks of jobs, and why they are pending or failing",
+    .summary = "Show whether jobs are well, why not, and their tasks",
     .options = options,
     .run = run,
 };

@@ -156,7 +156,7 @@ static enum status run(void)
 
 const struct verb task_run = {
     .name = "run",
-    .summary = "Run a command in the sandboxes of instances",
+    .summary = "Run a command in sandboxes over SSH; 'task exec' needs no SSH",
     .description =
         "Prints the command's output, with the host name before each line. In the command, {{mesos.instance}}, "
         "{{thermos.task_id}} and {{thermos.ports[NAME]}} are replaced. Without --check, the exit status is 0 even if "

@@ -191,7 +191,7 @@ static enum status run(void)
 
 const struct verb update_start = {
     .name = "start",
-    .summary = "Start a rolling update of a job",
+    .summary = "Start a rolling update of a job; see 'job run'",
     .description =
         "Creates the job if it does not exist. Instances that already match the job file are not restarted. The job "
         "file also sets the batch size, the watch time, and the number of failures that triggers a rollback.",
