@@ -60,6 +60,19 @@ def say(text: str = "") -> None:
         sys.stdout = open(os.devnull, "w", encoding="utf-8")
 
 
+def is_for_people() -> bool:
+    """As in the client, a pipe keeps the text of earlier releases: the request, the response and the task's states."""
+    return {"terminal": True, "script": False}.get(os.environ.get("AURORA_LAYOUT", ""), sys.stdout.isatty())
+
+
+def find_tutorial() -> str:
+    """In a checkout, the zip or an installation."""
+    here = Path(__file__).resolve().parent
+    places = ("../../docs", "../../../docs", "../../doc/aurora-scheduler/docs")
+    pages = (page for place in places for page in (here / place).glob("tutorial.md*"))
+    return next((str(page.resolve()) for page in pages), "docs/tutorial.md")
+
+
 def port_or_free(wanted: int) -> int:
     """The wanted port, so that URLs stay the same from run to run; another one if it is taken."""
     for port in (wanted, 0):
@@ -184,6 +197,11 @@ class Run:
         self.edge: Process | None = None
         self.flags: list[str] = []  # the user's, for the scheduler
         self.login = ""  # USER:PASSWORD, with --logins
+        self.is_brief = False
+
+    def say_detail(self, text: str) -> None:
+        if not self.is_brief:
+            say(text)
 
     def use_flags(self, flags: list[str]) -> None:
         self.flags, values = flags, flag_values(flags)
@@ -339,15 +357,15 @@ class Run:
         login = ["--config", "-"] if self.login else []  # `ps` would show a password among the arguments
         cmd = ["curl", "-sS", *direct, *login, "-X", "POST", "--data-binary", f"@{HELLO}",
                f"http://127.0.0.1:{self.http}/api/v1/createJob"]
-        say(f"\n$ {shlex.join(cmd)}")
+        self.say_detail(f"\n$ {shlex.join(cmd)}")
         out = subprocess.run(cmd, check=True, input=f"user = {self.login}", stdout=subprocess.PIPE, text=True).stdout
-        say(out)
+        self.say_detail(out)
         answer = json.loads(out)
         text = " ".join(d.get("message", "") for d in answer.get("details", []))
         if answer["responseCode"] == "OK":
-            say("\nThe job is accepted. Its states:")
+            self.say_detail("\nThe job is accepted. Its states:")
         elif "already exists" in text:
-            say("\nThe job is still there from the last run. Its states:")
+            self.say_detail("\nThe job is still there from the last run. Its states:")
         elif self.flags or self.login:
             say("\nWith these settings, the example job is not accepted. The trial runs without it.")
             return False
@@ -377,7 +395,7 @@ class Run:
                     if key not in seen:
                         seen.add(key)
                         at = datetime.datetime.fromtimestamp(e["timestamp"] / 1000).isoformat(" ", "milliseconds")
-                        say(f"  {at}  {e['status']:<10} {tid}  {e.get('message', '')}".rstrip())
+                        self.say_detail(f"  {at}  {e['status']:<10} {tid}  {e.get('message', '')}".rstrip())
             live = self.live_tasks()
             return next((t["assignedTask"]["taskId"] for t in tasks
                          if t["status"] == "RUNNING" and t["assignedTask"]["taskId"] in live), None)
@@ -385,7 +403,7 @@ class Run:
 
     def show_output(self, task_id: str) -> None:
         text = self.wait_for("the task has said something", lambda: self.output(task_id))
-        say("\nIts own output:")
+        say(f"\nThe cluster is up, and runs the example job {'/'.join(JOB.values())}. Its own output:")
         for line in text.splitlines()[:5]:
             say(f"  {line}")
 
@@ -409,13 +427,19 @@ Open this page. It shows the job live, and you can change, restart and kill it t
 Or talk to the scheduler from another terminal:
   {aurora} job status {key}
   {aurora} task logs -f {key}
-  {aurora} job killall {key}
+  {aurora} job stop {key}
 
-  the cluster  {base}/scheduler
+Deploy a job of your own:
+  echo '{{job: {JOB["role"]}/test/mine, command: sleep 3600}}' >mine.yaml
+  {aurora} job run mine.yaml
+
+  tutorial     {find_tutorial()}
+  the cluster  {base}/scheduler""")
+        self.say_detail(f"""\
   metrics      {base}/vars
   its address  dig @127.0.0.1 -p {self.dns} {".".join(reversed(JOB.values()))}.aurora
-  targets      {base}/api/v1/targets
-  logs         {self.folder}/*.log""")
+  targets      {base}/api/v1/targets""")
+        say(f"  logs         {self.folder}/*.log")
 
     def unfinished_jobs(self) -> list[str]:
         """The job of each process that has not ended."""
@@ -501,6 +525,7 @@ def main() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
     run = Run(a.build, a.directory)
+    run.is_brief = is_for_people()
     run.use_flags([word for word in words[first_flag:] if word != "--"])
     try:
         run.start_all(a.ports, has_names=not a.no_names, has_logins=a.logins)
@@ -509,8 +534,8 @@ def main() -> None:
         routes = "are not served with --once" if a.once else run.start_edge()
         run.print_urls()
         say(f"  routes       {routes}")
-        say(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/NAME`\n")
-        say("Ctrl-C stops everything. The next run finds the job again.")
+        run.say_detail(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/NAME`")
+        say("\nCtrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)
             run.check(restarts=True)

@@ -39,9 +39,15 @@ struct listing {
     struct buf json;
 };
 
+static const char *availability_text(const struct api_job_status_result *s)
+{
+    /* Between its runs, a job lacks no instance. */
+    if (!s->is_service && !s->active && output_is_for_people()) return "-";
+    return arena_strf(&client.arena, "%d/%d", s->available, s->wanted).p;
+}
+
 static void add_row(struct listing *l, const char *job, const struct api_job_status_result *s)
 {
-    struct arena *a = &client.arena;
     const char *state = tenum_name(&api_job_state_enum, (int32_t)s->state), *reason = one_line(s->reason);
     const char *kind = s->is_cron || s->cron_schedule.p ? "cron" : s->is_service ? "service" : "batch";
     if (!state) state = "?";
@@ -50,7 +56,7 @@ static void add_row(struct listing *l, const char *job, const struct api_job_sta
                   s->time_zone.n ? one_line(s->time_zone) : "-",
                   s->n_next_runs_ms ? zoned_time_text(s->next_runs_ms[0]) : "-", state, reason, NULL);
     else
-        table_row(&l->table, job, kind, state, arena_strf(a, "%d/%d", s->available, s->wanted).p, reason, NULL);
+        table_row(&l->table, job, kind, state, availability_text(s), reason, NULL);
 
     buf_addf(&l->json, "%s{\"job\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\",\"available\":%d,\"wanted\":%d,\"reason\":",
              l->json.len > 1 ? "," : "", job, kind, state, s->available, s->wanted);

@@ -12,6 +12,7 @@
 
 /* A service that fails again and again has many old tasks; people want the newest. */
 #define ENDED_SHOWN 10
+#define ENDED_SHOWN_TO_PEOPLE 3
 #define JOBS_SUGGESTED 3
 
 static struct job_pattern pattern;
@@ -38,6 +39,15 @@ static const struct api_task_exit *shown_failure(const struct api_job_status_res
     return status && pattern.single && status->state != API_JOB_STATE_SUCCEEDED ? status->last_failure : NULL;
 }
 
+static bool instance_follows_failure(const struct api_job_status_result *status)
+{
+    for (uint32_t i = 0; status->last_failure && i < status->n_instances; i++) {
+        const struct api_task_exit *e = status->instances[i].last_exit;
+        if (e && str_eq(e->task_id, status->last_failure->task_id)) return true;
+    }
+    return false;
+}
+
 /* For people, the output of a task is shown only while it explains the job's state, or if they name instances. */
 static const struct api_task_exit *relevant_failure(const struct api_job_status_result *status)
 {
@@ -45,6 +55,10 @@ static const struct api_task_exit *relevant_failure(const struct api_job_status_
 
     bool has_recovered = status->is_service && status->state == API_JOB_STATE_RUNNING && !status->update_id.p;
     if (has_recovered || status->reason_code == API_JOB_REASON_STOPPED) return NULL;
+
+    /* A wait for an agent or a volume has nothing to do with a failure several tasks ago. */
+    bool only_waits = status->is_service && status->state == API_JOB_STATE_WAITING && !status->update_id.p;
+    if (only_waits && !instance_follows_failure(status)) return NULL;
     return shown_failure(status);
 }
 
@@ -135,17 +149,17 @@ static int by_end(const void *a, const void *b)
 /* Active tasks by instance, others by time. The headings are those of Aurora's client. */
 static void print_some(const struct tasks *l, bool active, reasons all)
 {
-    uint32_t n = 0;
+    uint32_t n = 0, most = output_is_for_people() ? ENDED_SHOWN_TO_PEOPLE : ENDED_SHOWN;
     struct table_out t = { .colour_column = 1 };
     if (!active && l->n) qsort(l->v, l->n, sizeof(*l->v), by_end);
     table_row(&t, "INSTANCE", "STATE", "FOR", "HOST", "MESSAGE", NULL);
     for (uint32_t i = 0; i < l->n; i++) {
         if (status_is_active(l->v[i].status) != active) continue;
-        if (active || n < ENDED_SHOWN) add_row(&t, &l->v[i], all);
+        if (active || n < most) add_row(&t, &l->v[i], all);
         n++;
     }
     printf("%s tasks (%u):%s\n", active ? "Active" : "Inactive", n,
-           !active && n > ENDED_SHOWN ? " the newest; --json has all" : "");
+           !active && n > most ? " the newest; --json has all" : "");
     if (n)
         table_print(&t);
     else
@@ -211,7 +225,7 @@ static void print_verdict(struct cluster *c, const struct api_job_status_result 
     print_buf(&out);
 }
 
-static void print_details(struct cluster *c, const struct api_job_status_result *status, struct arena *a)
+static void print_details(const struct api_job_status_result *status, struct arena *a)
 {
     if (status->n_instances) {
         struct table_out table = { 0 };
@@ -222,7 +236,10 @@ static void print_details(struct cluster *c, const struct api_job_status_result 
         table_print(&table);
     }
     diagnosis_print_runs(status);
+}
 
+static void print_cause(struct cluster *c, const struct api_job_status_result *status)
+{
     struct buf out = { 0 };
     if (pattern.single) diagnosis_add_checks(&out, c, status);
     diagnosis_add_exit(&out, c, relevant_failure(status));
@@ -237,13 +254,23 @@ static void print_tasks(const struct found_job *job, const struct tasks *l, cons
     add_coloured(&head, BOLD, job->text);
     print_buf(&head);
 
+    /* People get the verdict and its cause first, and the past last. */
+    if (status && output_is_for_people()) {
+        print_verdict(job->cluster, status);
+        print_cause(job->cluster, status);
+        print_some(l, true, find_reasons(job, l, a));
+        print_details(status, a);
+        print_some(l, false, NULL);
+        return;
+    }
+
     /* Scripts may depend on the lists coming first, and on the verdict coming last. */
-    bool verdict_is_first = output_is_terminal();
-    if (status && verdict_is_first) print_verdict(job->cluster, status);
     print_some(l, true, find_reasons(job, l, a));
     print_some(l, false, NULL);
-    if (status) print_details(job->cluster, status, a);
-    if (status && !verdict_is_first) print_verdict(job->cluster, status);
+    if (!status) return;
+    print_details(status, a);
+    print_cause(job->cluster, status);
+    print_verdict(job->cluster, status);
 }
 
 /* ---- the verb ---- */
@@ -306,8 +333,10 @@ static enum status nothing_found(void)
 static enum status only_runs_found(struct cluster *c, const struct api_job_status_result *status)
 {
     if (!client.json) {
-        print_details(c, status, &client.arena);
-        print_verdict(c, status);
+        if (output_is_for_people()) print_verdict(c, status);
+        print_details(status, &client.arena);
+        print_cause(c, status);
+        if (!output_is_for_people()) print_verdict(c, status);
         return fail(STATUS_PARAMETER, "Found no tasks of %s\nThe job exists; with --allow-no-tasks this is no error.",
                     pattern_text());
     }

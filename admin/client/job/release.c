@@ -14,7 +14,6 @@
 
 enum {
     POLL_MS = 1000,
-    QUIET_MS = 20 * 1000, /* a wait is mentioned once it has lasted so long */
     MAX_JOBS = LIMIT_RELEASE_JOBS + LIMIT_APPLICATION_JOBS,
 };
 
@@ -141,7 +140,7 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
     }
 
     bool is_due = client.verbose || r->state == API_RELEASE_STATE_QUEUED ||
-                  client_real_time(client_now_ms() - f->wait_ms) >= QUIET_MS || timeout_left_us() <= 0;
+                  client_real_time(client_now_ms() - f->wait_ms) >= QUIET_DEPLOYMENT_MS || timeout_left_us() <= 0;
     if (!is_due || f->has_shown_wait) return;
     f->has_shown_wait = true;
 

@@ -19,6 +19,13 @@ enum {
 
 static bool detach, full_watch;
 
+/* Of the rollout that is being followed. */
+static struct {
+    const char *text; /* the progress that was printed last */
+    struct buf wait;  /* what it waits for */
+    int64_t wait_ms;  /* since when */
+} progress;
+
 const struct option rollout_options[] = {
     FLAG("detach", 'd', &detach, "exit as soon as the scheduler has accepted the change"),
     GROUP(timeout_options),
@@ -85,18 +92,34 @@ static void judge_updated_job(const struct api_job_update_details *d, struct are
                          .p;
 }
 
+/* One line for each step. The outcome says how it has ended. */
+static void print_step(const char **last, const struct api_job_update_details *d)
+{
+    struct update_progress p = update_progress_of(d);
+    if (!p.backwards && (!p.done || p.done == p.total)) return;
+
+    const char *text = "Rolling back.";
+    if (!p.backwards) text = arena_strf(&client.arena, "%u of %s updated.", p.done, plural(p.total, "instance")).p;
+    if (*last && strcmp(*last, text) == 0) return;
+    *last = text;
+    printf("%s\n", text);
+    (void)fflush(stdout);
+}
+
 static enum status judge_update(const struct rollout *r, struct arena *a, struct outcome *o)
 {
-    static const char *last_progress;
     const struct api_job_update_details *d;
     enum status st = update_details(r->cluster, r->applied->update, a, &d);
     if (st || !d) return st ? st : fail(STATUS_PARAMETER, "Job update not found.");
-    update_show_progress(&last_progress, d);
+    if (output_is_for_people())
+        print_step(&progress.text, d);
+    else
+        update_show_progress(&progress.text, d);
 
     enum api_job_update_status state = d->update->summary->state->status;
     o->is_rolling_back = state == API_JOB_UPDATE_STATUS_ROLLING_BACK;
     if (o->status->awaits_promotion && update_is_active(state)) {
-        if (output_is_terminal() && !client.json) printf("\n");
+        if (output_is_terminal() && !output_is_for_people()) printf("\n");
         o->message = arena_strf(a,
                                 "The canaries are running. Continue with 'aurora update promote %s', or undo with "
                                 "'aurora update rollback %s'.",
@@ -207,7 +230,10 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         diagnosis_add_json(&out, r->cluster, o->status, o->exit);
         json_end_object(&out);
     } else {
-        diagnosis_add_exit(&out, r->cluster, o->exit);
+        if (o->exit && !o->failed && output_is_for_people())
+            diagnosis_add_output(&out, r->cluster, o->exit);
+        else
+            diagnosis_add_exit(&out, r->cluster, o->exit);
         if (o->failed && !o->exit) diagnosis_add_checks(&out, r->cluster, o->status);
         add_one_line(&out, str_c(o->message));
         if (o->failed && main_process_succeeded(o->exit) && o->status->is_service)
@@ -240,6 +266,24 @@ enum status rollout_report_late_failure(const struct rollout *r, const struct ap
     return print_outcome(r, &o);
 }
 
+/* People are not told of the short waits that every deployment has. */
+static bool wait_is_worth_a_line(const struct api_job_status_result *s)
+{
+    enum { QUIET_TROUBLE_MS = 3000 }; /* every new task is pending for a moment */
+    if (!output_is_for_people() || client.verbose || timeout_left_us() <= 0) return true;
+    if (s->state == API_JOB_STATE_FAILING) return true;
+
+    struct str cause = s->update_waiting_for.n ? s->update_waiting_for : s->summary;
+    if (!str_eq(cause, str_c(buf_cstr(&progress.wait)))) {
+        buf_reset(&progress.wait);
+        buf_add_str(&progress.wait, cause);
+        progress.wait_ms = client_now_ms();
+    }
+    int64_t waited_ms = client_real_time(client_now_ms() - progress.wait_ms);
+    if (s->needs_attention) return waited_ms >= QUIET_TROUBLE_MS;
+    return waited_ms >= QUIET_DEPLOYMENT_MS;
+}
+
 static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool reports, struct arena *a,
                                 struct outcome *o)
 {
@@ -267,7 +311,8 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool
     } else {
         judge_job(r, a, o);
     }
-    if (!st && !o->message && reports) diagnosis_report_wait(r->cluster, r->key, goal);
+    if (!st && !o->message && reports && wait_is_worth_a_line(o->status))
+        diagnosis_report_wait(r->cluster, r->key, goal);
     return st;
 }
 
@@ -309,6 +354,8 @@ enum status rollout_follow(const struct rollout *r)
         if (!st && is_over) st = print_outcome(r, &o);
         arena_release(&a);
     }
+    progress.text = NULL;
+    buf_release(&progress.wait);
     return st;
 }
 

@@ -52,7 +52,7 @@ void diagnosis_add_line(struct buf *out, const char *label, struct str text)
     struct buf line = { 0 };
     add_one_line(&line, text);
     buf_adds(out, label);
-    if (text.n && output_is_terminal())
+    if (text.n && output_is_for_people() && output_width())
         add_wrapped(out, buf_cstr(&line), indent, indent, output_width());
     else
         buf_addf(out, "%s\n", buf_cstr(&line));
@@ -115,7 +115,11 @@ void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_tas
              one_line(e->message));
     if (e->message.p && strstr(e->message.p, MESSAGE_CHECKS_FAILED))
         add_check(out, c, e->instance_id, e->task_id, false);
+    diagnosis_add_output(out, c, e);
+}
 
+void diagnosis_add_output(struct buf *out, struct cluster *c, const struct api_task_exit *e)
+{
     struct buf tail = { 0 };
     output_tail(c, e->task_id, failed_sidecar(e), TAIL_LINES, &tail);
     for (struct str rest = { buf_cstr(&tail), (uint32_t)tail.len }; rest.n;) {

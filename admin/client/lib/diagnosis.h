@@ -15,6 +15,8 @@ const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const str
 void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_job_status_result *status);
 /* Why the checks of the first few unavailable instances fail. It asks their agents. `status` may be NULL. */
 void diagnosis_add_checks(struct buf *out, struct cluster *c, const struct api_job_status_result *status);
+/* The tail of the task's output. */
+void diagnosis_add_output(struct buf *out, struct cluster *c, const struct api_task_exit *e);
 /* The exit, and the tail of the task's output. */
 void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_task_exit *e);
 /* Appends the JSON fields "status", "explanation" and "output", each after a comma. `e` may be NULL. */
@@ -24,6 +26,9 @@ void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job
 void diagnosis_print_runs(const struct api_job_status_result *status);
 /* Appends the label and the text as one line, or wrapped on a terminal. */
 void diagnosis_add_line(struct buf *out, const char *label, struct str text);
+
+/* A deployment that goes well mentions a wait only once it has lasted so long, in real time. */
+enum { QUIET_DEPLOYMENT_MS = 20 * 1000 };
 
 /* For each round of a wait: says "Waiting for GOAL" and the cause on standard error, unless that is what it said
  * last. */

@@ -19,6 +19,19 @@ bool output_is_terminal(void)
     return isatty(STDOUT_FILENO) && !client.json && term && strcmp(term, "dumb") != 0;
 }
 
+bool output_is_for_people(void)
+{
+    static bool has_warned;
+    const char *layout = getenv("AURORA_LAYOUT");
+    if (client.json) return false;
+    if (layout && strcmp(layout, "terminal") == 0) return true;
+    if (layout && strcmp(layout, "script") == 0) return false;
+
+    if (layout && *layout && !has_warned) warn("AURORA_LAYOUT must be terminal or script (got '%s')", layout);
+    has_warned = true;
+    return isatty(STDOUT_FILENO);
+}
+
 bool output_has_colours(void)
 {
     static int known = -1;

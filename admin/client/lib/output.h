@@ -9,6 +9,9 @@ enum colour { PLAIN, BOLD, DIM, RED, GREEN, YELLOW, BLUE };
 
 /* Whether a line on standard output can be written anew. */
 bool output_is_terminal(void);
+/* Whether the text is laid out for people: at a terminal, unless $AURORA_LAYOUT decides. Otherwise it must keep the
+ * lines and columns of earlier releases. */
+bool output_is_for_people(void);
 /* Whether standard output is a terminal that shows colours. $NO_COLOR turns them off. */
 bool output_has_colours(void);
 /* The columns of the terminal: $COLUMNS, or what it says itself, or 80. Of a pipe: $COLUMNS or 0 for no limit. */

@@ -1,5 +1,6 @@
 #include "admin/client/lib/outputs.h"
 
+#include "admin/client/lib/output.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 #include "core/launch/output_gap.h"
@@ -264,6 +265,9 @@ enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb 
     /* An unfinished last line is one of those that are wanted. */
     size_t from = start_of_last_lines(&text, n_lines - (n_lines && o->line.len), &has_more);
     if (!n_lines) buf_reset(&o->line);
+
+    /* People are not warned of a gap that lies before the lines that they asked for. */
+    if (has_more && output_is_for_people()) o->removed = 0;
     for (struct str rest = { buf_cstr(&text) + from, (uint32_t)(text.len - from) }; rest.n;)
         fn(o, str_cut(&rest, '\n'), arg);
     buf_release(&text);

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/options.h"
+#include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
@@ -122,6 +123,12 @@ static const struct wait retries = {
     .pause_ms = FIRST_AGAIN_MS, .growth_percent = 100, .max_pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS
 };
 
+static void warn_of_retries(const char *why)
+{
+    bool times_out_sooner = timeout_left_us() / 1000 < (int64_t)PATIENCE_MS;
+    warn("%s. Retrying %s.", why, times_out_sooner ? "until the timeout" : "for 10 minutes");
+}
+
 /* STATUS_OK: try again. */
 static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char *why, bool is_first)
 {
@@ -130,7 +137,7 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
     if (o == AWAY && repeat == RPC_ONCE)
         return fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have been executed.", why);
     if (is_first)
-        warn("%s. Retrying for 10 minutes.", why);
+        warn_of_retries(why);
     else
         note("%s", why);
     return STATUS_OK;
@@ -368,7 +375,7 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
         bool answered = x.is_untrusted || (x.status && x.status != 503);
         if (answered) buf_add(out, x.answer.data, x.answer.len);
         if (!answered && w.rounds == 1)
-            warn("%s. Retrying for 10 minutes.", x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
+            warn_of_retries(x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
         if (!answered) cluster_forget_url(c);
         enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
         http_release(&x);

@@ -220,7 +220,7 @@ static void print_table(const struct sla_effects *l, bool only_unsafe)
 /* People get a table, scripts the lines of Aurora's client. */
 void sla_print(const struct sla_effects *l, bool only_unsafe)
 {
-    if (output_is_terminal()) {
+    if (output_is_for_people()) {
         if (l->n) print_table(l, only_unsafe);
         return;
     }

@@ -1,9 +1,8 @@
 /* aurora status and aurora agent list */
-#include "admin/client/job/release.h"
-#include "admin/client/lib/diagnosis.h"
-#include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
+#include "admin/client/lib/timeout.h"
+#include "admin/client/operator/troubles.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
@@ -66,6 +65,7 @@ static double number_of(const struct node *object, const char *field)
 static void print_replicas(const struct node *replicas)
 {
     struct table_out table = { 0 };
+    printf("\n");
     table_row(&table, "REPLICA", "STATE", "BEHIND", NULL);
     for (const struct node *r = replicas->first; r; r = r->next) {
         const struct node *behind = node_member(r, "behind"), *reachable = node_member(r, "reachable");
@@ -88,108 +88,42 @@ static void print_missing_voters(const struct node *voters)
            reachable, places, quorum);
 }
 
-static const char *subject_text(const struct overview *o, const struct api_problem *p)
+enum { TERMINAL_TIMEOUT_SECS = 5, MAX_TIMEOUT_SECS = 86400 };
+
+static double timeout_secs = -1; /* -1: not given */
+
+static bool parse_timeout(const char *text, void *to, struct buf *why)
 {
-    if (p->job) return job_text(o->cluster->name, p->job);
-    if (p->host.p) return one_line(p->host);
-    if (p->scheduler.p) return one_line(p->scheduler);
-    return "cluster";
+    return timeout_read(text, 0, MAX_TIMEOUT_SECS, "of at most a day", to, why);
 }
 
-/* Every user may read a problem, so it has no output. Those who may read the application get that here. */
-static void print_failed_releases(const struct overview *o)
+static const struct option status_options[] = {
+    GROUP(options),
+    VALUE("timeout", 0, "TIME", parse_timeout, &timeout_secs,
+          "exit with 9 after this time; with 0, retry for 10 minutes (default: 5s at a terminal, otherwise 0)"),
+    OPTIONS_END,
+};
+
+/* Only a person gets a timeout by default, because a script may use this command to wait for a scheduler. */
+static enum status fetch_in_time(struct overview *o)
 {
-    enum { MAX_SHOWN = 3 };
-    for (uint32_t i = 0, n = 0; i < o->status->n_problems && n < MAX_SHOWN; i++) {
-        const struct api_problem *p = &o->status->problems[i];
-        if (!str_eq(p->kind, STR("release_failed"))) continue;
-        n++;
+    double seconds = timeout_secs;
+    if (seconds < 0 && output_is_for_people()) seconds = TERMINAL_TIMEOUT_SECS;
+    timeout_start(seconds, 0,
+                  "No scheduler responds. Check that one runs, and its address in AURORA_URL or "
+                  "clusters.json. Tasks keep running without it.");
+    enum status st = fetch_overview(o);
 
-        struct api_get_application_args args = { p->job };
-        struct api_result found = diagnosis_try(o->cluster, API_METHOD_GET_APPLICATION, &args, &client.arena);
-        if (!found.application) continue;
-        printf("\n%s\n", one_line(p->reason));
-        release_print_last_failure(o->cluster, found.application);
-    }
-}
-
-static void print_problems(const struct overview *o)
-{
-    if (!o->status->n_problems) return;
-    struct table_out table = { 0 };
-    printf("\nProblems:\n");
-    table_row(&table, "KIND", "OF", "AGE", "REASON", NULL);
-    for (uint32_t i = 0; i < o->status->n_problems; i++) {
-        const struct api_problem *p = &o->status->problems[i];
-        table_row(&table, one_line(p->kind), subject_text(o, p), age_text(p->since_ms), one_line(p->reason), NULL);
-    }
-    table_print(&table);
-    if (o->status->omitted_problems) printf("... and %d more.\n", o->status->omitted_problems);
-    print_failed_releases(o);
-}
-
-static bool names_a_job(const struct api_cluster_status_result *status)
-{
-    for (uint32_t i = 0; i < status->n_problems; i++)
-        if (status->problems[i].job) return true;
-    return status->n_notices && status->notices[0].job;
-}
-
-/* Each explanation costs the scheduler a look at all agents. */
-enum { EXPLAINED_JOBS = 5 };
-
-static void print_advice(const struct overview *o)
-{
-    uint32_t n_explained = 0;
-    bool has_failed_run = false;
-    for (const struct api_job_attention *a = o->status->attention; a < o->status->attention + o->status->n_attention;
-         a++) {
-        has_failed_run |= a->reason_code == API_JOB_REASON_RUN_FAILED;
-        if (a->reason_code != API_JOB_REASON_PENDING || n_explained++ >= EXPLAINED_JOBS) continue;
-
-        struct buf why = { 0 };
-        const struct api_job_status_result *status =
-            diagnosis_fetch(o->cluster, &(struct job_key){ .job = *a->job }, &client.arena);
-        if (status) diagnosis_add_pending(&why, o->cluster, status);
-        if (why.len) printf("\n%s\n%s", job_text(o->cluster->name, a->job), buf_cstr(&why));
-        buf_release(&why);
-    }
-    if (has_failed_run) printf("\nA failed run is listed until a later one succeeds, or until 'aurora job forget'.\n");
-}
-
-static void print_attention(const struct overview *o)
-{
-    if (!o->status->n_attention) {
-        if (!names_a_job(o->status)) printf("\nNo job needs attention.\n");
-        return;
-    }
-    struct table_out table = { 0 };
-    printf("\nJobs that need attention:\n");
-    table_row(&table, "JOB", "STATE", "REASON", NULL);
-    for (uint32_t i = 0; i < o->status->n_attention; i++) {
-        const struct api_job_attention *a = &o->status->attention[i];
-        table_row(&table, job_text(o->cluster->name, a->job), tenum_name(&api_job_state_enum, (int32_t)a->state),
-                  a->reason.p ? a->reason.p : "", NULL);
-    }
-    table_print(&table);
-    if (o->status->omitted) printf("... and %d more.\n", o->status->omitted);
-    print_advice(o);
-}
-
-static void print_notices(const struct overview *o)
-{
-    if (o->status->n_notices) printf("\nNotices:\n");
-    for (uint32_t i = 0; i < o->status->n_notices; i++) {
-        const struct api_cluster_notice *notice = &o->status->notices[i];
-        if (notice->job) printf("%s: ", job_text(o->cluster->name, notice->job));
-        printf("%s\n", one_line(notice->message));
-    }
+    /* Only an explicit timeout also limits the details, which may come from a slow agent. */
+    if (timeout_secs < 0) timeout_cancel();
+    timeout_set_consequence("The status is incomplete.");
+    return st;
 }
 
 static enum status show_status(void)
 {
     struct overview o;
-    enum status st = fetch_overview(&o);
+    enum status st = fetch_in_time(&o);
     if (st) return st;
 
     const char *leader = string_of(o.replicas->first, "address"); /* the leader lists itself first */
@@ -210,19 +144,17 @@ static enum status show_status(void)
     printf("Leader: %s\nMesos: %s, %s", leader, o.status->connected_to_mesos ? "connected" : "not connected",
            plural(node_count(o.agents), "agent"));
     if (n_absent) printf(" (%d inactive)", n_absent);
-    printf("\n\n");
-    print_replicas(o.replicas);
+    printf("\n");
+    if (node_count(o.replicas) > 1 || !output_is_for_people()) print_replicas(o.replicas);
     if (o.voters && !o.status->has_problems) print_missing_voters(o.voters);
-    print_problems(&o);
-    print_attention(&o);
-    print_notices(&o);
+    troubles_print(o.cluster, o.status);
     return STATUS_OK;
 }
 
 const struct verb cluster_status = {
     .name = "status",
-    .summary = "Show the leader, the replicas, the problems and the jobs that need attention",
-    .options = options,
+    .summary = "Show the leader, the replicas and the problems",
+    .options = status_options,
     .run = show_status,
 };
 
@@ -259,7 +191,7 @@ static void print_agents(const struct overview *o)
     struct table_out table = { 0 };
 
     /* Scripts keep the headings of earlier releases. */
-    if (output_is_terminal())
+    if (output_is_for_people())
         table_row(&table, "HOST", "STATE", "TASKS", "CPUS REQUESTED", "RAM REQUESTED", "DISK REQUESTED",
                   "MESOS MAINTENANCE", NULL);
     else

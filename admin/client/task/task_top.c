@@ -148,7 +148,7 @@ static void add_row(struct table_out *table, const char *instance, const struct 
 static void add_process_rows(struct table_out *table, const struct node *entry)
 {
     const struct node *processes = node_member(entry, "processes");
-    if (!processes || !output_is_terminal()) return;
+    if (!processes || !output_is_for_people()) return;
     for (const struct node *process = processes->first; process; process = process->next) {
         struct str sidecar = string_of(process, "sidecar");
         const char *name = "  main process";

@@ -1,0 +1,200 @@
+#include "admin/client/operator/troubles.h"
+
+#include "admin/client/job/release.h"
+#include "admin/client/lib/diagnosis.h"
+#include "admin/client/lib/output.h"
+#include "core/base/map.h"
+
+#include <stdio.h>
+
+struct report {
+    struct cluster *cluster;
+    const struct api_cluster_status_result *status;
+};
+
+static const char *subject_text(const struct report *o, const struct api_problem *p)
+{
+    if (p->job) return job_text(o->cluster->name, p->job);
+    if (p->host.p) return one_line(p->host);
+    if (p->scheduler.p) return one_line(p->scheduler);
+    return "cluster";
+}
+
+/* Every user may read a problem, so it has no output. Those who may read the application get that here. */
+static void print_failed_releases(const struct report *o)
+{
+    enum { MAX_SHOWN = 3 };
+    for (uint32_t i = 0, n = 0; i < o->status->n_problems && n < MAX_SHOWN; i++) {
+        const struct api_problem *p = &o->status->problems[i];
+        if (!str_eq(p->kind, STR("release_failed"))) continue;
+        n++;
+
+        struct api_get_application_args args = { p->job };
+        struct api_result found = diagnosis_try(o->cluster, API_METHOD_GET_APPLICATION, &args, &client.arena);
+        if (!found.application) continue;
+        printf("\nFrom the failed release of %s:\n", one_line(p->job->name));
+        release_print_last_failure(o->cluster, found.application);
+    }
+}
+
+static void print_end_of_failed_runs(const struct report *o)
+{
+    for (uint32_t i = 0; i < o->status->n_attention; i++) {
+        if (o->status->attention[i].reason_code != API_JOB_REASON_RUN_FAILED) continue;
+        printf("\nA failed run is listed until a later one succeeds, or until 'aurora job forget'.\n");
+        return;
+    }
+}
+
+/* ---- the tables of release 0.6.0, which scripts read ---- */
+
+static void print_problems(const struct report *o)
+{
+    if (!o->status->n_problems) return;
+    struct table_out table = { 0 };
+    printf("\nProblems:\n");
+    table_row(&table, "KIND", "OF", "AGE", "REASON", NULL);
+    for (uint32_t i = 0; i < o->status->n_problems; i++) {
+        const struct api_problem *p = &o->status->problems[i];
+        table_row(&table, one_line(p->kind), subject_text(o, p), age_text(p->since_ms), one_line(p->reason), NULL);
+    }
+    table_print(&table);
+    if (o->status->omitted_problems) printf("... and %d more.\n", o->status->omitted_problems);
+    print_failed_releases(o);
+}
+
+static bool names_a_job(const struct api_cluster_status_result *status)
+{
+    for (uint32_t i = 0; i < status->n_problems; i++)
+        if (status->problems[i].job) return true;
+    return status->n_notices && status->notices[0].job;
+}
+
+/* Each explanation costs the scheduler a look at all agents. */
+enum { EXPLAINED_JOBS = 5 };
+
+static void print_advice(const struct report *o)
+{
+    uint32_t n_explained = 0;
+    for (const struct api_job_attention *a = o->status->attention; a < o->status->attention + o->status->n_attention;
+         a++) {
+        if (a->reason_code != API_JOB_REASON_PENDING || n_explained++ >= EXPLAINED_JOBS) continue;
+
+        struct buf why = { 0 };
+        const struct api_job_status_result *status =
+            diagnosis_fetch(o->cluster, &(struct job_key){ .job = *a->job }, &client.arena);
+        if (status) diagnosis_add_pending(&why, o->cluster, status);
+        if (why.len) printf("\n%s\n%s", job_text(o->cluster->name, a->job), buf_cstr(&why));
+        buf_release(&why);
+    }
+    print_end_of_failed_runs(o);
+}
+
+static void print_attention(const struct report *o)
+{
+    if (!o->status->n_attention) {
+        if (!names_a_job(o->status)) printf("\nNo job needs attention.\n");
+        return;
+    }
+    struct table_out table = { 0 };
+    printf("\nJobs that need attention:\n");
+    table_row(&table, "JOB", "STATE", "REASON", NULL);
+    for (uint32_t i = 0; i < o->status->n_attention; i++) {
+        const struct api_job_attention *a = &o->status->attention[i];
+        table_row(&table, job_text(o->cluster->name, a->job), tenum_name(&api_job_state_enum, (int32_t)a->state),
+                  a->reason.p ? a->reason.p : "", NULL);
+    }
+    table_print(&table);
+    if (o->status->omitted) printf("... and %d more.\n", o->status->omitted);
+    print_advice(o);
+}
+
+static void print_notices(const struct report *o)
+{
+    if (o->status->n_notices) printf("\nNotices:\n");
+    for (uint32_t i = 0; i < o->status->n_notices; i++) {
+        const struct api_cluster_notice *notice = &o->status->notices[i];
+        if (notice->job) printf("%s: ", job_text(o->cluster->name, notice->job));
+        printf("%s\n", one_line(notice->message));
+    }
+}
+
+/* ---- one list, for people ---- */
+
+/* A job, a machine or the cluster, with all that is wrong with it. */
+struct subject {
+    struct map_link link;
+    struct buf lines;
+};
+
+static void add_trouble(struct map *subjects, const char *name, const char *label, struct str reason)
+{
+    struct map_link *link = map_find(subjects, str_c(name));
+    if (!link) {
+        link = &ARENA_NEW(&client.arena, struct subject)->link;
+        map_add(subjects, link, str_c(name));
+    }
+    diagnosis_add_line(&container_of(link, struct subject, link)->lines, "  ",
+                       arena_strf(&client.arena, "%s: %s", label, one_line(reason)));
+}
+
+/* The subject with the most urgent problem comes first. */
+static void gather_troubles(const struct report *o, struct map *subjects)
+{
+    const struct api_cluster_status_result *s = o->status;
+    for (uint32_t i = 0; i < s->n_problems; i++) {
+        const struct api_problem *p = &s->problems[i];
+        struct str label = arena_strf(&client.arena, "%s, %s", one_line(p->kind), age_text(p->since_ms));
+        add_trouble(subjects, subject_text(o, p), label.p, p->reason);
+    }
+
+    /* A job's state is shown only if it has no problem: after a single crash, while a canary awaits its promotion, or
+     * under a leader up to 0.5.0, which has no list of problems. */
+    for (uint32_t i = 0; i < s->n_attention; i++) {
+        const struct api_job_attention *a = &s->attention[i];
+        const char *job = job_text(o->cluster->name, a->job);
+        if (!map_find(subjects, str_c(job)))
+            add_trouble(subjects, job, enum_words(&api_job_state_enum, a->state), a->reason);
+    }
+
+    for (uint32_t i = 0; i < s->n_notices; i++) {
+        const struct api_cluster_notice *n = &s->notices[i];
+        add_trouble(subjects, n->job ? job_text(o->cluster->name, n->job) : "cluster", "notice", n->message);
+    }
+}
+
+static void print_list(const struct report *o)
+{
+    struct map subjects = { 0 };
+    gather_troubles(o, &subjects);
+    if (!subjects.first) {
+        printf("\n%s\n", o->status->has_problems ? "No problems." : "No job needs attention.");
+        return;
+    }
+
+    printf("\nProblems:\n");
+    while (subjects.first) {
+        struct subject *s = container_of(subjects.first, struct subject, link);
+        struct buf name = { 0 };
+        add_coloured(&name, BOLD, s->link.key.p);
+        print_buf(&name);
+        print_buf(&s->lines);
+        map_remove(&subjects, &s->link);
+    }
+    if (o->status->omitted_problems || o->status->omitted) printf("The leader has more than it lists.\n");
+    print_failed_releases(o);
+    print_end_of_failed_runs(o);
+    if (o->status->n_attention) printf("\n'aurora job status KEY' shows the cause and what to do.\n");
+}
+
+void troubles_print(struct cluster *c, const struct api_cluster_status_result *status)
+{
+    const struct report report = { c, status };
+    if (output_is_for_people()) {
+        print_list(&report);
+        return;
+    }
+    print_problems(&report);
+    print_attention(&report);
+    print_notices(&report);
+}
