@@ -117,10 +117,14 @@ static struct str program_of(const struct launch_plan *plan)
 /* A file does not say what its job was called before, so this is a guess. */
 static bool may_replace(struct command *c, const struct launch_plan *after, const struct api_persistent_volume *v)
 {
-    if (store_volume_is_idle(c->s->store, v)) return true;
+    /* A job that dumps a database has the database's image, but is no service. */
+    const struct api_task_config *other = volumes_last_config(c->s->store, v->job);
+    if (other && other->is_service != after->task->is_service) return false;
+
+    /* An idle volume may have been left behind, unless it only waits for the next run of its cron job. */
+    if (store_volume_is_idle(c->s->store, v) && !store_cron_job(c->s->store, v->job)) return true;
 
     /* The same job in another environment runs beside it. */
-    const struct api_task_config *other = volumes_last_config(c->s->store, v->job);
     if (!other || !str_eq(v->job->environment, after->task->job->environment)) return false;
     return str_eq(program_of(launch_plan_make(other, c->a)), program_of(after));
 }

@@ -306,6 +306,10 @@ static void make_release(struct command *c, struct admission *m, const struct ap
     draft->digest = m->digest;
     r->jobs = m->found.jobs;
     r->n_jobs = m->found.n_jobs;
+    if (app->queued)
+        command_note(c, arena_strf(c->a, "This %s release %d, which has not begun.",
+                                   m->is_plan ? "would replace" : "replaces", app->queued)
+                            .p);
     if (m->is_plan) {
         release_add_stops(c->s, r, m->request, c->a);
         r->addresses = request_addresses(c->s, m->request, &r->n_addresses, c->a);

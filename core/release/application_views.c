@@ -20,7 +20,7 @@ static void judge_jobs(struct sched *s, const struct api_stored_application *app
     out->state = API_APPLICATION_STATE_STOPPED;
     out->summary = STR("No service runs, and no cron job is scheduled.");
     const struct api_release_request *current = request_find(s, app->key, app->current);
-    const struct str *troubled = NULL;
+    const struct str *troubled = NULL, *stopped = NULL;
     bool has_live_job = false;
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
@@ -29,13 +29,16 @@ static void judge_jobs(struct sched *s, const struct api_stored_application *app
 
         has_live_job |= r->goal == API_JOB_GOAL_RUNNING;
         bool is_wanted = r->goal == API_JOB_GOAL_RUNNING || request_job(current, &key);
+        if (is_wanted && r->goal != API_JOB_GOAL_RUNNING) stopped = &app->job_names[i];
         if (is_wanted && r->kind == API_JOB_KIND_SERVICE && r->state != API_JOB_STATE_RUNNING && !troubled)
             troubled = &app->job_names[i];
     }
     if (!has_live_job) return;
 
     out->state = API_APPLICATION_STATE_DEGRADED;
-    if (troubled) {
+    if (stopped) {
+        out->summary = arena_strf(a, "Job %.*s is stopped.", STR_ARG(*stopped));
+    } else if (troubled) {
         out->summary = arena_strf(a, "Job %.*s is not fully available.", STR_ARG(*troubled));
     } else if (!app->current) {
         out->summary = STR("No release has succeeded.");

@@ -1,6 +1,8 @@
 /* Whether a job may have the routes that it asks for. */
 #include "core/routes/routes_impl.h"
 
+#include "core/store/secret_records.h"
+
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
 /* A new host would take its requests from a wildcard, so it needs the wildcard's role. */
@@ -103,6 +105,18 @@ bool routes_admit(struct command *c, const struct api_task_config *task, enum ro
     return !routes_are_ready(c->s) || limits_allow(c, added);
 }
 
+/* Only a new use gets the warning, because the core cannot see whether -secrets_dir has the secret. */
+static void warn_of_missing_secret(struct command *c, const struct api_job_key *job, const struct api_route *r,
+                                   const struct api_route *before)
+{
+    if (r->certificate != API_ROUTE_CERTIFICATE_SECRET || store_job_secret(c->s->store, job, r->secret)) return;
+    if (before && str_eq(before->secret, r->secret)) return;
+    command_warn(c, arena_strf(c->a,
+                               "the certificate of %s is no stored secret. Unless -secrets_dir has it, run 'aurora "
+                               "secret set --file PEM %.*s/%.*s'",
+                               r->host.p, STR_ARG(job->role), STR_ARG(r->secret)));
+}
+
 void routes_warn(struct command *c, const struct api_task_config *task, enum route_claim claim)
 {
     struct route_list routes = task_routes(task, c->a);
@@ -122,7 +136,9 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
         else if (rival && claim == ROUTES_RESUME)
             command_warn(c, arena_strf(c->a, "route %s stays with %.*s, which has it now", text, STR_ARG(owner)));
 
-        const char *other = route_find(present, r->host, r->path) ? find_disagreement(c, r, routes, task->job) : NULL;
+        const struct api_route *before = route_find(present, r->host, r->path);
+        warn_of_missing_secret(c, task->job, r, before);
+        const char *other = before ? find_disagreement(c, r, routes, task->job) : NULL;
         if (other)
             command_warn(
                 c, arena_strf(c->a, "host %s has only one \"certificate\"; change it in %s too", r->host.p, other));
