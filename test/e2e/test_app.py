@@ -83,7 +83,8 @@ class AppTest(unittest.TestCase):
         words = "job run --bind build=2 --bind-file prod.env app.yaml".split()
         with subprocess.Popen([f"{self.c.build}/aurora", *words], env=self.env, cwd=self.c.dir) as second:
             wait_until(lambda: self.state(2) == "QUEUED")
-            self.release(3, "--detach")
+            self.assertIn("would replace release 2", self.release(3, how="plan"))
+            self.assertIn("replaces release 2", self.release(3, "--detach"))
             self.assertEqual(second.wait(60), 11)
         self.assertIn("was aborted at job migrate", self.aurora(f"app abort {APP}"))
         self.assertEqual(self.state(3), "ABORTED")

@@ -14,7 +14,7 @@ import unittest
 
 from browser import Browser
 from cluster import Process, wait_until
-from command_line import run_aurora
+from command_line import client_env, run_aurora
 from releases import build_release
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
 from tiers import extended, older_release
@@ -94,6 +94,12 @@ class TodayTest(ReaderTest):
     def setUpClass(cls):
         cls.c = cls.enterClassContext(new_cluster("-enable_task_exec"))
         cls.c.start()
+
+    def test_people_are_warned_only_of_a_gap_in_their_tail(self):
+        trim(self.start(numbered(0, 9000)), 8990 * LINE)
+        env = client_env(self.c.scheduler.http_port, AURORA_LAYOUT="terminal")
+        self.assertEqual(run_aurora("task", "logs", "--tail=1", self.key, env=env).stderr, "")
+        self.assertIn("were removed", run_aurora("task", "logs", "--tail=11", self.key, env=env).stderr)
 
     def test_logs(self):
         path = self.start(numbered(0, 9000))

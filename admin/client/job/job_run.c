@@ -151,10 +151,15 @@ static void print_urls(const struct str *urls, uint32_t n)
     for (uint32_t i = 0; i < n; i++) printf("Address: %s\n", one_line(urls[i]));
 }
 
-static void print_placement(const struct api_placement_plan *place)
+static void print_placement(const struct api_plan_job_result *p)
 {
+    const struct api_placement_plan *place = p->placement;
     if (!place || !place->needed) return;
-    printf("Placement: %s.\n", capacity_text(place));
+
+    /* With update.surge the scheduler counts only the added and the extra instances. */
+    bool omits_updated = p->extra && place->needed != p->added + p->updated;
+    printf("Placement: %s.%s\n", capacity_text(place),
+           omits_updated ? " That is in addition to those that run now." : "");
     for (uint32_t i = 0; i < place->n_obstacles; i++)
         printf("  %s (%s)\n", one_line(place->obstacles[i].reason),
                plural((uint64_t)place->obstacles[i].agents, "agent"));
@@ -188,7 +193,7 @@ static void print_plan(const struct set_job *j)
     }
 
     print_urls(p->urls, p->n_urls);
-    print_placement(p->placement);
+    print_placement(p);
     if (p->extra)
         printf("Surge: %s would start first.%s%s%s\n", plural((uint64_t)p->extra, "extra instance"),
                p->extras_obstacle.p ? " " : "", p->extras_obstacle.p ? one_line(p->extras_obstacle) : "",
@@ -255,7 +260,7 @@ static void print_release_plan(const struct job_set *set, const struct api_relea
         } else if (j->action == API_RELEASE_ACTION_RUN) {
             printf("Would run %s.\n", set->v[i].key.text);
             print_field_changes(j->changes, j->n_changes);
-            print_placement(set->v[i].plan->placement);
+            print_placement(set->v[i].plan);
         } else {
             print_plan(&set->v[i]);
         }

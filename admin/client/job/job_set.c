@@ -213,6 +213,11 @@ enum status job_set_plan(struct job_set *set, bool waits)
 {
     if (set->n == 1) return ask_for_plan(set->v, NULL, NULL);
 
+    /* The scheduler sees one job at a time, and may take it for a renamed one. No job of the same file is replaced. */
+    for (const struct set_job *j = set->v; j < set->v + set->n; j++)
+        rpc_skip_warnings_with(
+            arena_strf(&client.arena, "If it replaces %s,", job_key_text(&j->key.job, &client.arena).p).p);
+
     for (struct set_job *j = set->v; j < set->v + set->n; j++) {
         enum status st = j->plan ? STATUS_OK : plan_cluster(j, set->v + set->n, waits);
         if (st) return st;

@@ -124,12 +124,22 @@ static reasons find_reasons(const struct found_job *job, const struct tasks *l, 
     return r->result->get_pending_reason_result;
 }
 
+/* People get "Killed by a user" for Aurora's "Killed by UNSECURE". */
+static const char *message_text(struct str message)
+{
+    static const char anonymous[] = " by " ANONYMOUS_USER;
+    if (!message.p) return "";
+    const char *at = strstr(message.p, anonymous);
+    if (!at || !output_is_for_people()) return message.p;
+    return arena_strf(&client.arena, "%.*s by a user%s", (int)(at - message.p), message.p, at + strlen(anonymous)).p;
+}
+
 static const char *message_of(const struct api_scheduled_task *t, reasons all)
 {
     const struct api_task_event *e = newest(t);
     for (uint32_t i = 0; all && t->status == API_SCHEDULE_STATUS_PENDING && i < all->n_reasons; i++)
         if (str_eq(all->reasons[i].task_id, t->assigned_task->task_id)) return all->reasons[i].reason.p;
-    return e->message.p ? e->message.p : "";
+    return message_text(e->message);
 }
 
 static void add_row(struct table_out *table, const struct api_scheduled_task *t, reasons all)
@@ -175,7 +185,7 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
     table_row(table, arena_strf(a, "%d%s", i->instance_id, i->extra ? " (extra)" : "").p,
               i->has_version ? arena_strf(a, "%d", i->version).p : "-", i->has_healthy ? health : "-",
               arena_strf(a, "%d", i->restarts).p, ports.len ? buf_cstr(&ports) : "-",
-              i->last_exit ? i->last_exit->message.p : "-", NULL);
+              i->last_exit ? message_text(i->last_exit->message) : "-", NULL);
     buf_release(&ports);
 }
 

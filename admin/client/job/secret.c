@@ -111,7 +111,8 @@ static void print_secrets(const struct api_secrets_result *all)
         const char *name = arena_strf(&client.arena, "%s/%s", one_line(s->role), one_line(s->name)).p;
         if (s->environment.p) name = arena_strf(&client.arena, "%s@%s", name, one_line(s->environment)).p;
         const char *key = arena_strf(&client.arena, "%s%s", one_line(s->key_id), s->readable ? "" : " (missing)").p;
-        table_row(&table, name, time_text(s->changed_ms), one_line(s->user), key, s->n_jobs ? jobs_text(s) : "-", NULL);
+        table_row(&table, name, time_text(s->changed_ms), user_text(s->user), key, s->n_jobs ? jobs_text(s) : "-",
+                  NULL);
         n_unreadable += !s->readable;
     }
     table_print(&table);

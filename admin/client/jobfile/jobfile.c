@@ -2,6 +2,7 @@
 #include "admin/client/lib/clusters.h"
 #include "admin/client/jobfile/jobfile_impl.h"
 #include "admin/client/jobfile/neighbours.h"
+#include "core/base/map.h"
 #include "core/base/textfile.h"
 #include "core/thrift/job_key.h"
 
@@ -31,6 +32,15 @@ static struct json_text source_json(const struct source *s)
     return s->yaml.places ? s->yaml : (struct json_text){ .json = s->text };
 }
 
+/* Each job that uses a YAML anchor finds the same mistake at the same place. */
+static void warn_once(struct str text)
+{
+    static struct map shown;
+    if (map_find(&shown, text)) return;
+    map_add(&shown, ARENA_NEW(&client.arena, struct map_link), arena_str(&client.arena, text));
+    warn("%s", text.p);
+}
+
 __attribute__((format(printf, 4, 0))) static void report(const struct source *s, bool is_warning, const char *at,
                                                          const char *fmt, va_list ap)
 {
@@ -46,7 +56,7 @@ __attribute__((format(printf, 4, 0))) static void report(const struct source *s,
     buf_adds(&text, ": ");
     buf_vaddf(&text, fmt, ap);
     if (is_warning)
-        warn("%s", buf_cstr(&text));
+        warn_once(str_c(buf_cstr(&text)));
     else
         fail(STATUS_CONFIG, "%s", buf_cstr(&text));
     buf_release(&text);

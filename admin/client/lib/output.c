@@ -29,7 +29,7 @@ bool output_is_for_people(void)
 
     if (layout && *layout && !has_warned) warn("AURORA_LAYOUT must be terminal or script (got '%s')", layout);
     has_warned = true;
-    return isatty(STDOUT_FILENO);
+    return output_is_terminal();
 }
 
 bool output_has_colours(void)
@@ -83,6 +83,12 @@ const char *one_line(struct str text)
     const char *copy = arena_str(&client.arena, str_c(buf_cstr(&line))).p;
     buf_release(&line);
     return copy;
+}
+
+const char *user_text(struct str user)
+{
+    if (str_eq(user, STR(ANONYMOUS_USER)) && output_is_for_people()) return "-";
+    return one_line(user);
 }
 
 void add_coloured(struct buf *out, enum colour c, const char *text)

@@ -22,6 +22,10 @@ void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned in
 void add_one_line(struct buf *out, struct str text);
 /* The same in client.arena. */
 const char *one_line(struct str text);
+/* What Aurora records as the user if there are no logins. */
+#define ANONYMOUS_USER "UNSECURE"
+/* For a column. People get "-" for ANONYMOUS_USER. */
+const char *user_text(struct str user);
 /* Appends the text in this colour, if there are colours. */
 void add_coloured(struct buf *out, enum colour c, const char *text);
 /* The colour of a task's state. */

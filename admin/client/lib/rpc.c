@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/options.h"
+#include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "core/jobspec/jobspec.h"
@@ -50,10 +51,11 @@ static int read_answer(struct str body, struct arena *a, struct api_response **r
     return err;
 }
 
-/* The plain words for a denial become the last message of its response. */
+/* The plain words for a denial become the last message of its response. People get only these; scripts may look for Aurora's text. */
 static void add_explanation(struct http_exchange *x, struct api_response *r, struct arena *a)
 {
     if (!x->is_explained) return;
+    if (output_is_for_people() && r->response_code == API_RESPONSE_CODE_AUTH_FAILED) r->n_details = 0;
     struct api_response_detail *more = ARENA_ARRAY(a, struct api_response_detail, r->n_details + 1);
     if (r->n_details) memcpy(more, r->details, r->n_details * sizeof(*more));
     more[r->n_details++].message = arena_str(a, str_c(buf_cstr(&x->error)));
@@ -144,7 +146,7 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
 }
 
 static bool warnings_shown, holds_warnings;
-static struct texts held_warnings, skipped_instances;
+static struct texts held_warnings, skipped_instances, skipped_phrases;
 static const char *warnings_subject;
 
 void rpc_skip_warnings(void)
@@ -157,8 +159,16 @@ void rpc_skip_warnings_about(const char *instance)
     parse_texts(instance, &skipped_instances, NULL);
 }
 
-static bool is_about_skipped_instance(const char *text)
+void rpc_skip_warnings_with(const char *phrase)
 {
+    parse_texts(phrase, &skipped_phrases, NULL);
+}
+
+static bool is_skipped(const char *text)
+{
+    for (uint32_t i = 0; i < skipped_phrases.n; i++)
+        if (strstr(text, skipped_phrases.v[i])) return true;
+
     for (uint32_t i = 0; i < skipped_instances.n; i++) {
         const char *at = strstr(text, skipped_instances.v[i]);
         if (!at) continue;
@@ -206,7 +216,7 @@ static void take_warnings(struct api_response *r)
         const char *text = r->details[i].message.p;
         if (!text || strncmp(text, JOBSPEC_WARNING, prefix) != 0)
             r->details[kept++] = r->details[i];
-        else if (!warnings_shown && !is_about_skipped_instance(text + prefix))
+        else if (!warnings_shown && !is_skipped(text + prefix))
             hold_warning(text + prefix);
     }
     if (!holds_warnings) rpc_print_held_warnings();

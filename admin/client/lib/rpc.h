@@ -48,6 +48,8 @@ enum status rpc_wait_ready(struct cluster *c);
 void rpc_skip_warnings(void);
 /* The same for those that begin with this instance (ROLE/ENV/NAME/N), or end a sentence with it. */
 void rpc_skip_warnings_about(const char *instance);
+/* The same for those that contain the phrase. */
+void rpc_skip_warnings_with(const char *phrase);
 /* The next warnings are printed again, after the subject unless that is NULL. */
 void rpc_resume_warnings(const char *subject);
 /* Warnings are collected from the first call on, and printed by the second. */

@@ -1,5 +1,6 @@
 #include "admin/client/task/agent_proxy.h"
 
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/wait.h"
 #include "core/base/text.h"
@@ -34,6 +35,17 @@ bool task_has_sandbox(const struct api_scheduled_task *t)
     return t->assigned_task->slave_host.n && t->status != API_SCHEDULE_STATUS_ASSIGNED;
 }
 
+enum status fail_without_tasks(struct cluster *c, const struct job_key *key)
+{
+    const struct api_job_status_result *s = diagnosis_fetch(c, &(struct job_key){ .job = key->job }, &client.arena);
+    const char *job = job_text(c->name, &key->job);
+    if (s && s->cron_schedule.p && !s->n_runs)
+        return fail(STATUS_PARAMETER, "%s has not run yet. 'aurora cron start' runs it now.", job);
+    if (s && !key->has_instances)
+        return fail(STATUS_PARAMETER, "%s exists, but the scheduler keeps none of its tasks.", job);
+    return fail(STATUS_PARAMETER, "%s was not found, or has no such instance.", key->text);
+}
+
 enum status proxy_choose_task(const struct job_key *key, enum task_choice choice, struct cluster **ret_cluster,
                               struct str *ret_task_id)
 {
@@ -43,7 +55,7 @@ enum status proxy_choose_task(const struct job_key *key, enum task_choice choice
     if (!st) st = proxy_check_release(*ret_cluster);
     if (!st) st = tasks_of_job(*ret_cluster, key, false, false, &client.arena, &tasks);
     if (st) return st;
-    if (!tasks.n) return fail(STATUS_PARAMETER, "%s was not found, or has no such instance.", key->text);
+    if (!tasks.n) return fail_without_tasks(*ret_cluster, key);
 
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct api_scheduled_task *t = &tasks.v[i];

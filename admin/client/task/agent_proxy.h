@@ -20,6 +20,8 @@ enum task_choice {
 enum status proxy_choose_task(const struct job_key *key, enum task_choice choice, struct cluster **ret_cluster,
                               struct str *ret_task_id);
 bool task_has_sandbox(const struct api_scheduled_task *t);
+/* Says why the key has no task, and returns STATUS_PARAMETER. */
+enum status fail_without_tasks(struct cluster *c, const struct job_key *key);
 
 /* Prints the error of a response, or the cause if there was none, and returns the exit status for it. */
 enum status proxy_fail(long http_status, struct buf *body, const char *cause);

@@ -78,6 +78,7 @@ static struct {
     uint32_t n, cap;
     bool is_following; /* a job that is added now is new, so all its output is */
     bool is_busy;      /* in this round, a file had more than one piece */
+    bool has_warned_undated;
 } jobs;
 
 /* ---- lines ---- */
@@ -380,7 +381,7 @@ static enum status find_tasks(struct job_files *files)
     if (!st) note_past_tasks(files, &tasks);
 
     if (!st && !tasks.n && !files->is_following && must_have_tasks(files))
-        st = fail(STATUS_PARAMETER, "%s was not found, or has no such instances.", files->key.text);
+        st = fail_without_tasks(files->cluster, &files->key);
     arena_release(&l.arena);
     return st;
 }
@@ -443,8 +444,9 @@ static void end_dated_file(struct job_files *files, const struct output *f)
     /* Among many tasks, lines without times are placed where their task began. */
     if (dated_lines_end_file(&held, f->started_ms * 1000) || files->has_warned_undated) return;
 
-    /* Most applications have some such lines, so warn only if they may be too old. */
-    if (is_of_application && f->started_ms >= log_options.since_ms) return;
+    /* Most applications have some such lines, so one warning is enough, unless they may be too old. */
+    if (is_of_application && f->started_ms >= log_options.since_ms && jobs.has_warned_undated) return;
+    jobs.has_warned_undated = true;
     warn("%sinstance %d, %s: its lines have no times, so all are shown, at the start of their task", files->subject,
          f->instance, f->file);
     files->has_warned_undated = true;

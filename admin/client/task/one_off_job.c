@@ -261,8 +261,11 @@ static enum status remove_job(struct cluster *c, const struct one_off *job)
     }
     if (st || job->keep) return st;
 
-    /* The job may never have been created. Without the permission to forget it, it expires like any ended job. */
-    return rpc_call(c, API_METHOD_FORGET_JOB, &(struct api_forget_job_args){ &key }, RPC_REPEAT, &client.arena, &r);
+    /* Only a denial is reported: the job may never have been created. */
+    st = rpc_call(c, API_METHOD_FORGET_JOB, &(struct api_forget_job_args){ &key }, RPC_REPEAT, &client.arena, &r);
+    if (!st && r->response_code == API_RESPONSE_CODE_AUTH_FAILED)
+        warn("%s has ended, but stays listed until it expires: you lack the permission forgetJob", job->key.text);
+    return st;
 }
 
 static _Noreturn void keep_job(struct cluster *c, const struct one_off *job, struct str file, int parent)

@@ -115,7 +115,7 @@ static enum status list(void)
         add_json(&json, s);
         table_row(&t, job_text(c->name, s->key->job), s->key->id.p, update_status_text(s->state->status),
                   ago(s->state->created_timestamp_ms), ago(s->state->last_modified_timestamp_ms),
-                  s->user.p ? s->user.p : "-", NULL);
+                  s->user.p ? user_text(s->user) : "-", NULL);
     }
     bool any = json.len > 1;
     buf_addc(&json, ']');
@@ -223,7 +223,7 @@ static void print_info(const struct api_job_update_details *d)
 {
     const struct api_job_update_summary *s = d->update->summary;
     struct update_progress p = update_progress_of(d);
-    bool has_user = s->user.n && !str_eq(s->user, STR("UNSECURE"));
+    bool has_user = s->user.n && !str_eq(s->user, STR(ANONYMOUS_USER));
     printf("%s, update %s\n%s, started %s%s%s, last change %s\n%u of %s %s, %u failed\n", o.key.text, s->key->id.p,
            update_status_text(s->state->status), time_text(s->state->created_timestamp_ms), has_user ? " by " : "",
            has_user ? one_line(s->user) : "", time_text(s->state->last_modified_timestamp_ms), p.done,
