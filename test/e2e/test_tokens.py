@@ -152,7 +152,7 @@ class OneSchedulerTest(TokenCase):
             self.assertRegex(self.aurora(line, namesake, status=None).stderr, r"lacks the grant --\w+ www/prod\. ")
             self.aurora(line, whole)
         other = self.create("--deploy www/test other")
-        self.assertIn("grant --deploy www/prod", self.aurora(f"job run --bind v=3 {file}", other, status=None).stderr)
+        self.assertIn("grant --deploy www/prod.", self.aurora(f"job run --bind v=3 {file}", other, status=None).stderr)
         self.assertEqual(self.aurora("app history www/prod/store", whole).stdout.count("by ci,"), 3)
 
     def test_what_cannot_be_granted(self):

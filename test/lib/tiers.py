@@ -138,6 +138,7 @@ TABLE = {
     "test_client_abbreviations": [CI],
     "test_client_admin": [CI, "NewTest"],
     "test_client_aurora": [QUICK, "FirstRecordingTest.test_01_help"],
+    "test_client_people": [CI],
     "test_client_security": [CI, "ClientSecurityTest.test_no_password_after_a_downgrade"],
     "test_client_shells": [CI],
     # The web interface.

@@ -153,13 +153,25 @@ static struct api_quota_claim quota_taken_before(const struct set_job *first, co
     return taken;
 }
 
+/* A release needs more than the grant for one job, so the denial of the release replaces that of its job. */
+static enum status explain_denial(const struct job_set *set, const struct api_response *of_job)
+{
+    struct api_response *r;
+    struct api_plan_release_args args = { set->release };
+    enum status st = rpc_call(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_IF_KNOWN, &client.arena, &r);
+    (void)rpc_check(!st && r->response_code == API_RESPONSE_CODE_AUTH_FAILED ? r : of_job);
+    return STATUS_REFUSED;
+}
+
 /* Both claims are NULL unless the job is one of several. */
-static enum status ask_for_plan(struct set_job *j, struct api_agent_claims *taken, struct api_quota_claim *quota_taken)
+static enum status ask_for_plan(const struct job_set *set, struct set_job *j, struct api_agent_claims *taken,
+                                struct api_quota_claim *quota_taken)
 {
     struct api_response *r;
     struct api_plan_job_args args = { &j->request, taken, quota_taken };
     enum status st = rpc_call(j->cluster, API_METHOD_PLAN_JOB, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
+    if (set->release && r->response_code == API_RESPONSE_CODE_AUTH_FAILED) return explain_denial(set, r);
 
     /* The other jobs are still checked, so that one attempt shows all mistakes. */
     if (taken && r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) {
@@ -177,11 +189,11 @@ static enum status ask_for_plan(struct set_job *j, struct api_agent_claims *take
 }
 
 /* Plans the jobs that have the cluster of the first. A cron job takes nothing until it runs. */
-static enum status plan_cluster(struct set_job *first, const struct set_job *end, bool waits)
+static enum status plan_cluster(const struct job_set *set, struct set_job *first, bool waits)
 {
     struct api_agent_claims taken = { .has_agents = true };
     enum status st = STATUS_OK;
-    for (struct set_job *j = first; j < end; j++) {
+    for (struct set_job *j = first; j < set->v + set->n; j++) {
         if (j->cluster != first->cluster) continue;
         if (!claims_fit_request(&taken)) {
             warn("the placement from %s on ignores the jobs before it, which use too many agents or ports",
@@ -190,7 +202,7 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
         }
         rpc_resume_warnings(j->key.text);
         struct api_quota_claim quota_taken = quota_taken_before(first, j, waits);
-        st = ask_for_plan(j, &taken, &quota_taken);
+        st = ask_for_plan(set, j, &taken, &quota_taken);
         if (st) {
             say("%s could not be checked.", j->key.text);
             break;
@@ -211,7 +223,7 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
 
 enum status job_set_plan(struct job_set *set, bool waits)
 {
-    if (set->n == 1) return ask_for_plan(set->v, NULL, NULL);
+    if (set->n == 1) return ask_for_plan(set, set->v, NULL, NULL);
 
     /* The scheduler sees one job at a time, and may take it for a renamed one. No job of the same file is replaced. */
     for (const struct set_job *j = set->v; j < set->v + set->n; j++)
@@ -219,7 +231,7 @@ enum status job_set_plan(struct job_set *set, bool waits)
             arena_strf(&client.arena, "If it replaces %s,", job_key_text(&j->key.job, &client.arena).p).p);
 
     for (struct set_job *j = set->v; j < set->v + set->n; j++) {
-        enum status st = j->plan ? STATUS_OK : plan_cluster(j, set->v + set->n, waits);
+        enum status st = j->plan ? STATUS_OK : plan_cluster(set, j, waits);
         if (st) return st;
     }
     rpc_skip_warnings(); /* applyJob would repeat them */
