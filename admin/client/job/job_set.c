@@ -76,7 +76,10 @@ enum status job_set_read(const char *path, const struct job_key *key, const char
         if (i == 0 || ret->v[i].cluster != ret->v[i - 1].cluster) st = rpc_wait_ready(ret->v[i].cluster);
         if (!st) st = prepare_request(&ret->v[i], &jobs.v[i], message);
     }
-    return st ? st : check_shared_hosts(path, ret);
+
+    /* The scheduler sees all jobs of a release, and compares them itself. */
+    if (st || ret->release) return st;
+    return check_shared_hosts(path, ret);
 }
 
 /* ---- capacity ---- */
