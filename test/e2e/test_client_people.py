@@ -87,6 +87,16 @@ class OnACluster(unittest.TestCase):
         self.assertIn("must be terminal or script", self.aurora("status", layout="wide"))
         self.assertRegex(self.aurora("job status @report"), r"(?s)\A\S+\nStatus: .*\| b0d.*Active.*Last runs.*Inactive")
 
+    @extended
+    def test_a_failed_release_is_one_trouble(self):
+        self.start()
+        web = SERVICE | {"job": "www/prod/web", "update": {"watch": "5s"}}
+        self.aurora("job run", {"application": "www/prod/shop", "jobs": [web]})
+        self.aurora("job run", {"application": "www/prod/shop", "jobs": [web | {"command": "echo b$?d; exit 2"}]}, 4)
+        wait_until(lambda: "update_failed" in self.aurora("status", layout="script"), pause=0.2)
+        said = self.aurora("status")
+        self.assertEqual([said.count(text) for text in ("failed at job web", "| b0d", "update_failed")], [1, 1, 0], said)
+
     def test_a_good_deployment_is_quiet(self):
         self.start()
         web = SERVICE | {"job": "www/prod/web", "instances": 2, "update": {"watch": "0s", "surge": 1}}

@@ -159,7 +159,7 @@ static enum status show_status(void)
     }
 
     printf("%s\n", one_line(app->summary));
-    if (app->state == API_APPLICATION_STATE_RELEASE_FAILED) release_print_last_failure(c, app);
+    if (app->state == API_APPLICATION_STATE_RELEASE_FAILED) release_print_last_failure(c, app, "");
     if (app->n_addresses) printf("Addresses: %s\n", addresses_text(app->addresses, app->n_addresses));
     printf("\n");
     for (const struct api_release *r = app->releases; r < app->releases + app->n_releases; r++)

@@ -65,16 +65,20 @@ static void add_failure(struct buf *out, struct cluster *c, const struct api_rel
         diagnosis_add_checks(out, c, diagnosis_fetch(c, &(struct job_key){ .job = *f->job }, &client.arena));
 }
 
-void release_print_last_failure(struct cluster *c, const struct api_application *app)
+const struct api_release *release_last_failed(const struct api_application *app)
 {
-    for (const struct api_release *r = app->releases; r < app->releases + app->n_releases; r++) {
-        if (r->state != API_RELEASE_STATE_FAILED || !r->failure) continue;
-        struct buf out = { 0 };
-        add_failure(&out, c, r->failure);
-        printf("%s", buf_cstr(&out));
-        buf_release(&out);
-        return;
-    }
+    for (const struct api_release *r = app->releases; r < app->releases + app->n_releases; r++)
+        if (r->state == API_RELEASE_STATE_FAILED && r->failure) return r;
+    return NULL;
+}
+
+void release_print_last_failure(struct cluster *c, const struct api_application *app, const char *heading)
+{
+    const struct api_release *r = release_last_failed(app);
+    struct buf out = { 0 };
+    if (r) add_failure(&out, c, r->failure);
+    if (out.len) printf("%s%s", heading, buf_cstr(&out));
+    buf_release(&out);
 }
 
 /* ---- progress ---- */

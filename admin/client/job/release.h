@@ -16,8 +16,10 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
 /* `app revert`; 0 lets the scheduler choose the release. */
 enum status release_revert(const struct job_key *application, int32_t number, const char *message);
 
+/* NULL: none. */
+const struct api_release *release_last_failed(const struct api_application *app);
 /* Prints what the job of the last failed release, or its update, has said, and the tail of the output. */
-void release_print_last_failure(struct cluster *c, const struct api_application *app);
+void release_print_last_failure(struct cluster *c, const struct api_application *app, const char *heading);
 /* Separated by spaces, in client.arena. */
 const char *addresses_text(const struct str *addresses, uint32_t n);
 /* "rolling back" for ROLLING_BACK. */

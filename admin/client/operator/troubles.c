@@ -4,12 +4,20 @@
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "core/base/map.h"
+#include "core/thrift/job_key.h"
 
 #include <stdio.h>
+
+enum { MAX_FAILED_RELEASES = 3 };
 
 struct report {
     struct cluster *cluster;
     const struct api_cluster_status_result *status;
+    struct failed_release {
+        const struct api_problem *problem;
+        const struct api_application *application;
+    } failed[MAX_FAILED_RELEASES];
+    uint32_t n_failed;
 };
 
 static const char *subject_text(const struct report *o, const struct api_problem *p)
@@ -21,19 +29,25 @@ static const char *subject_text(const struct report *o, const struct api_problem
 }
 
 /* Every user may read a problem, so it has no output. Those who may read the application get that here. */
-static void print_failed_releases(const struct report *o)
+static void fetch_failed_releases(struct report *o)
 {
-    enum { MAX_SHOWN = 3 };
-    for (uint32_t i = 0, n = 0; i < o->status->n_problems && n < MAX_SHOWN; i++) {
+    for (uint32_t i = 0, n = 0; i < o->status->n_problems && n < MAX_FAILED_RELEASES; i++) {
         const struct api_problem *p = &o->status->problems[i];
         if (!str_eq(p->kind, STR("release_failed"))) continue;
         n++;
 
         struct api_get_application_args args = { p->job };
         struct api_result found = diagnosis_try(o->cluster, API_METHOD_GET_APPLICATION, &args, &client.arena);
-        if (!found.application) continue;
-        printf("\nFrom the failed release of %s:\n", one_line(p->job->name));
-        release_print_last_failure(o->cluster, found.application);
+        if (found.application) o->failed[o->n_failed++] = (struct failed_release){ p, found.application };
+    }
+}
+
+static void print_failed_releases(const struct report *o)
+{
+    for (const struct failed_release *f = o->failed; f < o->failed + o->n_failed; f++) {
+        struct str heading =
+            arena_strf(&client.arena, "\nFrom the failed release of %s:\n", subject_text(o, f->problem));
+        release_print_last_failure(o->cluster, f->application, heading.p);
     }
 }
 
@@ -138,12 +152,25 @@ static void add_trouble(struct map *subjects, const char *name, const char *labe
                        arena_strf(&client.arena, "%s: %s", label, one_line(reason)));
 }
 
+/* Whether the problem is the update at which a listed release has failed. */
+static bool repeats_failed_release(const struct report *o, const struct api_problem *p)
+{
+    if (!p->job || !str_eq(p->kind, STR("update_failed"))) return false;
+    for (const struct failed_release *f = o->failed; f < o->failed + o->n_failed; f++) {
+        const struct api_release *r = release_last_failed(f->application);
+        if (!r || !r->failure->job || !job_key_eq(r->failure->job, p->job)) continue;
+        if (p->since_ms >= r->created_ms && p->since_ms <= f->problem->since_ms) return true;
+    }
+    return false;
+}
+
 /* The subject with the most urgent problem comes first. */
 static void gather_troubles(const struct report *o, struct map *subjects)
 {
     const struct api_cluster_status_result *s = o->status;
     for (uint32_t i = 0; i < s->n_problems; i++) {
         const struct api_problem *p = &s->problems[i];
+        if (repeats_failed_release(o, p)) continue;
         struct str label = arena_strf(&client.arena, "%s, %s", one_line(p->kind), age_text(p->since_ms));
         add_trouble(subjects, subject_text(o, p), label.p, p->reason);
     }
@@ -189,7 +216,8 @@ static void print_list(const struct report *o)
 
 void troubles_print(struct cluster *c, const struct api_cluster_status_result *status)
 {
-    const struct report report = { c, status };
+    struct report report = { .cluster = c, .status = status };
+    fetch_failed_releases(&report);
     if (output_is_for_people()) {
         print_list(&report);
         return;
