@@ -6,6 +6,7 @@
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/shared_storage.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/tasks/downloads.h"
@@ -31,7 +32,7 @@ static bool is_inside(struct str path)
 }
 
 /* Agents respond alike for a file that never existed and for one that they have removed. */
-static const char *why_no_file(const struct task *t)
+static const char *why_no_file(const struct task *t, bool is_output)
 {
     bool has_started = false, is_terminal = status_in(t->status, TASKS_TERMINAL);
     for (uint32_t i = 0; i < t->n_events; i++)
@@ -40,8 +41,22 @@ static const char *why_no_file(const struct task *t)
     if (!has_started)
         return is_terminal ? "There is no such file. The task never started"
                            : "There is no such file. The task has not started yet";
-    return is_terminal ? "There is no such file. Agents remove the files of tasks some time after they terminate"
-                       : "There is no such file";
+    if (is_terminal) return "There is no such file. Agents remove the files of tasks some time after they terminate";
+    if (is_output) return "There is no such file now. The agent may be restarting, or the task has deleted it";
+    return "There is no such file";
+}
+
+#define SHARED_IS_HIDDEN                                                                                               \
+    "Agents do not serve the files of a shared directory. Use 'aurora task exec' or 'aurora volume export --shared'"
+
+/* Only the task has the mount, so the agent sees an empty directory. */
+static bool is_in_shared_directory(const struct launch_plan *plan, struct str path)
+{
+    struct str first = next_part(&path);
+    while (str_eq(first, STR("."))) first = next_part(&path);
+    for (uint32_t i = 0; i < storage_count(plan); i++)
+        if (str_eq(storage_mount_at(plan, i).path, first)) return true;
+    return false;
 }
 
 struct str page_param(const struct page *p, const char *name, struct arena *a)
@@ -103,7 +118,11 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
     q.own = q.whole_lines && str_eq(name, STR("stderr"));
     q.agent_id = t->slave_id;
     q.host = t->slave_host;
-    q.not_found = why_no_file(t);
+    q.not_found = why_no_file(t, is_output);
+    if (name.n && !place.process->sidecar.p && is_in_shared_directory(place.plan, name)) {
+        q.not_found = "There is no such file. " SHARED_IS_HIDDEN;
+        http_add_header(p->request, "Aurora-Note", STR(SHARED_IS_HIDDEN));
+    }
     sandbox_serve(p->site->c.sandbox, p->request, &q);
     p->taken = true;
 }

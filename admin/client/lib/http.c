@@ -256,6 +256,13 @@ static bool perform_with_login(struct transfer *t, struct http_exchange *x, cons
     return !t->is_diverted;
 }
 
+/* For responses whose body has no place for a warning. */
+static void print_note(const struct transfer *t)
+{
+    struct curl_header *note;
+    if (curl_easy_header(t->handle, "Aurora-Note", 0, CURLH_HEADER, -1, &note) == CURLHE_OK) warn("%s.", note->value);
+}
+
 static void read_denial(const struct transfer *t, struct http_exchange *x)
 {
     struct curl_header *denial;
@@ -341,6 +348,7 @@ void http_run(struct http_exchange *x)
     if (x->is_untrusted) add_ca_hint(x, code, t.error);
     explain_required_https(&t, x, base);
     read_denial(&t, x);
+    if (x->status == 200) print_note(&t);
 }
 
 void http_release(struct http_exchange *x)
