@@ -6,6 +6,7 @@
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
 #include "core/placement/volumes/directory_upkeep.h"
+#include "core/placement/volumes/storage_checks.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/feature_records.h"
@@ -179,7 +180,7 @@ static bool delete_of_directory(struct command *c, const struct api_job_key *key
         return REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
 
     if (!id.n) {
-        if (!d->lost && !directory_has_vanished(c->s, key))
+        if (!d->lost && !directory_has_vanished(c->s, key) && !storage_misses_directory(c->s, key))
             return REJECT(c, "The directory is not lost, so only its spares can be deleted. Give --id. If you have "
                              "removed it from the disk, let an export find that out first.");
         if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);

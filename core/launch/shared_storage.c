@@ -74,11 +74,22 @@ struct str storage_copy_name(struct str name, struct str copy_id, struct arena *
 
 /* ---------------- scripts ---------------- */
 
-enum storage_outcome storage_outcome_of(struct str message)
+static int32_t exit_status_of(struct str message)
 {
     struct str prefix = STR("Command exited with status ");
     if (!str_has_prefix(message, prefix.p)) return OUTCOME_UNKNOWN;
-    int32_t status = option_positive((struct str){ message.p + prefix.n, message.n - prefix.n });
+    return option_positive((struct str){ message.p + prefix.n, message.n - prefix.n });
+}
+
+int32_t storage_missing_index(const struct launch_plan *plan, struct str message)
+{
+    int32_t index = exit_status_of(message) - OUTCOME_MISSING;
+    return index >= 0 && (uint32_t)index < storage_count(plan) ? index : -1;
+}
+
+enum storage_outcome storage_outcome_of(struct str message)
+{
+    int32_t status = exit_status_of(message);
     if (status < OUTCOME_NOT_MOUNTED || status > OUTCOME_UNCHANGED) return OUTCOME_UNKNOWN;
     return (enum storage_outcome)status;
 }
@@ -108,10 +119,16 @@ static struct str script_in_scope(struct storage_site site, const struct api_job
     return text;
 }
 
-struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, struct arena *a)
+struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, const bool *must_exist,
+                                   struct arena *a)
 {
-    return script_in_scope(site, plan->task->job, STORAGE_SCRIPT_SECONDS, SCRIPT_CHECK_STORAGE,
-                           launch_command(plan)->storage_keys, storage_count(plan), a);
+    struct str *words = ARENA_ARRAY(a, struct str, storage_count(plan));
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct str name = storage_mount_at(plan, i).name;
+        words[i] = arena_strf(a, "%s:%.*s", must_exist[i] ? "find" : "create", STR_ARG(name));
+    }
+    return script_in_scope(site, plan->task->job, STORAGE_SCRIPT_SECONDS, SCRIPT_CHECK_STORAGE, words,
+                           storage_count(plan), a);
 }
 
 struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a)

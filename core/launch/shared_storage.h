@@ -51,9 +51,12 @@ enum storage_outcome {
     OUTCOME_WIPED = 67,     /* the agent has no trace of a local storage that `must_exist` */
     OUTCOME_NO_FILES = 68,  /* nothing was found, or a switch that has succeeded had nothing to keep */
     OUTCOME_UNCHANGED = 69, /* a switch has failed */
+    OUTCOME_MISSING = 70,   /* plus the index of a directory that a check had to find */
 };
 /* From the message of a task that has not finished. */
 enum storage_outcome storage_outcome_of(struct str message);
+/* From the same message of a check: the index of the directory that is missing, or -1. */
+int32_t storage_missing_index(const struct launch_plan *plan, struct str message);
 
 struct directory_change {
     enum {
@@ -69,8 +72,10 @@ struct directory_change {
 
 enum { STORAGE_SCRIPT_SECONDS = 20, STORAGE_DISCARD_SECONDS = 300 };
 
-/* Succeeds if the agent has the storage, and creates the plan's directories there. */
-struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, struct arena *a);
+/* Succeeds if the agent has the storage, and creates the plan's directories there. One for which must_exist[index] is
+ * set is not created. */
+struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, const bool *must_exist,
+                                   struct arena *a);
 struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a);
 
 #endif

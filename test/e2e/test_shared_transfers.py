@@ -189,6 +189,64 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("volume delete --shared @c")
         self.wait_text("c/seen", "")
 
+    def test_a_job_waits_for_a_removed_directory(self):
+        self.start("-await_shared_directories=true")
+        job = sharing(command=f"cat up/file >up/seen; {IDLE}") | {"storage": {"first": "first", "up": "up"}}
+        self.aurora("job run @web", job)
+        self.wait_text("up/seen", "")
+        away = self.site / "away"
+
+        def start_without_it():
+            self.aurora("job stop @web")
+            shutil.rmtree(away, ignore_errors=True)
+            (self.scope / "up").rename(away)
+            self.aurora("job start -d @web")
+            self.wait_reason("web", "a shared directory has vanished")
+            self.assertIn("volume delete --shared www-data/prod/up", self.aurora("job status @web"))
+            self.assertEqual(os.listdir(self.scope), ["first"])
+
+        start_without_it()
+        (away / "file").write_text("put back")
+        away.rename(self.scope / "up")
+        self.wait_text("up/seen", "put back")
+
+        start_without_it()
+        self.load("--shared @up", archive(("file", b"imported")))
+        self.wait_text("up/seen", "imported")
+
+        start_without_it()
+        self.aurora("volume delete --shared @first", status=10)
+        self.aurora("volume delete --shared @up")
+        self.wait_text("up/seen", "")
+
+    def test_a_new_path_starts_empty_only_without_the_flag(self):
+        self.start("-await_shared_directories=true")
+        self.aurora("job run @web", sharing(command=f"touch up/seen; {IDLE}"))
+        self.aurora("job stop @web")
+        s = self.c.scheduler
+        s.stop()
+        s.argv[:] = [word.replace(self.site.name, "other") for word in s.argv]
+        s.start()
+        self.aurora("job start -d @web")
+        self.wait_reason("web", "a shared directory has vanished")
+
+        s.stop()
+        s.argv.remove("-await_shared_directories=true")
+        s.start()
+        self.wait(Path(self.c.dir, "other/aurora-storage/www-data/prod/up/seen").exists, "the job starts empty")
+
+    def test_files_that_an_agent_cannot_see_are_explained(self):
+        self.start()
+        self.aurora("job run @web", sharing(command=f"rm -f stdout; touch up/seen; {IDLE}"))
+        self.wait_text("up/seen", "")
+        task = self.c.tasks()[0]["assignedTask"]["taskId"]
+        for path, is_shared in (("up", True), ("./up/", True), ("", False), ("upper", False)):
+            headers = self.c.scheduler.request("GET", f"/api/v1/files?task={task}&path={path}")[1]
+            self.assertEqual("volume export" in headers.get("Aurora-Note", ""), is_shared, path)
+        self.assertIn("volume export --shared", self.aurora("task files @web/0 up"))
+        for path, why in (("up/seen", b"shared directory"), ("stdout", b"may be restarting")):
+            self.assertIn(why, self.c.scheduler.request("GET", f"/api/v1/output?task={task}&file={path}")[2])
+
     def test_a_switch_that_was_cut_short_is_undone(self):
         self.start()
         self.load("--shared @up", archive(("file", b"kept")))

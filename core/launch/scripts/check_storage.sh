@@ -1,5 +1,12 @@
 # shellcheck shell=sh
-# Follows open_storage.sh. Creates a job's directories, which are the arguments.
-for name; do
-    undo_switch "$name" && mkdir -p "./$name" || exit
+# Follows open_storage.sh. The arguments are a job's directories, each as find:NAME or create:NAME.
+missing=70
+for argument; do
+    name=${argument#*:}
+    undo_switch "$name" || exit
+    case $argument in
+    find:*) [ -d "./$name" ] || exit $missing ;;
+    create:*) mkdir -p "./$name" || exit ;;
+    esac
+    missing=$((missing + 1))
 done

@@ -2,6 +2,9 @@
 #include "core/placement/explain/explain.h"
 
 #include "core/placement/placement_impl.h"
+#include "core/placement/volumes/storage_checks.h"
+#include "core/store/volume_records.h"
+#include "core/thrift/job_key.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -252,8 +255,21 @@ static const char *list_values(const struct obstacle *o, struct arena *a)
     return list;
 }
 
-static void overcome(struct api_explain_result *r, const struct explanation *e, const struct obstacle *o,
-                     struct arena *a)
+static struct str storage_remedy(const struct sched *s, const struct launch_plan *plan, struct arena *a)
+{
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        if (storage_misses_directory(s, &key))
+            return arena_strf(
+                a, "Put the directory back, restore it, or give its files up with 'aurora volume delete --shared %s'.",
+                job_key_text(&key, a).p);
+    }
+    return STR("Mount the directory of -shared_storage on the agents. If it is mounted and new, create "
+               "'aurora-storage' in it. If its files are gone, run 'aurora volume restore --shared'.");
+}
+
+static void overcome(struct api_explain_result *r, const struct sched *s, const struct explanation *e,
+                     const struct obstacle *o, struct arena *a)
 {
     const struct api_task_constraint *limit = constraint_of(e, o->veto.what, true);
     if (o->type == OBSTACLE_RESERVED || o->type == OBSTACLE_STARTING)
@@ -261,9 +277,7 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     if (o->type == OBSTACLE_ABSENT)
         remedy(r, STR("See 'aurora agent list'. After a restart of the Mesos master, agents may take 75 s to return."));
     if (o->type == OBSTACLE_LACKS) remedy(r, STR("Give the agents the flags that 'aurora_admin check' names."));
-    if (o->type == OBSTACLE_STORAGE_MISSING)
-        remedy(r, STR("Mount the directory of -shared_storage on the agents. If it is mounted and new, create "
-                      "'aurora-storage' in it. If its files are gone, run 'aurora volume restore --shared'."));
+    if (o->type == OBSTACLE_STORAGE_MISSING) remedy(r, storage_remedy(s, config_plan(e->config), a));
     if (o->type == OBSTACLE_CLAIMED)
         remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
     if (o->type == OBSTACLE_AWAITED)
@@ -286,6 +300,8 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     if (o->veto.type == VETO_DEDICATED_CONSTRAINT_MISMATCH)
         remedy(r, STR("Add the constraint 'dedicated' if the job may use dedicated agents."));
     if (o->veto.type == VETO_MAINTENANCE) remedy(r, STR("Wait for the end of the maintenance."));
+    if (o->veto.type == VETO_MAINTENANCE && e->volume_host.p)
+        remedy(r, STR("Move the instance and its data to another agent with 'aurora volume move'."));
 }
 
 /* ---------------- the summary ---------------- */
@@ -364,6 +380,25 @@ static struct api_obstacle api_obstacle(const struct obstacle *o, struct arena *
     return (struct api_obstacle){ .reason = reason, .has_agents = true, .agents = (int32_t)o->agents };
 }
 
+static void replace_volume(struct api_explain_result *r, const struct sched *s, const struct task *t, struct arena *a)
+{
+    /* The reason of a task with a lost volume names the remedies itself. */
+    const struct api_persistent_volume *v = store_instance_volume(s->store, task_job(t), t->instance_id);
+    if (!v || v->lost) return;
+
+    for (const struct api_persistent_volume *spare = v;
+         (spare = store_next_volume(s->store, VOLUMES_OF_INSTANCE, spare));) {
+        if (!volume_is_kept(spare) || spare->incomplete) continue;
+        remedy(r,
+               arena_strf(
+                   a, "The instance has a spare volume on %.*s, with older data. 'aurora volume use' switches to it.",
+                   STR_ARG(spare->host)));
+        return;
+    }
+    remedy(r, STR("If the agent or the volume is gone for good, 'aurora volume delete' lets the instance start "
+                  "with an empty volume. If you have a copy, use 'aurora volume restore' or 'import' instead."));
+}
+
 static void add_remedies(struct api_explain_result *r, const struct sched *s, const struct explanation *e,
                          const struct obstacle_list *l, struct arena *a)
 {
@@ -371,14 +406,12 @@ static void add_remedies(struct api_explain_result *r, const struct sched *s, co
 
     /* Deleting data is no advice for a task that has only just begun to wait. */
     const struct task *t = e->volume_host.p ? store_task(s->store, e->task_id) : NULL;
-    if (t && task_age_ms(s, t) >= LOST_VOLUME_MS && (!e->agents || e->fitting))
-        remedy(r, STR("If the agent or the volume is gone for good, 'aurora volume delete' lets the instance start "
-                      "with an empty volume."));
+    if (t && task_age_ms(s, t) >= LOST_VOLUME_MS && (!e->agents || e->fitting)) replace_volume(r, s, t, a);
     if (e->fitting) return;
     wait_for_preemption(r, s, e, a);
     ask_for_less(r, e, a);
     wait_for_room(r, e, a);
-    for (uint32_t i = 0; i < l->n; i++) overcome(r, e, l->v[i], a);
+    for (uint32_t i = 0; i < l->n; i++) overcome(r, s, e, l->v[i], a);
 }
 
 struct api_explain_result *explain_result(struct sched *s, const struct explanation *e, struct arena *a)

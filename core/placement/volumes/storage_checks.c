@@ -46,6 +46,7 @@ struct storage_check {
     int64_t passed_wall_ms;
     int64_t backoff_ms;
     enum storage_state state;
+    int32_t missing_index;   /* of the directory that the last attempt did not find; -1: none */
     bool is_wanted;          /* the failure has been an obstacle since the last attempt */
     char attempt[UUID_SIZE]; /* empty: none is running */
     char key[KEY_BYTES + 1];
@@ -77,6 +78,7 @@ static struct storage_check *add_check(struct sched *s, struct config *config, s
     struct storage_check *check = xcalloc(1, sizeof(*check) + agent_id.n + 1);
     memcpy(check->agent_id, agent_id.p, agent_id.n);
     check->config = config_ref(config);
+    check->missing_index = -1;
     map_add(&s->storage_checks->by_key, &check->by_key, write_key(check->key, config, agent_id));
     return check;
 }
@@ -155,6 +157,18 @@ struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor)
 
 /* ---------------- attempts ---------------- */
 
+/* Without the flag a missing directory is created again, because scripts for 0.6.0 empty one by removing it. */
+static struct str script_of_attempt(const struct sched *s, const struct launch_plan *plan, struct arena *a)
+{
+    bool *must_exist = ARENA_ARRAY(a, bool, storage_count(plan));
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        const struct api_shared_directory *d = directory_find(s->store, &key);
+        must_exist[i] = s->config.await_shared_directories && d && !d->absent;
+    }
+    return script_of_storage_check(directories_site(s), plan, must_exist, a);
+}
+
 /* Uses the offer up, if there is one with disk. */
 static void launch_attempt(struct sched *s, struct storage_check *check, struct held_offer *o)
 {
@@ -166,7 +180,7 @@ static void launch_attempt(struct sched *s, struct storage_check *check, struct 
 
     struct arena *a = &s->step.scratch;
     storage_script_launch(s, o, arena_strf(a, TASK_PREFIX "%s.%s", check->key, check->attempt),
-                          script_of_storage_check(directories_site(s), config_plan(check->config), a));
+                          script_of_attempt(s, config_plan(check->config), a));
 }
 
 static void on_expired(struct sched *s, struct sched_timer *t)
@@ -242,6 +256,7 @@ static void on_status(struct sched *s, const struct status_update *u)
     if (!check || !str_eq(attempt, str_c(check->attempt))) return;
 
     check->attempt[0] = '\0';
+    check->missing_index = storage_missing_index(config_plan(check->config), u->message);
     enum storage_outcome outcome = storage_script_outcome(u);
     if (outcome == OUTCOME_DONE) {
         directories_note_mounted(s, check->config);
@@ -250,6 +265,8 @@ static void on_status(struct sched *s, const struct status_update *u)
         check->state = STORAGE_PRESENT;
         check->passed_wall_ms = s->wall_ms;
         sched_timer_set(s, &check->timer, TIMER_NEEDS_NOTHING, PASS_MS, on_expired);
+    } else if (check->missing_index >= 0) {
+        record_failure(s, check, STR("a shared directory has vanished"), u->message);
     } else if (outcome == OUTCOME_WIPED) {
         record_failure(s, check, STR("shared storage is gone from its agent"), u->message);
     } else if (outcome == OUTCOME_NOT_MOUNTED) {
@@ -257,6 +274,17 @@ static void on_status(struct sched *s, const struct status_update *u)
     } else {
         record_failure(s, check, STR("shared storage has failed its check"), u->message);
     }
+}
+
+bool storage_misses_directory(const struct sched *s, const struct api_job_key *key)
+{
+    for (const struct map_link *l = s->storage_checks->by_key.first; l; l = l->next) {
+        const struct storage_check *check = (const struct storage_check *)l;
+        if (check->missing_index < 0) continue;
+        struct api_job_key missing = directory_key_at(config_plan(check->config), (uint32_t)check->missing_index);
+        if (job_key_eq(&missing, key)) return true;
+    }
+    return false;
 }
 
 /* ---------------- placement ---------------- */

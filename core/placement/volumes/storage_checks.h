@@ -26,6 +26,9 @@ enum storage_outcome storage_script_outcome(const struct status_update *u);
  * moves it on to another agent. */
 struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor);
 
+/* Whether the last check of a config on some agent has not found the directory (-await_shared_directories). */
+bool storage_misses_directory(const struct sched *s, const struct api_job_key *key);
+
 /* ---- only for a config with storage ---- */
 
 /* False while a directory is lost or being transferred. The group then has the reason, and is tried again. */
