@@ -400,21 +400,6 @@ static enum api_transfer_phase phase_of(const struct operation *op)
     return op->record.transfer->has_phase ? op->step->phase : API_TRANSFER_PHASE_PREPARING;
 }
 
-static void report(struct sched *s, struct operation *op)
-{
-    struct api_volume_transfer *api = op->record.transfer;
-    enum api_transfer_phase phase = phase_of(op);
-    api->message = str_c(op->message.len ? buf_cstr(&op->message) : NULL);
-    if (api->has_phase && api->phase == phase) return;
-
-    THRIFT_SET(api, phase, phase);
-    logline(phase == API_TRANSFER_PHASE_FAILED ? LOG_WARN : LOG_INFO, "volume-transfer",
-            "id=%s kind=%s instance=%s/%d user=%s phase=%s bytes=%lld why=%s", api->id.p, transfer_noun(api),
-            job_key_text(api->job, &s->step.scratch).p, api->instance, log_value(api->user).text,
-            tenum_name(&api_transfer_phase_enum, phase), (long long)api->bytes,
-            log_value(str_c(buf_cstr(&op->message))).text);
-}
-
 static bool target_is_worthless(struct operation *op, const struct api_persistent_volume *target)
 {
     const struct api_volume_transfer *api = op->record.transfer;
@@ -429,6 +414,31 @@ static bool target_is_worthless(struct operation *op, const struct api_persisten
 
     /* If the source's disk has failed, a part of a move is all that is left. */
     return api->kind == API_TRANSFER_KIND_IMPORT || api->bytes == 0;
+}
+
+/* It takes disk and quota until a user deletes it. */
+static void mention_partial_copy(const struct sched *s, struct operation *op)
+{
+    const struct api_persistent_volume *target = store_volume(s->store, op->record.transfer->id);
+    if (!target || !volume_is_kept(target) || !target->incomplete || target_is_worthless(op, target)) return;
+    buf_addf(&op->message, "; an incomplete copy stays on %.*s until 'aurora volume delete --id %.*s'",
+             STR_ARG(target->host), STR_ARG(target->id));
+}
+
+static void report(struct sched *s, struct operation *op)
+{
+    struct api_volume_transfer *api = op->record.transfer;
+    enum api_transfer_phase phase = phase_of(op);
+    if (phase == API_TRANSFER_PHASE_FAILED && api->phase != phase) mention_partial_copy(s, op);
+    api->message = str_c(op->message.len ? buf_cstr(&op->message) : NULL);
+    if (api->has_phase && api->phase == phase) return;
+
+    THRIFT_SET(api, phase, phase);
+    logline(phase == API_TRANSFER_PHASE_FAILED ? LOG_WARN : LOG_INFO, "volume-transfer",
+            "id=%s kind=%s instance=%s/%d user=%s phase=%s bytes=%lld why=%s", api->id.p, transfer_noun(api),
+            job_key_text(api->job, &s->step.scratch).p, api->instance, log_value(api->user).text,
+            tenum_name(&api_transfer_phase_enum, phase), (long long)api->bytes,
+            log_value(str_c(buf_cstr(&op->message))).text);
 }
 
 /* The instance may start again: its pending task polls for that. */

@@ -81,9 +81,7 @@ struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *j
                           transfer_noun(&t->api));
 
     const struct api_persistent_volume *present = store_instance_volume(s->store, job, instance);
-    if (present && present->lost)
-        return STR("Waiting for its data to be restored. Run 'aurora volume restore' or 'aurora volume import', or "
-                   "give the data up with 'aurora volume delete'");
+    if (present && present->lost) return STR(REASON_VOLUME_LOST);
 
     for (const struct api_persistent_volume *v = store_first_instance_volume(s->store, job, instance); v;
          v = store_next_volume(s->store, VOLUMES_OF_INSTANCE, v))

@@ -38,6 +38,10 @@ void transfers_list(const struct sched *s, struct str role, const struct api_job
 
 /* Why the instance may neither start nor get a volume, in the step's scratch memory; unset: it may. */
 struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *job, int32_t instance);
+/* That obstacle, for an instance whose volume is lost. */
+#define REASON_VOLUME_LOST                                                                                             \
+    "Waiting for its data to be restored. Run 'aurora volume restore' or 'aurora volume import', or give the data up " \
+    "with 'aurora volume delete'"
 /* The same for the shared directories of a config that has some. */
 struct str directories_obstacle(struct sched *s, const struct config *config);
 /* The transfer of a shared directory that keeps tasks with this config from running; NULL: none. */

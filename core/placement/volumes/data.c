@@ -359,6 +359,12 @@ bool data_reason(const struct group *g, struct buf *out)
     }
     if (!v) return true;
 
+    /* A lost volume has no agent to name. The group has that obstacle only once it has been tried. */
+    if (v->lost) {
+        buf_adds(out, REASON_VOLUME_LOST);
+        return false;
+    }
+
     const struct held_offer *o = data_agent(s, v);
     bool is_absent = o && o->is_held && !volume_in_offer(v, &o->offer);
     buf_addf(out, "Waiting for its volume on %.*s", STR_ARG(v->host));

@@ -440,6 +440,15 @@ static const char *explain(struct world *w, int cpus)
     return text;
 }
 
+/* For the pending task of instance 0. */
+static const char *remedies(struct world *w)
+{
+    const struct api_explain_result *r = ask(w, "explain", TEXT(w, "{'taskId':'%s'}", task_id(w)))->explain_result;
+    const char *text = "";
+    for (uint32_t i = 0; i < r->n_remedies; i++) text = TEXT(w, "%s %s", text, r->remedies[i].p);
+    return text;
+}
+
 static int set_up(void **state)
 {
     static struct executor_setting executor = { .name = { "CommandExecutor", 15 } };
@@ -507,6 +516,7 @@ static void a_new_leader_ends_a_copy_and_kills_its_tasks(void **state)
     (void)ask(w, "endMaintenance", "{'hosts':{'hostNames':['a']}}");
     expect_end(w, "FAILED", "RUNNING on a");
     assert_true(store_volume(sched_store(w->rig.s), w->id)->incomplete);
+    assert_says(progress(w), TEXT(w, "stays on b until 'aurora volume delete --id %s'", w->id.p));
 }
 
 static void interrupt_switch(struct world *w, int64_t pause_ms)
@@ -644,6 +654,22 @@ static void files_that_do_not_fit_stop_nothing(void **state)
     measure(w, DATA_MB + 1);
     expect_end(w, "FAILED: its files took 101 MB", "RUNNING on a");
     assert_string_equal(task_id(w), id);
+}
+
+static void a_waiting_instance_is_told_how_to_keep_its_data(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    (void)ask(w, "drainHosts", "{'hosts':{'hostNames':['a']}}");
+    run(w, MINUTE);
+    assert_says(remedies(w), "'aurora volume move'");
+
+    move(w);
+    expect_end(w, "SUCCEEDED", "RUNNING on b");
+    lose_agent(w, B);
+    run(w, 30 * MINUTE);
+    assert_says(remedies(w), "a spare volume on a");
+    assert_null(strstr(remedies(w), "volume delete"));
 }
 
 static void a_target_whose_agent_is_down_gets_no_instance(void **state)
@@ -1064,6 +1090,7 @@ static void await_lost_volume(struct world *w)
     assert_says(deploy(w, (struct file){ 0 }), "OK");
     run(w, MINUTE);
     fail_over(w, 365 * 24 * 60 * MINUTE);
+    assert_says(ask(w, "getPendingReason", "{'query':{}}")->get_pending_reason_result->reasons->reason.p, "restored");
     run(w, MINUTE);
     assert_says(ask(w, "getPendingReason", "{'query':{}}")->get_pending_reason_result->reasons->reason.p, "restored");
     assert_says(call(w, "exportVolume", "{'job':" DB ",'instance':0}"), "is lost");
@@ -1214,6 +1241,7 @@ int main(void)
         CASE(a_drain_of_the_target_returns_the_instance),
         CASE(the_wait_for_a_policy_is_explained_and_bounded),
         CASE(files_that_do_not_fit_stop_nothing),
+        CASE(a_waiting_instance_is_told_how_to_keep_its_data),
         CASE(a_target_whose_agent_is_down_gets_no_instance),
         CASE(the_target_may_restart_its_agent),
         CASE(a_move_waits_for_all_agents_after_a_restart_of_the_master),
