@@ -307,6 +307,7 @@ static void open_site(struct app *a)
                               .job_usages = a->job_usages,
                               .execs = a->execs,
                               .enable_exec = flag_bool(a->flags, FLAG_enable_task_exec),
+                              .has_backups = flag_text(a->flags, FLAG_backup_dir) != NULL,
                               .executor_user = flag_str(a->flags, FLAG_executor_user),
                               .max_job_series = flag_int(a->flags, FLAG_metrics_max_job_series),
                               .stats = a->stats,

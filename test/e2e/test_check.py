@@ -197,6 +197,7 @@ class Check(OnRecordings):
         report = self.check()
         self.assertNotIn("container_exec", json.dumps(report))
         self.assert_finding(report, "NOTE", "0.9.0 runs no commands in tasks on cgroups v2", ["n2"])
+        self.assert_finding(report, "NOTE", '0.9.0 runs no commands in tasks with "docker"', ["n1"])
         self.assertEqual({agent["access"] for agent in report["agents"]}, {"open"})
 
     def test_agents_with_unbounded_output_are_named_in_a_note(self):

@@ -119,6 +119,15 @@ static const char *judge_feature(enum agent_feature_id id, const struct surveyed
     return "ok";
 }
 
+/* The state of the feature is about tasks without Docker. NULL if it also holds for the others. */
+static const char *exec_limit(const struct agent_facts *facts, uint32_t master_version, uint32_t disabled)
+{
+    if (!facts->has_early_exec || facts->has_cgroups_v2) return NULL;
+    if (disabled & (feature_bit(FEATURE_EXEC) | feature_bit(FEATURE_DOCKER))) return NULL;
+    if (gap_can_be_fixed(feature_gap(FEATURE_DOCKER, true, facts, master_version))) return NULL;
+    return "clusterd 0.9.0 runs no commands in tasks with \"docker\"; use 'aurora task ssh --container'";
+}
+
 static void begin_group(struct buf *out, const struct surveyed *like, uint32_t master_version, uint32_t disabled)
 {
     const struct agent_facts *facts = &like->facts;
@@ -129,6 +138,7 @@ static void begin_group(struct buf *out, const struct surveyed *like, uint32_t m
     add_optional(out, "problem", agent_problems[like->outcome]);
     add_optional(out, "access", access_name(like->access));
     add_optional(out, "output", output_state_advice(like->report.state));
+    add_optional(out, "execLimit", exec_limit(facts, master_version, disabled));
     json_add_name(out, STR("active"));
     buf_adds(out, like->outcome == SURVEY_INACTIVE ? "false" : "true");
 

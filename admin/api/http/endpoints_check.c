@@ -84,6 +84,7 @@ static void write_schedulers(struct page *p)
     json_add_name(p->out, STR("others"));
     elsewhere_write_json(v->lead, p->site->c.require_https, p->out);
     group_status_write_voters(v->log, v->leadership, p->out);
+    json_add_string_field(p->out, "backups", str_c(p->site->c.has_backups ? "on" : "off"));
     json_add_name(p->out, STR("registered"));
     buf_adds(p->out, v->driver && driver_connected(v->driver) ? "true" : "false");
 }

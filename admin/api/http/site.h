@@ -41,6 +41,7 @@ struct site_config {
     struct job_usages *job_usages;
     struct execs *execs;
     bool enable_exec;         /* -enable_task_exec */
+    bool has_backups;         /* -backup_dir */
     struct str executor_user; /* -executor_user */
     struct allowed_hosts allowed_hosts;
     bool require_https;

@@ -160,6 +160,8 @@ static void read_schedulers(struct check *c, const struct node *report)
     c->accepts_plain_logins =
         strcmp(c->schedulers[0].access, "closed") == 0 && *https && strcmp(https, "required") != 0;
     c->voters = node_member(report, "voters");
+    if (strcmp(check_string(report, "backups"), "off") == 0)
+        check_add_finding(c, LEVEL_NOTE, NULL, "backups: off; the scheduler would need -backup_dir.");
 }
 
 /* ---- the master ---- */
@@ -223,6 +225,8 @@ static void read_group(struct check *c, const struct node *group, const struct h
         c->agents[c->n_agents++] = agent;
         const char *output = check_string(group, "output");
         if (*output) check_add_finding(c, LEVEL_NOTE, agent.host, "output: %s; see docs/reference/output.md.", output);
+        const char *exec_limit = check_string(group, "execLimit");
+        if (*exec_limit) check_add_finding(c, LEVEL_NOTE, agent.host, "exec: a known limit: %s.", exec_limit);
     }
 }
 
