@@ -90,6 +90,16 @@ static struct str find_overdue_backup(const struct problem_watch *w, struct aren
                       flag_text(w->app->flags, FLAG_backup_dir));
 }
 
+static struct str find_corrupt_backup(const struct problem_watch *w, struct arena *a)
+{
+    const char *name = snapshots_backups_health(w->app->snapshots).corrupt;
+    if (!name) return NO_PROBLEM;
+    return arena_strf(
+        a,
+        "%s/%s on the leader is corrupt. Check the disk, delete the file, and run 'aurora_admin scheduler_backup_now'.",
+        flag_text(w->app->flags, FLAG_backup_dir), name);
+}
+
 static struct str find_failing_snapshot(const struct problem_watch *w, struct arena *a)
 {
     int err = snapshots_last_error(w->app->snapshots);
@@ -203,6 +213,7 @@ static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w,
     [PROBLEM_SCHEDULER_MISSING] = find_missing_scheduler,
     [PROBLEM_BACKUP_FAILING] = find_failing_backup,
     [PROBLEM_BACKUP_OVERDUE] = find_overdue_backup,
+    [PROBLEM_BACKUP_CORRUPT] = find_corrupt_backup,
     [PROBLEM_SNAPSHOT_FAILING] = find_failing_snapshot,
     [PROBLEM_LOG_NEARLY_FULL] = find_full_log,
     [PROBLEM_MESOS_CERTIFICATE] = find_mesos_certificate,

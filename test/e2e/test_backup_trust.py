@@ -22,7 +22,7 @@ from replicas import write, written
 from schedules import NOT_DUE
 from secured import job, login, require_logins
 from stored import api, encode, java_snapshot, read_backup, service
-from tiers import older_release
+from tiers import extended, older_release
 
 DEADLINE_S = 60
 PART_BYTES = 1 << 20  # LIMIT_BACKUP_PART_BYTES
@@ -140,6 +140,14 @@ class WritingTest(TrustTest):
             clock.show(f"@{year}-01-01 00:00:00")
             wait_until(lambda y=year: [p.name[17:21] for p in self.backups.glob("scheduler-*")] == [str(y)], DEADLINE_S)
 
+    def test_the_check_says_that_there_are_none(self):
+        s = self.cluster().scheduler
+        self.assertNotIn("-backup_dir", self.admin("check").stdout)
+        s.stop()
+        s.argv[:] = [word for word in s.argv if not word.startswith("-backup_dir=")]
+        s.start()
+        wait_until(lambda: "backups: off" in self.admin("check", status=None).stdout, pause=0.5)
+
     def test_a_scheduler_without_api_v1(self):
         self.cluster()
         (self.backups / "zebra").touch()
@@ -167,6 +175,14 @@ class ReadingTest(TrustTest):
             self.assertIn("was not saved", self.admin("scheduler_download_backup", copy, status=1).stderr)
             self.assertEqual(self.admin("scheduler_download_backup", "-", status=1).stdout, "")
             self.assertEqual({p: p.read_bytes() for p in self.copies.iterdir()}, {copy: good})
+
+    def test_a_backup_that_rots_is_a_problem(self):
+        write(self.cluster("-backup_interval=100ms").scheduler, "role", 1)
+        backup = self.back_up()
+        backup.write_bytes(backup.read_bytes().replace(b"role", b"sole"))
+        wait_until(lambda: f"{backup.name} on the leader is corrupt" in str(self.call("getClusterStatus")), pause=0.2)
+        backup.unlink()
+        wait_until(lambda: "backup_corrupt" not in str(self.call("getClusterStatus")), pause=0.2)
 
     def test_a_backup_of_aurora_has_no_checksum(self):
         self.cluster(start=False)
@@ -213,6 +229,31 @@ class DownloadTest(TrustTest):
         self.assertEqual((copy.name, copy.read_bytes()), (made[1].name, made[1].read_bytes()))
         self.assertGreater(copy.stat().st_size, 2 * PART_BYTES)
         self.assertEqual(copy.stat().st_mode & 0o777, 0o600)
+
+    def test_an_older_backup_destroys_no_newer_one(self):
+        self.cluster()
+        made = [self.back_up().rename(Path(self.c.dir, f"backup{i}")).read_bytes() for i in range(3)]
+        copy = self.copies / "copy"
+        for i, warns in ((1, False), (2, False), (2, False), (1, True), (0, True)):
+            (self.backups / "scheduler-backup-2020-01-01-00-00").write_bytes(made[i])
+            self.assertEqual("copy.newer" in self.admin("scheduler_download_backup", copy).stderr, warns)
+        self.assertEqual({p.name: p.read_bytes() for p in self.copies.iterdir()},
+                         {"copy": made[0], "copy.newer": made[2]})
+
+    @extended
+    def test_a_new_leader_serves_no_older_state(self):
+        c = self.c = self.enterContext(Cluster(simulate=True, schedulers=3))
+        copy = Path(c.dir, "copy")
+        for n in range(1, 5):  # so one of the three leads twice
+            leader = c.leader()
+            write(leader, f"role{n}", 1)
+            for _ in range(2):
+                self.admin("scheduler_download_backup", copy, port=leader.http_port)
+            self.assertEqual((self.verify(copy)["quotas"], leader.var("scheduler_backup_success")), (n, 1))
+            leader.stop()
+            successor = c.leader()
+            leader.start(active=False)
+            leader.wait_follows(successor)
 
     def test_a_failure_leaves_nothing(self):
         def limit_files():

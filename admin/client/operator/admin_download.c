@@ -115,6 +115,29 @@ static enum status rename_durably(const char *from, const char *to, const char *
     return st;
 }
 
+/* When the backup in this file was made. 0 if there is no file, or if it does not begin as a backup. */
+static int64_t time_of_file(const char *path)
+{
+    uint8_t head[BACKUP_HEAD_BYTES];
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) return 0;
+    ssize_t n = read(fd, head, sizeof(head));
+    (void)close(fd);
+    return n == BACKUP_HEAD_BYTES ? backup_head_parse(head).timestamp_ms : 0;
+}
+
+/* Moves a newer backup aside. It does not keep its name: it may be of another cluster, or from a wrong clock. */
+static enum status keep_newer(const struct download *d, const char *path)
+{
+    int64_t present_ms = time_of_file(path);
+    if (present_ms <= d->timestamp_ms) return STATUS_OK;
+
+    const char *aside = arena_strf(&client.arena, "%s.newer", path).p;
+    if (present_ms > time_of_file(aside) && rename(path, aside) != 0) return fail_to_write();
+    warn("The leader's backup is older than the one that it replaces. The newest one is kept as %s.", aside);
+    return STATUS_OK;
+}
+
 static void print_result(const struct download *d, const char *path)
 {
     if (!client.json) {
@@ -179,6 +202,7 @@ static enum status download(void)
     const char *path = destination;
     st = fetch(&d, c, fd);
     if (!st && is_directory) path = arena_strf(&client.arena, "%s/%s", directory, d.name.p).p;
+    if (!st) st = keep_newer(&d, path);
     if (!st) st = rename_durably(partial, path, directory);
     if (st) {
         (void)unlink(partial);

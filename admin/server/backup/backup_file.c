@@ -240,6 +240,28 @@ int backup_read(const char *path, struct store **ret, struct backup_head *ret_he
     return err;
 }
 
+bool backup_is_corrupt(int fd, const atomic_bool *cancel)
+{
+    /* Drop the cached pages, which would hide the damage. */
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+
+    struct file in = { .fd = fd };
+    struct backup_seal seal = { 0 };
+    uint8_t bytes[64 << 10];
+    for (size_t n = 1; n;) {
+        if (atomic_load(cancel)) return false;
+
+        /* ESTALE: another scheduler has pruned it from a network file system. */
+        if (get(bytes, sizeof(bytes), &n, &in) != 0) return in.number != ESTALE;
+        backup_seal_feed(&seal, bytes, n);
+    }
+
+    /* Aurora and releases before 0.6.0 write no checksum, but their files begin with a time. */
+    enum backup_seal_state state = backup_seal_check(&seal);
+    if (state == BACKUP_SEAL_ABSENT) return !backup_head_parse(seal.head).timestamp_ms;
+    return state == BACKUP_SEAL_BROKEN;
+}
+
 int backup_read_head(int fd, struct backup_head *ret)
 {
     uint8_t bytes[BACKUP_HEAD_BYTES] = { 0 };

@@ -31,6 +31,8 @@ int backup_list(const char *dir, struct str **ret, uint32_t *ret_n, struct arena
 int backup_read(const char *path, struct store **ret, struct backup_head *ret_head, struct buf *err_text);
 /* Reads only the beginning of an open file, and verifies nothing. ERR_IO. */
 int backup_read_head(int fd, struct backup_head *ret);
+/* Reads a newly opened file from the disk. True if that fails, or if its checksum is wrong; false if *cancel is set. */
+bool backup_is_corrupt(int fd, const atomic_bool *cancel);
 
 /* Whether the name can only be that of a file in the folder, and not a path that leads out of it. */
 bool backup_name_valid(struct str name);

@@ -171,6 +171,32 @@ void backup_series_remove_unfinished(const char *dir)
     (void)closedir(d);
 }
 
+/* ---------------- reading back ---------------- */
+
+static const char *next_to_scrub(const struct series *s, const struct backup_scrub *last)
+{
+    assert(s->n > 0);
+    for (uint32_t i = 0; i < s->n; i++)
+        if (strcmp(s->v[i].name, last->name) == 0) return s->v[last->is_corrupt ? i : (i + 1) % s->n].name;
+    return s->v[0].name;
+}
+
+void backup_series_scrub(const char *dir, struct backup_scrub *last, const atomic_bool *cancel)
+{
+    struct series s;
+    if (!series_open(dir, &s)) return;
+    struct member m;
+    int fd = s.n ? open_member(s.dir, next_to_scrub(&s, last), &m) : -1;
+    series_close(&s);
+
+    *last = (struct backup_scrub){ 0 };
+    if (fd < 0) return;
+    memcpy(last->name, m.name, sizeof(m.name));
+    last->bytes = m.bytes;
+    last->is_corrupt = backup_is_corrupt(fd, cancel);
+    (void)close(fd);
+}
+
 /* ---------------- the newest ---------------- */
 
 int64_t backup_series_newest_ms(const char *dir, int64_t now_ms)

@@ -24,6 +24,15 @@ int backup_series_prune(const char *dir, uint32_t keep, uint32_t *ret_removed, s
 /* Removes the unfinished files of killed processes. */
 void backup_series_remove_unfinished(const char *dir);
 
+/* The member that was last read back. It begins zeroed. */
+struct backup_scrub {
+    char name[BACKUP_NAME_BYTES];
+    int64_t bytes;
+    bool is_corrupt;
+};
+/* Reads the next older member, or after the oldest the newest. A corrupt one is read again until it is gone. */
+void backup_series_scrub(const char *dir, struct backup_scrub *last, const atomic_bool *cancel);
+
 /* When the newest member was made, since the epoch. 0 if there is none, or if that time is after now_ms. */
 int64_t backup_series_newest_ms(const char *dir, int64_t now_ms);
 /* Reads up to LIMIT_BACKUP_PART_BYTES of the newest member into a. ERR_NOT_FOUND if there is none. */

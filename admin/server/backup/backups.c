@@ -7,6 +7,10 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* Backups are read back at the rate of one a minute, and on average at most 1 MB a second. */
+enum { SCRUB_PAUSE_MS = 60000, SCRUB_BYTES_PER_MS = 1000 };
 
 struct save {
     struct save *next;
@@ -27,6 +31,7 @@ struct backups {
 
     /* For backups_health(). */
     char *failure;
+    bool has_written;
     int64_t newest_ms;
     uint64_t expected_since_ms, expected_within_ms; /* in the loop's time; 0: none is expected */
 
@@ -40,6 +45,13 @@ struct backups {
     int err, prune_err;
     uint32_t pruned;
     struct buf why, prune_why;
+
+    struct {
+        bool is_running;
+        uv_work_t work;
+        uint64_t next_ms; /* in the loop's time */
+        struct backup_scrub in_pool, result;
+    } scrub;
 
     bool closing;
     void (*close_cb)(void *arg);
@@ -62,7 +74,7 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     b->newest_ms = b->last_ms;
     b->success = stats_int(c->stats, "scheduler_backup_success");
     b->failed = stats_int(c->stats, "scheduler_backup_failed");
-    b->work.data = b;
+    b->work.data = b->scrub.work.data = b;
     *ret = b;
     return 0;
 }
@@ -86,6 +98,8 @@ struct backups_health backups_health(const struct backups *b)
 {
     uint64_t waited_ms = uv_now(b->c.loop) - b->expected_since_ms;
     return (struct backups_health){ .failure = b->failure,
+                                    .corrupt = b->scrub.result.is_corrupt ? b->scrub.result.name : NULL,
+                                    .has_written = b->has_written,
                                     .is_overdue = b->expected_within_ms && waited_ms > b->expected_within_ms,
                                     .newest_ms = b->newest_ms };
 }
@@ -135,6 +149,7 @@ static void report(struct backups *b)
     } else if (!b->err) {
         b->newest_ms = b->c.now_ms(b->c.arg);
         b->expected_since_ms = uv_now(b->c.loop);
+        b->has_written |= b->head->purpose == BACKUP_OF_SERIES;
         stat_add(b->success, 1);
         logline(LOG_INFO, "backup", "file=%s/%s tasks=%u ms=%llu removed=%u", b->dir, b->name, b->head->image->n, ms,
                 b->pruned);
@@ -152,8 +167,9 @@ static void end(struct backups *b, struct save *s, struct backup_outcome outcome
     free(s);
 }
 
-static void closed(struct backups *b)
+static void close_if_idle(struct backups *b)
 {
+    if (b->writing || b->scrub.is_running) return;
     void (*cb)(void *arg) = b->close_cb;
     void *arg = b->close_arg;
     buf_release(&b->why);
@@ -175,7 +191,7 @@ static void after_pool(uv_work_t *w, int status)
     end(b, s, (struct backup_outcome){ .err = b->err, .name = b->name, .why = buf_cstr(&b->why) });
     b->writing = false; /* only now, or a backup that the callback starts would change the outcome */
     if (b->closing)
-        closed(b);
+        close_if_idle(b);
     else
         write_next(b);
 }
@@ -213,6 +229,43 @@ int backups_save(struct backups *b, struct image *image, enum backup_purpose pur
     return 0;
 }
 
+/* ---------------- reading back ---------------- */
+
+static void scrub_in_pool(uv_work_t *w)
+{
+    struct backups *b = w->data;
+    backup_series_scrub(b->dir, &b->scrub.in_pool, &b->cancel);
+}
+
+static void after_scrub(uv_work_t *w, int status)
+{
+    struct backups *b = w->data;
+    assert(status == 0);
+    b->scrub.is_running = false;
+    if (b->scrub.in_pool.is_corrupt && !b->scrub.result.is_corrupt)
+        logline(LOG_ERROR, "backup-corrupt", "file=%s/%s", b->dir, b->scrub.in_pool.name);
+    b->scrub.result = b->scrub.in_pool;
+
+    int64_t pause_ms = MIN(b->c.interval_ms, SCRUB_PAUSE_MS);
+    b->scrub.next_ms = uv_now(b->c.loop) + (uint64_t)MAX(pause_ms, b->scrub.result.bytes / SCRUB_BYTES_PER_MS);
+    if (b->closing) close_if_idle(b);
+}
+
+void backups_scrub_if_due(struct backups *b)
+{
+    assert(!b->closing);
+
+    /* The first one waits too, because a new leader is busy. */
+    if (!b->scrub.next_ms) b->scrub.next_ms = uv_now(b->c.loop) + (uint64_t)MIN(b->c.interval_ms, SCRUB_PAUSE_MS);
+    if (b->scrub.is_running || b->writing || uv_now(b->c.loop) < b->scrub.next_ms) return;
+
+    b->scrub.is_running = true;
+    int rv = uv_queue_work(b->c.loop, &b->scrub.work, scrub_in_pool, after_scrub);
+    assert(rv == 0);
+}
+
+/* ---------------- the end ---------------- */
+
 void backups_close(struct backups *b, void (*cb)(void *arg), void *arg)
 {
     assert(!b->closing);
@@ -225,5 +278,5 @@ void backups_close(struct backups *b, void (*cb)(void *arg), void *arg)
         *waiting = s->next;
         end(b, s, (struct backup_outcome){ .err = ERR_CLOSED, .why = err_str(ERR_CLOSED) });
     }
-    if (!b->writing) closed(b); /* otherwise when the write has ended */
+    close_if_idle(b);
 }

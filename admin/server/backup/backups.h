@@ -49,8 +49,13 @@ typedef void backup_cb(struct backup_outcome outcome, void *arg);
  * waiting. Otherwise cb, which may be NULL, runs later, once. */
 int backups_save(struct backups *b, struct image *image, enum backup_purpose purpose, backup_cb *cb, void *arg);
 
+/* Reads one backup back in the pool, unless that was done recently. Call it regularly. */
+void backups_scrub_if_due(struct backups *b);
+
 struct backups_health {
     const char *failure; /* why the last attempt failed, or NULL. Valid until the loop runs again. */
+    const char *corrupt; /* the name of a file that could not be read back, or NULL. Valid as long. */
+    bool has_written;    /* this process has added one to the series */
     bool is_overdue;     /* none has been written for much longer than the flags ask for */
     int64_t newest_ms;   /* when the newest backup was written, since the epoch; 0: unknown, or there is none */
 };

@@ -309,6 +309,25 @@ static void run_staged(struct recovery *r)
     assert(rv == 0);
 }
 
+/* A download from a new leader of a group begins with a backup: its predecessor may have served a newer one than this
+ * directory has. */
+static bool needs_own_backup(const struct recovery *r)
+{
+    if (method_of(r->head) != API_METHOD_DOWNLOAD_BACKUP || !standby_peers(r->c.standby)) return false;
+    if (!snapshots_has_backups(r->c.snapshots)) return false;
+
+    /* After a failure the old file is served, with a warning. */
+    struct backups_health health = snapshots_backups_health(r->c.snapshots);
+    const char *why;
+    return !health.has_written && !health.failure && r->c.accepts(&why, r->c.arg);
+}
+
+static void on_own_backup(struct backup_outcome outcome, void *arg)
+{
+    struct recovery *r = arg;
+    if (outcome.err != ERR_CLOSED && r->state != RECOVERY_STOPPED) run_staged(r);
+}
+
 /* NULL unless the first turn commits a relocated backup, and must not. It is asked again while changes are barred. */
 static const char *relocation_obstacle(const struct recovery *r, enum api_response_code *ret_code)
 {
@@ -370,6 +389,8 @@ static void run_with_storage(struct recovery *r)
 static void begin(struct recovery *r)
 {
     if (!r->head || r->state == RECOVERY_STOPPED) return;
+    if (needs_own_backup(r) && backup_now(r->c.snapshots, BACKUP_OF_SERIES, on_own_backup, r) == 0) return;
+
     if (is_dry(r->head) && r->head->kind == KIND_STAGED)
         answer_failure(r, API_RESPONSE_CODE_OK, DRY);
     else if (r->head->kind == KIND_STAGED)

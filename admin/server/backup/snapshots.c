@@ -144,6 +144,7 @@ static void on_check(uv_timer_t *t)
         if (s->writing) s->attempt_ms = now_ms(s);
     }
     back_up_if_due(s, plausible_ms(s, stream_growth(s->stream).snapshot_ms));
+    if (s->backups) backups_scrub_if_due(s->backups);
 }
 
 static void check_after(struct snapshots *s, uint64_t ms)

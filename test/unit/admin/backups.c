@@ -376,6 +376,42 @@ static void test_a_retried_restore_has_one_copy(void **state)
     assert_files(f, "before-restore-2023-11-15-03-43 scheduler-backup-2023-11-15-05-43 ");
 }
 
+/* The name of the corrupt one of three backups, or "". */
+static const char *scrub_all(struct fixture *f)
+{
+    static struct backup_scrub last;
+    for (int i = 0; i < 3; i++) backup_series_scrub(f->dir, &last, &go_on);
+    return last.is_corrupt ? last.name : "";
+}
+
+static void test_every_backup_is_read_back(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 48);
+    for (int i = 0; i < 3; i++) save_after(f, HOUR_MS, BACKUP_OF_SERIES);
+    assert_string_equal(scrub_all(f), "");
+
+    /* Each byte of the oldest one is damaged in turn. */
+    const char *name = "scheduler-backup-2023-11-15-04-43";
+    int fd = open(in(f, name), O_RDWR);
+    uint8_t good[4096];
+    ssize_t n = read(fd, good, sizeof(good));
+    assert_in_range(n, BACKUP_HEAD_BYTES, sizeof(good) - 1);
+    for (ssize_t at = 0; at < n; at++) {
+        assert_int_equal(pwrite(fd, &(uint8_t){ good[at] ^ 1 }, 1, at), 1);
+        assert_string_equal(scrub_all(f), name);
+        assert_int_equal(pwrite(fd, &good[at], 1, at), 1);
+    }
+    assert_int_equal(ftruncate(fd, 0), 0);
+    assert_string_equal(scrub_all(f), name);
+
+    /* A file of Aurora has neither the rank nor the checksum. */
+    enum { RANK_BYTES = BACKUP_HEAD_BYTES / 2 };
+    assert_true(pwrite(fd, good + RANK_BYTES, (size_t)n - RANK_BYTES - BACKUP_TAIL_BYTES, 0) > 0);
+    assert_string_equal(scrub_all(f), "");
+    close(fd);
+}
+
 static void test_overdue(void **state)
 {
     struct fixture *f = *state;
@@ -442,6 +478,7 @@ int main(void)
         TEST(test_a_repeated_hour_replaces_nothing),
         TEST(test_other_files_stay_and_stop_nothing),
         TEST(test_a_retried_restore_has_one_copy),
+        TEST(test_every_backup_is_read_back),
         TEST(test_overdue),
         TEST(test_closing_ends_what_waits),
         TEST(test_a_folder_that_is_none),
