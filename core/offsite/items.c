@@ -85,6 +85,7 @@ static void examine_volume(struct sched *s, struct item *it)
     struct arena *a = &s->step.scratch;
     const struct api_persistent_volume *v = store_instance_volume(s->store, it->api->job, it->instance);
     if (v && v->state != API_VOLUME_STATE_CREATING && !v->lost) it->series = arena_str(a, v->id);
+    it->is_lost = v && v->lost;
 
     const struct api_task_config *task = transfer_next_config(s, it->api->job, it->instance);
     const struct api_backup_policy *policy = task_backup_policy(task, a);
@@ -111,6 +112,7 @@ static void examine_directory(struct sched *s, struct item *it)
 {
     const struct api_shared_directory *d = directory_find(s->store, it->api->job);
     if (d && directory_has_files(d)) it->series = series_of_cluster(s);
+    it->is_lost = d && d->lost;
     it->policy.cron = STR(DIRECTORY_CRON);
     it->policy.mode = API_BACKUP_MODE_RUNNING;
     it->policy.time_limit_secs = DIRECTORY_LIMIT_SECS;

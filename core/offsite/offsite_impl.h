@@ -92,6 +92,7 @@ struct item {
     struct api_offsite_item *api; /* stored.item */
     int32_t instance;             /* or SHARED_DIRECTORY */
     struct str series;            /* of a copy that is made now; unset: there is no such data */
+    bool is_lost;                 /* the data awaits its restore */
     struct api_backup_policy policy;
     struct schedule schedule; /* with policy.cron */
     const struct zone *zone;

@@ -96,6 +96,14 @@ static void find_work(struct sched *s, struct item *it)
     if (offsite_needs_retention(it)) propose(s, &all->to_retain, it, it->api->copied_ms);
 }
 
+/* Lost data keeps only the note of its newest copy. Its schedule and its series begin again when it is back. */
+static void suspend_item(struct sched *s, struct item *it)
+{
+    it->api->error = (struct str){ 0 };
+    it->stored = (struct api_stored_offsite_item){ .item = it->api, .repository_id = it->stored.repository_id };
+    offsite_save_item(s, it);
+}
+
 static bool visit_next_item(struct sched *s)
 {
     const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, place(s->offsite));
@@ -104,9 +112,12 @@ static bool visit_next_item(struct sched *s)
 
     struct item it;
     struct str key = arena_str(&s->step.scratch, r->key);
+    bool is_item = offsite_find_item(s, key, &it);
     if (str_eq(key, REPOSITORY_KEY)) {
         if (offsite_mode(s) == OFFSITE_ON) offsite_note_cleanup_problem(s);
-    } else if (offsite_find_item(s, key, &it) && it.series.p) {
+    } else if (is_item && it.is_lost && it.api->copy_id.p && !it.api->verify_error.p) {
+        suspend_item(s, &it);
+    } else if (is_item && it.series.p) {
         if (offsite_mode(s) == OFFSITE_ON) find_work(s, &it);
         offsite_save_item(s, &it);
         offsite_note_problems(s, &it);

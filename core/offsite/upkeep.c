@@ -19,6 +19,10 @@ int64_t offsite_verify_due_ms(const struct item *it)
 {
     int64_t attempt_ms = it->stored.verify_attempt_ms;
     if (!it->api->copy_id.p) return NEVER;
+
+    /* A copy from before a loss is not read back: the former cluster may have replaced it with a newer one. */
+    if (!it->stored.series.p) return NEVER;
+
     if (!attempt_ms) return it->api->copied_ms;
     if (!it->api->verify_error.p) return attempt_ms + VERIFY_EVERY_MS;
 

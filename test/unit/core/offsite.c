@@ -5,8 +5,10 @@
 #include "core/jobspec/jobspec.h"
 #include "core/offsite/retention.h"
 #include "core/placement/offers/resources.h"
+#include "core/sched/sched_impl.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
+#include "core/store/volume_records.h"
 #include "core/transfer/transfer.h"
 #include "test/lib/sched_rig.h"
 
@@ -610,6 +612,41 @@ static void a_live_copy_is_retried_and_names_no_file_in_public(void **state)
     assert_int_equal(w.starts, 1);
 }
 
+static void toggle_loss(struct sched *s, struct sched_timer *timer)
+{
+    (void)timer;
+    struct api_persistent_volume *v =
+        thrift_clone(&api_persistent_volume_desc, store_volume(s->store, w.disks[0].id), &w.arena);
+    THRIFT_SET(v, lost, !v->lost);
+    step_record(&s->step,
+                &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .has_task_ids = true, .volume = v } });
+}
+
+static void restored_data_still_has_its_copy(void **state)
+{
+    (void)state;
+    struct sched_timer timer = { 0 };
+    deploy(STOPPED, "");
+    nights(1);
+    int64_t copied_ms = volumes()->offsite->items[1].copied_ms;
+    assert_true(copied_ms > 0);
+
+    sched_timer_set(w.rig.s, &timer, TIMER_NEEDS_NOTHING, 0, toggle_loss);
+    pass(MINUTE);
+    nights(3);
+    sched_timer_set(w.rig.s, &timer, TIMER_NEEDS_NOTHING, 0, toggle_loss);
+    pass(5 * MINUTE);
+    assert_int_equal(volumes()->offsite->items[1].copied_ms, copied_ms);
+
+    /* The nights without the data cause no stop and no problem. */
+    assert_int_equal(w.starts, 2);
+    assert_string_equal(problem(PROBLEM_VOLUME_BACKUP_FAILING), "");
+    assert_string_equal(problem(PROBLEM_VOLUME_BACKUP_OVERDUE), "");
+    nights(1);
+    assert_int_equal(w.n_copies, 2);
+    assert_true(volumes()->offsite->items[1].verified_ms > copied_ms + DAY);
+}
+
 static void copies_in_another_repository_do_not_count(void **state)
 {
     (void)state;
@@ -791,6 +828,7 @@ int main(void)
         TEST(the_time_limit_ends_the_stop),
         TEST(a_failover_ends_the_stop),
         TEST(a_live_copy_is_retried_and_names_no_file_in_public),
+        TEST(restored_data_still_has_its_copy),
         TEST(copies_in_another_repository_do_not_count),
         TEST(without_the_flag_or_read_only),
         TEST(nothing_goes_without_a_readable_success),
