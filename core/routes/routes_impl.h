@@ -14,6 +14,7 @@ struct routes {
     uint32_t n_routes, n_jobs_with_routes;
     uint64_t version, hosts_version, certificates_version, forgotten_version;
     struct sched_timer timer;
+    struct buf admitted; /* the key of the job that was last allowed new routes in this step; empty: none */
 
     struct buf last_host; /* that a new leader has cleared of stale claims */
     bool is_ready;

@@ -221,10 +221,21 @@ static void work(struct sched *s, struct sched_timer *t)
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, work);
 }
 
-/* Claims are stored with the command that causes them, so that the next command sees them. What a full step leaves
- * belongs to the timer, since a read must not change the store. */
+/* New claims are stored with the command that causes them, ahead of the queue, so that the next command sees them. */
+static void review_admitted(struct sched *s)
+{
+    struct map_link *queued = map_find(&s->routes->queue, str_c(buf_cstr(&s->routes->admitted)));
+    buf_reset(&s->routes->admitted);
+
+    /* A plan admits routes too, but must not change the store. */
+    if (queued && s->step.bytes) review_job(s, container_of(queued, struct routed_job, in_queue));
+}
+
 static void on_step_end(struct sched *s)
 {
+    if (s->routes->admitted.len) review_admitted(s);
+
+    /* What a full step leaves belongs to the timer, since a read must not change the store. */
     if (has_work(s) && !sched_timer_is_set(&s->routes->timer)) work(s, &s->routes->timer);
 }
 
@@ -250,6 +261,7 @@ static void release(struct sched *s)
     }
     sched_timer_cancel(s, &all->timer);
     buf_release(&all->last_host);
+    buf_release(&all->admitted);
     free(all);
 }
 

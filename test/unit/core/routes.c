@@ -366,6 +366,16 @@ static void a_waiting_edge_hears_of_a_change_at_once(void **state)
     assert_int_equal(m->rig.reply->result->edge_state->n_jobs, 1);
 }
 
+static void a_host_is_taken_while_other_work_waits(void **state)
+{
+    (void)state;
+    CLUSTER(1);
+    routes_certificates_changed(m->rig.s);
+    assert_has(apply(WEB, "routes: a.test", false), "OK");
+    assert_has(apply(NEXT, "routes: a.test", false), "belongs to " WEB);
+    assert_has(apply("other/prod/web", "routes: a.test", false), "belongs to the role");
+}
+
 static void a_full_table_comes_in_pages(void **state)
 {
     (void)state;
@@ -408,6 +418,7 @@ int main(void)
         TEST(the_default_surge_needs_no_room),
         TEST(an_edge_that_fails_or_falls_silent_is_a_problem),
         TEST(a_waiting_edge_hears_of_a_change_at_once),
+        TEST(a_host_is_taken_while_other_work_waits),
         TEST(a_full_table_comes_in_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
