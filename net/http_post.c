@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <netdb.h>
 #include <stdlib.h>
+#include <time.h>
 #include <utlist.h>
 
 struct post {
@@ -131,14 +132,40 @@ static void on_timer(uv_timer_t *t)
 
 static void try_address(struct post *p);
 
+/* Takes the three forms of RFC 9110, section 5.6.7. */
+static bool parse_date(struct str text, int64_t *ret_secs, struct arena *a)
+{
+    static const char *const forms[] = { "%a, %d %b %Y %T GMT", "%a, %d-%b-%y %T GMT", "%a %b %d %T %Y" };
+    if (!text.n) return false;
+    const char *terminated = arena_str(a, text).p;
+    for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++) {
+        struct tm tm = { 0 };
+        const char *rest = strptime(terminated, forms[i], &tm);
+        if (!rest || *rest) continue;
+        *ret_secs = timegm(&tm);
+        return true;
+    }
+    return false;
+}
+
+static int64_t read_retry_after(const struct http_call *c, struct arena *a)
+{
+    struct str value = http_header_find(c->ret_headers, c->n_ret_headers, "Retry-After");
+    int64_t secs, until, now;
+    if (text_parse_i64(value, &secs)) return secs > 0 ? secs : 0;
+    if (!parse_date(value, &until, a)) return 0;
+
+    /* Count from the server's own time, since the clocks may differ. */
+    if (!parse_date(http_header_find(c->ret_headers, c->n_ret_headers, "Date"), &now, a)) now = time(NULL);
+    return until > now ? until - now : 0;
+}
+
 static void on_answer(struct http_call *c, int err)
 {
     struct post *p = c->data;
     p->calling = false;
     if (p->ended) return;
-    if (!err)
-        (void)text_parse_i64(http_header_find(c->ret_headers, c->n_ret_headers, "Retry-After"),
-                             &p->wanted.retry_after_secs);
+    if (!err) p->wanted.retry_after_secs = read_retry_after(c, &p->arena);
     p->at = p->at->ai_next;
     if (err == ERR_REFUSED && p->at)
         try_address(p);

@@ -22,7 +22,7 @@ struct http_post {
     void (*cb)(const struct http_post *post, int err, int status, struct str answer);
     void *arg; /* for cb, like id */
     uint64_t id;
-    int64_t retry_after_secs; /* for cb: the response's Retry-After; 0 if that is missing or a date */
+    int64_t retry_after_secs; /* for cb: the response's Retry-After; 0 if that is missing, invalid or past */
 };
 
 /* tls: whom to trust for https:// URLs; must outlive the poster. NULL: they are invalid. */

@@ -1,6 +1,7 @@
 #include "admin/api/events/notify_ledger.h"
 
 #include "core/base/limits.h"
+#include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -80,6 +81,21 @@ static bool has_lasted(const struct notify_ledger *l, const struct ledger_entry 
     return e->lasted_ms >= l->after_ms;
 }
 
+/* For a problem that is no longer listed. */
+static bool is_cured(const struct sched *s, const struct problem *p)
+{
+    if (p->kind == PROBLEM_AGENT_LOST) {
+        const struct api_host_attributes *host = store_host(sched_store(s), p->subject);
+        return host && roster_has_heard(s, p->subject) && roster_presence(s, host) == AGENT_PRESENT;
+    }
+
+    /* These leave the list after a time even if nothing has improved. */
+    if (p->kind == PROBLEM_UPDATE_FAILED || p->kind == PROBLEM_LAUNCHES_FAILING) return false;
+
+    /* One without a reason is an earlier leader's, and a new leader cannot find every problem. */
+    return p->reason.n > 0;
+}
+
 /* Returns false if the entry is no longer needed. */
 static bool review_entry(const struct notify_ledger *l, struct ledger_entry *e, const struct sched *s, int64_t now_ms)
 {
@@ -100,6 +116,7 @@ static bool review_entry(const struct notify_ledger *l, struct ledger_entry *e, 
     /* A new leader may not have found it again yet. */
     if (!problems_are_complete(s, e->problem.kind, now_ms)) return true;
 
+    e->is_cured = is_cured(s, &e->problem);
     e->away_ms += elapsed_ms;
     if (e->away_ms < clamp(l->after_ms, SHORTEST_AWAY_MS, LONGEST_AWAY_MS)) return true;
 

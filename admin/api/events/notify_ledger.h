@@ -17,6 +17,7 @@ struct ledger_entry {
     struct map_link by_id;  /* first member */
     struct problem problem; /* a copy, which outlives it. If an earlier leader told of it, it has no reason. */
     enum ledger_state state;
+    bool is_cured; /* it has left the list because its cause has gone */
     /* Private. */
     int64_t reviewed_ms, lasted_ms, away_ms;
     char *strings;

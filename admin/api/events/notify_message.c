@@ -15,7 +15,7 @@ enum detail {
 
 /* The entries of one kind in one state. */
 struct news_of_kind {
-    bool has_unseen; /* by this leader */
+    bool has_uncured;
     uint32_t n;
     const struct problem *first[LIMIT_NOTIFY_LINES];
 };
@@ -34,7 +34,7 @@ static void collect_news(const struct notify_ledger *l, enum ledger_state state,
         struct news_of_kind *kind = &ret->kinds[e->problem.kind];
         if (kind->n < LIMIT_NOTIFY_LINES) kind->first[kind->n] = &e->problem;
         kind->n++;
-        kind->has_unseen |= !e->problem.reason.n;
+        kind->has_uncured |= !e->is_cured;
         ret->n++;
     }
 }
@@ -81,12 +81,7 @@ static void end_line(const struct notify_sender *from, struct str path, struct b
 static const char *heading_of(const struct news_of_kind *news, enum ledger_state state)
 {
     if (state == LEDGER_BEGAN) return "Problem";
-
-    /* These leave the list after a time even if nothing has improved, and a new leader cannot find every problem. */
-    enum problem_kind kind = news->first[0]->kind;
-    bool lapses = kind == PROBLEM_AGENT_LOST || kind == PROBLEM_UPDATE_FAILED || kind == PROBLEM_LAUNCHES_FAILING;
-    if (lapses || news->has_unseen) return "Resolved or no longer tracked";
-
+    if (news->has_uncured) return "Resolved or no longer tracked";
     return "Resolved";
 }
 

@@ -134,6 +134,16 @@ static void test_nothing_ends_while_the_list_is_incomplete(void **state)
     assert_int_equal(map_count(&f.ledger.entries), 2);
 }
 
+static void test_an_agent_that_returns_is_resolved(void **state)
+{
+    (void)state;
+    problem_set(f.rig.s, PROBLEM_AGENT_LOST, STR("host-0"), 0, STR("Why."));
+    assert_int_equal(pass(120), 1);
+    rig_offer(&f.rig, "0", 1, 1, 1, "");
+    assert_int_equal(pass(100), 1);
+    assert_non_null(strstr(f.text, "Resolved in west: Agent lost: host-0."));
+}
+
 static void test_many_problems_give_a_summary(void **state)
 {
     (void)state;
@@ -255,6 +265,7 @@ int main(void)
         TEST(test_a_flapping_problem_is_told_once),
         TEST(test_a_receiver_hears_what_it_has_missed),
         TEST(test_nothing_ends_while_the_list_is_incomplete),
+        TEST(test_an_agent_that_returns_is_resolved),
         TEST(test_many_problems_give_a_summary),
         TEST(test_text_of_users_is_inert),
         TEST(test_a_long_message_is_shortened),

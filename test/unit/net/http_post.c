@@ -18,6 +18,9 @@ struct fixture {
     struct buf seen;   /* the requests */
     struct buf answer; /* "err status text" */
     unsigned answers;
+    struct http_header headers[2]; /* of the response */
+    uint32_t n_headers;
+    int64_t retry_after_secs;
     bool silent; /* the server does not answer */
 };
 
@@ -27,7 +30,7 @@ static void on_request(struct http_request *r, void *arg)
     struct str host = http_request_header(r, "Host"), type = http_request_header(r, "Content-Type");
     buf_addf(&f->seen, "%.*s %.*s %.*s %.*s %.*s", STR_ARG(r->method), STR_ARG(host), STR_ARG(r->target), STR_ARG(type),
              STR_ARG(r->body));
-    if (!f->silent) http_respond(r, 201, NULL, NULL, 0, "done", 4);
+    if (!f->silent) http_respond(r, 201, NULL, f->headers, f->n_headers, "done", 4);
 }
 
 static void on_abandoned(struct http_request *r, void *arg)
@@ -70,6 +73,7 @@ static void on_answer(const struct http_post *post, int err, int status, struct 
     struct fixture *f = post->arg;
     buf_reset(&f->answer);
     buf_addf(&f->answer, "%s %d %.*s", err ? err_str(err) : "ok", status, STR_ARG(answer));
+    f->retry_after_secs = post->retry_after_secs;
     f->answers++;
 }
 
@@ -107,6 +111,35 @@ static void urls(void **state)
     (void)snprintf(want, sizeof(want), "POST localhost:%u /?a=b application/json {}", port);
     assert_string_equal(buf_cstr(&f->seen), want);
     assert_string_equal(post(f, "http://[127.0.0.1]:%u/x/y"), "ok 201 done");
+}
+
+static void retry_after(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *value;
+        int secs;
+    } cases[] = { { "7", 7 },
+                  { "-7", 0 },
+                  { "soon", 0 },
+                  { "Sun, 06 Nov 1994 08:10:00 GMT", 600 },
+                  { "Sunday, 06-Nov-94 08:10:00 GMT", 600 },
+                  { "Sun Nov  6 08:10:00 1994", 600 },
+                  { "Sun, 06 Nov 1994 07:00:00 GMT", 0 },
+                  { "Sun, 06 Nov 1994 08:10:00", 0 } };
+    f->headers[1] = (struct http_header){ STR("Date"), STR("Sun, 06 Nov 1994 08:00:00 GMT") };
+    f->n_headers = 2;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        f->headers[0] = (struct http_header){ STR("Retry-After"), str_c(cases[i].value) };
+        (void)post(f, "http://127.0.0.1:%u");
+        assert_int_equal(f->retry_after_secs, cases[i].secs);
+    }
+
+    /* Without the server's time, ours counts. */
+    f->headers[0].value = STR("Fri, 01 Jan 2100 00:00:00 GMT");
+    f->n_headers = 1;
+    (void)post(f, "http://127.0.0.1:%u");
+    assert_in_range(f->retry_after_secs + time(NULL) - INT64_C(4102444800), 0, 60);
 }
 
 static void bad_urls(void **state)
@@ -189,6 +222,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(urls),
+        TEST(retry_after),
         TEST(bad_urls),
         cmocka_unit_test(over_tls),
         TEST(servers_that_do_not_answer),
