@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/thrift/field_limits.h"
+#include "core/thrift/job_key.h"
 
 #include <math.h>
 
@@ -347,8 +348,25 @@ static int read_member(struct reader *r, const struct place *up, const struct td
     return r->flags & JSON_EXPLICIT ? fail(r, &p, ERR_INVALID, "must not be null; omit it instead") : 0;
 }
 
+/* The parts are validated later, like those of an object. */
+static int read_short_key(struct reader *r, const struct place *p, struct api_job_key *key)
+{
+    struct str text = { 0 };
+    int err = check(r, p, jsonin_string(&r->in, &text));
+    if (err) return err;
+    if (!text.n || !memchr(text.p, '/', text.n))
+        return fail(r, p, ERR_INVALID, "not an object, nor ROLE/ENVIRONMENT/NAME");
+
+    key->role = arena_str(r->in.a, str_cut(&text, '/'));
+    key->environment = arena_str(r->in.a, str_cut(&text, '/'));
+    key->name = text;
+    return 0;
+}
+
 static int read_struct(struct reader *r, const struct place *p, const struct tdesc *d, void *obj)
 {
+    if (r->flags & JSON_SHORT_KEYS && d == &api_job_key_desc && jsonin_is_string(&r->in))
+        return read_short_key(r, p, obj);
     if (jsonin_peek(&r->in) != '{') return wrong_kind(r, p, "not an object");
     int err = check(r, p, jsonin_enter(&r->in));
     if (err) return err;

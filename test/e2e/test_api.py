@@ -45,6 +45,18 @@ class ApiTest(unittest.TestCase):
         status, headers, _ = self.cluster.scheduler.request("GET", "/api/v1/killTasks?job=www-data/prod/hello")
         self.assertEqual((status, headers["Allow"]), (405, "POST, OPTIONS"))
 
+    def test_a_job_key_may_be_a_string(self):
+        def ask(method, **args):
+            status, _, answer = self.ask("POST", method, json.dumps(args))
+            return status, json.dumps(answer)
+
+        key = "www-data/prod/hello"
+        self.assertEqual(ask("getConfigSummary", job=key), ask("getConfigSummary", job=self.hello["description"]["key"]))
+        self.assertIn("nor ROLE/ENVIRONMENT/NAME", ask("killTasks", job="hello")[1])
+        for bad in ("", "www-data/prod", "//", f"local/{key}", f"{key}/0", f"{key}\0", "www-data/*/*"):
+            self.assertEqual(ask("killTasks", job=bad)[0], 400, bad)
+        self.assertIn("taskId", ask("getTasksStatus", query={"jobKeys": [key], "statuses": ["RUNNING"]})[1])
+
     def test_status_follows_from_the_response_code(self):
         for method, args, want in (("createJob", self.hello, (400, "INVALID_REQUEST")), ("getTierConfigs", {}, (200, "OK")),
                                    ("descheduleCronJob", {"job": {"role": "a", "environment": "prod", "name": "b"}}, (200, "OK")),

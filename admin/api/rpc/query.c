@@ -78,16 +78,6 @@ static bool is_json(struct str s)
     return s.n && (*s.p == '{' || *s.p == '[') && jsonin_skip(&in) == 0 && jsonin_end(&in) == 0;
 }
 
-static void write_job_key(struct str s, struct buf *out)
-{
-    static const char *const names[] = { "{\"role\":", ",\"environment\":", ",\"name\":" };
-    for (int i = 0; i < 3; i++) {
-        buf_adds(out, names[i]);
-        text_json_string(out, i < 2 ? str_cut(&s, '/') : s, false);
-    }
-    buf_addc(out, '}');
-}
-
 /* What cannot be a value of this type is written as a string, so that the reader of the JSON complains. */
 static void write_value(const struct ttypedesc *t, struct str s, struct buf *out)
 {
@@ -96,8 +86,6 @@ static void write_value(const struct ttypedesc *t, struct str s, struct buf *out
     bool is_bool = t->type == TT_BOOL && (str_eq(s, STR("true")) || str_eq(s, STR("false")));
     if (is_number || is_bool || (t->type != TT_STRING && is_json(s)))
         buf_add_str(out, s);
-    else if (t->type == TT_STRUCT && t->st == &api_job_key_desc && memchr(s.p, '/', s.n))
-        write_job_key(s, out);
     else
         text_json_string(out, s, false);
 }

@@ -51,14 +51,12 @@ static void test_job_keys(void **state)
 {
     (void)state;
     const char *want = "{\"job\":{\"role\":\"a\",\"environment\":\"b\",\"name\":\"c\"}}";
-    expect("getConfigSummary", "job=a/b/c", 0, want);
+    expect("getConfigSummary", "job=a/b/c", 0, "{\"job\":\"a/b/c\"}");
     expect("getConfigSummary", "name=c&role=a&environment=b", 0, want);
     expect("getConfigSummary", "job.role=a&job.environment=b&job.name=c", 0, want);
-    expect("getConfigSummary", "job=a/b", 0, "{\"job\":{\"role\":\"a\",\"environment\":\"b\",\"name\":\"\"}}");
-    expect("getJobUpdateDetails", "key.job=a/b/c&key.id=7", 0,
-           "{\"key\":{\"job\":{\"role\":\"a\",\"environment\":\"b\",\"name\":\"c\"},\"id\":\"7\"}}");
-    expect("getTasksStatus", "jobKeys=a/b/c", 0,
-           "{\"query\":{\"jobKeys\":[{\"role\":\"a\",\"environment\":\"b\",\"name\":\"c\"}]}}");
+    expect("getConfigSummary", "job=a/b", 0, "{\"job\":\"a/b\"}");
+    expect("getJobUpdateDetails", "key.job=a/b/c&key.id=7", 0, "{\"key\":{\"job\":\"a/b/c\",\"id\":\"7\"}}");
+    expect("getTasksStatus", "jobKeys=a/b/c", 0, "{\"query\":{\"jobKeys\":[\"a/b/c\"]}}");
 }
 
 static void test_limit(void **state)
