@@ -80,6 +80,19 @@ class CommandTest(ExecTest):
         self.assertIn(b"sh -c", self.exec("echo $HOME", status=127).stderr)
         self.assertIn(b"not UTF-8", self.exec("echo", b"\xff", status=2).stderr)
 
+    def test_the_notice_of_a_locked_agent_is_removed(self):
+        name = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
+        notice = f"Overwriting environment variable '{name}'"
+        script = ("sh", "-c", 'echo "$0" >&2; echo "$0" >&2', notice)
+        self.assertEqual(self.exec(*script).stderr.decode(), f"{notice}\n")
+        self.assertEqual(self.exec("sh", "-c", "printf O >&2").stderr, b"O")
+
+        # A real agent prints it for any task that has the variable.
+        self.deploy("locked", env={name: "x"})
+        for options, output in (((), b"own\n"), (("-t",), b"own\r\n")):
+            done = self.aurora("task", "exec", *options, "www/prod/locked", "sh", "-c", "echo own >&2")
+            self.assertEqual(done.stdout + done.stderr, output)
+
     def test_streams_and_exit_status(self):
         done = self.exec("sh", "-c", "echo out; echo err >&2; exit 7", status=7)
         self.assertEqual((done.stdout, done.stderr), (b"out\n", b"err\n"))

@@ -46,8 +46,9 @@ static void read_as_session(struct str text)
     (void)agent_read_wait_status(text);
     (void)sandbox_failed_member(text);
     buf_reset(&out);
+    struct notice_filter filter = { 0 };
     for (struct str record; recordio_next(&text, 1000, &record) == 0;)
-        if (agent_convert_output(record, &out) == 0 && out.len) assert_json(&out);
+        if (agent_convert_output(record, &filter, &out) == 0 && out.len) assert_json(&out);
     buf_release(&out);
 }
 

@@ -1,9 +1,12 @@
 #include "admin/api/agents/agent_calls.h"
 
 #include "admin/api/agents/json.h"
+#include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
 #include "net/recordio.h"
+
+#define TOKEN_VARIABLE "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 
 /* The value at a path of field names, or NULL. */
 static const struct node *descend(const struct node *n, const char *const *path)
@@ -133,8 +136,7 @@ void agent_write_launch(struct buf *out, const char *container, struct str scrip
     if (user.p) json_add_string_field(out, "user", user);
 
     /* A session would inherit the token of a command's executor, and the task could read it there. */
-    json_add_raw_field(out, "environment", "%s",
-                       "{\"variables\":[{\"name\":\"MESOS_EXECUTOR_AUTHENTICATION_TOKEN\",\"value\":\"\"}]}");
+    json_add_raw_field(out, "environment", "%s", "{\"variables\":[{\"name\":\"" TOKEN_VARIABLE "\",\"value\":\"\"}]}");
     json_end_object(out);
 
     if (terminal.rows) {
@@ -205,14 +207,43 @@ void agent_write_input(struct buf *out, const char *container, struct window_siz
 
 /* ---- responses ---- */
 
-int agent_convert_output(struct str record, struct buf *out)
+#define NOTICE_START "Overwriting environment variable '"
+#define NOTICE NOTICE_START TOKEN_VARIABLE "'"
+
+/* Takes and returns base64. Mesos writes the notice in pieces, of which NOTICE_START is the first. */
+static struct str remove_notice(struct notice_filter *f, struct str data, struct arena *a)
+{
+    struct str notice = str_c(f->has_terminal ? NOTICE "\r\n" : NOTICE "\n");
+    char *bytes = arena_alloc(a, (size_t)f->n_matched + data.n);
+    uint32_t n;
+    memcpy(bytes, notice.p, f->n_matched);
+    if (!text_parse_base64(data, bytes + f->n_matched, &n)) return data;
+    struct str text = { bytes, f->n_matched + n };
+
+    /* Hold it back while the rest of the notice may follow. */
+    if (text.n >= strlen(NOTICE_START) && text.n < notice.n && memcmp(text.p, notice.p, text.n) == 0) {
+        f->n_matched = text.n;
+        return STR("");
+    }
+
+    f->is_over = true;
+    if (str_has_prefix(text, notice.p)) text = (struct str){ text.p + notice.n, text.n - notice.n };
+    struct buf encoded = { 0 };
+    text_base64(&encoded, text, true);
+    data = arena_str(a, str_c(buf_cstr(&encoded)));
+    buf_release(&encoded);
+    return data;
+}
+
+int agent_convert_output(struct str record, struct notice_filter *filter, struct buf *out)
 {
     struct arena a = { 0 };
     const char *at, *why;
     const struct node *io = node_parse(arena_str(&a, record), &a, &at, &why);
     struct str data = string_of(FIELD_AT(io, "data", "data"));
+    bool is_stderr = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDERR"));
+    if (data.n && !filter->is_over && (is_stderr || filter->has_terminal)) data = remove_notice(filter, data, &a);
     if (data.n) {
-        bool is_stderr = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDERR"));
         json_begin_object(out);
         json_add_string_field(out, is_stderr ? "stderr" : "stdout", data);
         json_end_object(out);

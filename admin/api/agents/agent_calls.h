@@ -24,8 +24,15 @@ void agent_write_launch(struct buf *out, const char *container, struct str scrip
 void agent_write_call(struct buf *out, const char *type, const char *field, const char *container);
 /* A whole ATTACH_CONTAINER_INPUT request, in RecordIO. Its end does not close the command's input; only `eof` does. */
 void agent_write_input(struct buf *out, const char *container, struct window_size resize, struct str data, bool eof);
+/* Removes Mesos's notice that a session has cleared the executor's token. It precedes the command's output. */
+struct notice_filter {
+    bool has_terminal;
+    /* Private; zero at first. */
+    bool is_over;
+    uint32_t n_matched;
+};
 /* Appends {"stdout":BASE64} or {"stderr":BASE64} and a newline if the ProcessIO record has data. ERR_MALFORMED. */
-int agent_convert_output(struct str record, struct buf *out);
+int agent_convert_output(struct str record, struct notice_filter *filter, struct buf *out);
 /* Whether the ProcessIO record has data of the standard output. */
 bool agent_is_stdout(struct str record);
 /* The status of waitpid(2) from the response to WAIT_CONTAINER, or -1. */

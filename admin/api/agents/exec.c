@@ -178,7 +178,7 @@ static void on_output(struct http_call *c, struct str part)
     int err = 0;
     while (!err) {
         err = recordio_next(&rest, LIMIT_EXEC_RECORD_BYTES, &record);
-        if (!err) err = agent_convert_output(record, &lines);
+        if (!err) err = agent_convert_output(record, &s->notice, &lines);
     }
     buf_consume(&s->records, s->records.len - rest.n);
 
@@ -443,6 +443,7 @@ static struct session *new_session(struct execs *e, const struct exec_query *q)
     struct session *s = xcalloc(1, sizeof(*s));
     s->e = e;
     s->q = *q;
+    s->notice.has_terminal = q->terminal.rows > 0;
     struct str *strings[] = {
         &s->q.audit.user,    &s->q.audit.job, &s->q.audit.detail, &s->q.audit.target, &s->q.task_id, &s->q.framework_id,
         &s->q.mesos_task_id, &s->q.agent_id,  &s->q.script,       &s->q.unix_user,    NULL

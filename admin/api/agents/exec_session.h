@@ -66,6 +66,7 @@ struct session {
     struct buf container; /* the nested one, as JSON */
     struct agent_call calls[CALL_KINDS];
     struct buf records; /* the incomplete end of the output */
+    struct notice_filter notice;
     struct output_flow flow;
     struct reaper reaper;
     bool has_launched, output_complete, has_waited, input_closed;

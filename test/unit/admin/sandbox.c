@@ -5,6 +5,7 @@
 #include "admin/api/agents/agent_calls.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "test/lib/peer.h"
 
 #include <setjmp.h>
@@ -35,6 +36,35 @@ static void test_list(void **state)
         assert_int_not_equal(agent_list_read((struct str){ text, n }, &l), 0);
         agent_list_release(&l);
     }
+}
+
+/* The bytes that the client gets for one piece of standard error. */
+static void assert_converted(struct notice_filter *filter, const char *piece, const char *expected)
+{
+    struct buf record = { 0 }, got = { 0 }, wanted = { 0 };
+    buf_adds(&record, "{\"data\":{\"type\":\"STDERR\",\"data\":\"");
+    text_base64(&record, str_c(piece), true);
+    buf_adds(&record, "\"}}");
+    assert_int_equal(agent_convert_output(str_c(buf_cstr(&record)), filter, &got), 0);
+
+    buf_adds(&wanted, "{\"stderr\":\"");
+    text_base64(&wanted, str_c(expected), true);
+    buf_adds(&wanted, "\"}\n");
+    assert_string_equal(buf_cstr(&got), *expected ? buf_cstr(&wanted) : "");
+    buf_release(&record);
+    buf_release(&got);
+    buf_release(&wanted);
+}
+
+static void test_a_notice_in_pieces(void **state)
+{
+    (void)state;
+    struct notice_filter filter = { 0 }, other = { 0 };
+    assert_converted(&filter, "Overwriting environment variable '", "");
+    assert_converted(&filter, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "");
+    assert_converted(&filter, "'\nown", "own");
+    assert_converted(&other, "Overwriting environment variable '", "");
+    assert_converted(&other, "A'", "Overwriting environment variable 'A'");
 }
 
 static void assert_piece(const char *json, const char *data, int64_t offset)
@@ -372,6 +402,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_list),
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_a_notice_in_pieces),
         cmocka_unit_test(test_usage),
         cmocka_unit_test(test_the_container_of_a_task_at_the_master),
         cmocka_unit_test(test_reading),
