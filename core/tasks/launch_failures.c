@@ -167,6 +167,11 @@ bool launch_failed_by_agent(const struct status_update *u, const struct task *t)
     return !contains(u->message, "No such user") && !contains(u->message, "unprivileged account");
 }
 
+bool launch_failed_to_fetch(const struct task *t)
+{
+    return t->n_events && contains(t->events[t->n_events - 1].message, FETCH_FAILED);
+}
+
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
     if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return false;

@@ -5,6 +5,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
 #include "core/tasks/kills.h"
+#include "core/tasks/launch_failures.h"
 #include "core/thrift/job_options.h"
 #include "core/traffic/traffic.h"
 #include "core/update/engine.h"
@@ -187,8 +188,11 @@ static const char *how_it_failed(const struct sched *s, const struct updater *u,
     if (t && task_stays_unhealthy(s, t)) return "keeps failing its health check";
     if (t && error_rate_rejects(s, t)) return arena_strf(a, "is running, but %s", error_rate_explain(s, t, a).p).p;
 
+    const struct task *failed = t ? instance_last_failure(s->store, t) : NULL;
+    if (failed && launch_failed_to_fetch(failed)) return "could not download its files";
+
     /* It may have recovered while the failure was put off. */
-    if (t && u->restore.has_failed && !instance_last_failure(s->store, t)) return "failed its health check";
+    if (t && u->restore.has_failed && !failed) return "failed its health check";
     return "exited";
 }
 

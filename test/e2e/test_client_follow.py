@@ -35,7 +35,7 @@ class Following(subprocess.Popen):
 class FollowTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.c = Cluster(agents=2)
+        cls.c = Cluster(agents=2, flags=["-enable_mesos_fetcher=true"])
         cls.c.start()
         cls.env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME=cls.c.dir, AURORA_CLIENT_SPEED="10",
                        AURORA_URL=f"http://127.0.0.1:{cls.c.scheduler.http_port}")
@@ -71,6 +71,12 @@ class FollowTest(unittest.TestCase):
         ended = json.loads(self.aurora("update", "list", "--json", "--status=failed", "www/prod/progress").stdout)
         self.assertEqual([u["status"] for u in ended], ["ROLLED_BACK"])
         self.assertIn("2 of 2 instances rolled back", self.aurora("update", "info", "www/prod/progress", ended[0]["id"]).stdout)
+
+    def test_an_update_whose_download_fails(self):
+        job = {"job": "www/prod/fetching", "command": "sleep 999", "cpus": 0.01,
+               "fetch": [f"{self.env['AURORA_URL']}/missing.tar"]}
+        done = self.aurora("update", "start", "--wait", "-", file=job, status=4)
+        self.assertIn("instance 0 could not download its files", done.stderr)
 
     def test_output_of_instances(self):
         self.start("logs", "first")
