@@ -63,6 +63,22 @@ class Import(TaskClientTest):
         self.assertEqual(job["data"]["mounts"], {"db": "/opt/db", "db-2": "/srv/db"})
         self.assert_noted('4: /srv/db is stored as "db-2"')
 
+    def test_a_service_without_restart_among_others(self):
+        self.jobs("services:\n  seed: {image: a}\n  web: {image: a, ports: [80]}\n  work: {image: a, restart: always}")
+        self.assertEqual(re.findall(r"(\d+): the job is restarted .*false\"\n", self.notes), ["2"])
+
+    def test_a_directory_gets_the_default_size(self):
+        self.job("volumes: [./photos:/library]")
+        self.assert_noted("4: ./photos must fit .* 1 GB")
+
+    def test_a_database_without_a_password(self):
+        self.shell = {"POSTGRES_HOST_AUTH_METHOD": "trust"}
+        for fields, is_open in (("env_file: vars", True), ("environment: [POSTGRES_HOST_AUTH_METHOD]", True),
+                                ("environment: [MYSQL_ALLOW_EMPTY_PASSWORD=1]", True),
+                                ("environment: [ALLOW_EMPTY_PASSWORD=no]", False)):
+            self.job(fields, vars="POSTGRES_HOST_AUTH_METHOD=trust")
+            self.assertEqual("asks for no password" in self.notes, is_open, fields)
+
     def test_a_small_file_and_no_scheduler(self):
         self.write({"compose.yaml": "version: '3'\nservices:\n  web: {build: ., ports: [8080:80], container_name: w}"})
         self.shell = {"AURORA_URL": "not a URL"}

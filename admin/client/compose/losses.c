@@ -60,6 +60,9 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         break;
     case FATE_DATA:
         note_not_copied(p, m, "a volume of the job");
+        if (m->kind == MOUNT_PATH && !p->data_size && !service_is_database(s))
+            note_add(p, m->at, "%s must fit into the job's volume of 1 GB; raise \"data.size\", or use --data-size",
+                     m->source.p);
         if (m->is_read_only)
             note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
         break;

@@ -149,6 +149,15 @@ static bool seems_to_run_once(const struct project *p, const struct service *s, 
     return !item_first(item_find(s->job, STR("health"))) && !service_listens(p, s);
 }
 
+/* In a file that restarts other services, one without `restart`, port or check may be meant to run once. */
+static bool may_run_once(const struct project *p, const struct service *s)
+{
+    if (item_first(item_find(s->job, STR("health"))) || service_listens(p, s)) return false;
+    for (const struct service *other = p->services; other; other = other->next)
+        if (item_find(other->from, STR("restart"))) return true;
+    return false;
+}
+
 void translate_lifecycle(struct project *p, struct service *s)
 {
     struct item *grace = item_take(s->from, "stop_grace_period"), *restart = item_take(s->from, "restart");
@@ -169,8 +178,9 @@ void translate_lifecycle(struct project *p, struct service *s)
         return;
     }
 
-    if (!is_listed(policy, "always unless-stopped"))
-        note_add(p, restart, "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
+    if (!is_listed(policy, "always unless-stopped") || (!restart && may_run_once(p, s)))
+        note_add(p, restart ? restart : s->from,
+                 "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
     bool has_check = item_first(item_find(s->job, STR("health")));
     job_set_duration(item_field(s->job, STR("update"), ITEM_MAP), "watch",
                      has_check ? WATCH_CHECKED_SECS : WATCH_UNCHECKED_SECS);

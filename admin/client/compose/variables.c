@@ -53,6 +53,19 @@ static void set_own_secret(struct project *p, struct service *s, struct env_vari
     set_secret(s, variable.name, secret_add(p, name, (struct compose_secret){ .value = variable.value }));
 }
 
+/* For the variables with which the usual images turn their passwords off. */
+static void note_open_database(struct project *p, const struct item *at, struct env_variable v)
+{
+    const char *advice = NULL;
+    if (str_eq(v.name, STR("POSTGRES_HOST_AUTH_METHOD")) && str_eq(v.value, STR("trust"))) advice = "POSTGRES_PASSWORD";
+    if (is_listed(v.name, "ALLOW_EMPTY_PASSWORD MYSQL_ALLOW_EMPTY_PASSWORD MARIADB_ALLOW_EMPTY_ROOT_PASSWORD") &&
+        is_listed(v.value, "yes true 1"))
+        advice = "a password";
+    if (advice)
+        note_add(p, at, "the database asks for no password, and no private network protects it; set %s instead",
+                 advice);
+}
+
 /* ---------------- environment ---------------- */
 
 /* A name alone passes on a variable of the shell or of .env. */
@@ -62,6 +75,7 @@ static void translate_inherited(struct project *p, struct service *s, const stru
     if (!variable.value.p) return;
 
     mention_variable(s, variable);
+    note_open_database(p, field, variable);
     if (has_password(field->scope, variable))
         set_secret(s, variable.name, secret_of_variable(p, variable.name, variable.value));
     else
@@ -80,10 +94,7 @@ static void translate_variable(struct project *p, struct service *s, struct item
 
     struct env_variable variable = { field->name, field->text };
     mention_variable(s, variable);
-    if (str_eq(field->name, STR("POSTGRES_HOST_AUTH_METHOD")) && item_is(field, "trust"))
-        note_add(
-            p, field,
-            "the database asks for no password, and no private network protects it; set POSTGRES_PASSWORD instead");
+    note_open_database(p, field, variable);
 
     if (field->masked.p && secrets_use_masked(p, field)) {
         set_template(s, field->name, field->masked);
@@ -219,7 +230,10 @@ static void translate_files(struct project *p, struct service *s)
 
     for (const struct variables_file *file = files; file < files + n; file++) {
         if (!file->path) continue;
-        for (uint32_t i = 0; i < file->parsed.n; i++) mention_variable(s, file->parsed.v[i]);
+        for (uint32_t i = 0; i < file->parsed.n; i++) {
+            mention_variable(s, file->parsed.v[i]);
+            note_open_database(p, field, file->parsed.v[i]);
+        }
         if (are_usable)
             name_file(p, s, file);
         else
