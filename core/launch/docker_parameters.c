@@ -87,6 +87,9 @@ static bool is_tmpfs(struct str value)
     while (value.n) {
         struct str option = str_cut(&value, ',');
         if (is_one_of(option, TMPFS_SWITCHES)) continue;
+
+        /* A size may be a share of the machine's memory. */
+        if (str_has_prefix(option, "size=") && option.p[option.n - 1] == '%') option.n--;
         if (!is_one_of(str_cut(&option, '='), TMPFS_NUMBERS) || !is_size(option)) return false;
     }
     return true;

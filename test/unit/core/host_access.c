@@ -25,12 +25,12 @@ static void values_are_checked(void **state)
     expect_parameters("harmless", true,
                       STR("init=true user=www-data user=1:2 shm-size=1.5gb cap-drop=ALL cap-add=cap_chown workdir=/ "
                           "workdir=/app/ tmpfs=/run:size=64m,noexec ulimit=memlock=-1:-1 add-host=db:::1 "
-                          "add-host=db=::1"));
+                          "add-host=db=::1 tmpfs=/a:size=50%"));
     expect_parameters("harmless", false,
                       STR("privileged=true env-file=a env=A volume=/:/x harmless=1 =1 init= init=yes user=a\0b "
                           "cap-add=ALL cap-add=CHOWN,MKNOD cap-add=cap_net_raw tmpfs=/a:suid tmpfs=/a:rw,dev "
                           "security-opt=seccomp=unconfined ulimit=rtprio=9 ulimit=core=-1 pids-limit=-1 "
-                          "workdir=/proc/self/fd/7 workdir=/a/../proc workdir=a"));
+                          "workdir=/proc/self/fd/7 workdir=/a/../proc workdir=a tmpfs=/a:size=%"));
     assert_false(docker_parameter_is_allowed(STR("harmless"), (struct str){ 0 }, (struct str){ 0 }));
 }
 
