@@ -153,7 +153,7 @@ def user_steps(schedulers: Sequence[Machine], plan: Plan) -> Iterator[Step]:
 def report(plan: Plan, missing: list[str]) -> None:
     say()
     say("Tokens and logins are as they were in the copy. Revoke again what you have revoked since.")
-    say("Revoke the tokens of the lost machines' edges too: see `aurora token list`.")
+    say("The tokens of the old edges are revoked. An edge that has survived needs a new one.")
     if not missing:
         say("Everything is restored. `aurora status` shows the jobs as they start.")
         return

@@ -119,6 +119,7 @@ class RestoreTest(unittest.TestCase):
             self.assertRegex(output.partition("new: ")[0], rf"{part} +\d{{4}}-.* \d+ min\n")
         for secret in DB_PASSWORD, RESTIC_PASSWORD, self.shop.password:
             self.assertNotIn(secret, output)
+        self.assertRegex(new.run("aurora token list").stdout, r"edge-new +valid .*\nedge-old +revoked ")
         self.shop.compare(new)
 
     @extended

@@ -7,6 +7,7 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_messages.h"
+#include "core/tokens/tokens.h"
 #include "core/volumes/directories.h"
 #include "core/volumes/restore.h"
 
@@ -199,7 +200,27 @@ static void pause_updates(struct store *backup, int64_t now_ms)
 
 /* ---------------- machines ---------------- */
 
-static void forget_machines(struct store *backup, const struct image *old)
+static bool is_for_edge(const struct api_token *t)
+{
+    for (uint32_t i = 0; i < t->n_grants; i++)
+        if (t->grants[i].kind == API_GRANT_KIND_EDGE) return true;
+    return false;
+}
+
+/* An edge's token is on the disk of a lost machine, and could read the keys of all routes. */
+static void revoke_edge_token(struct store *backup, const struct api_stored_token *stored, int64_t now_ms)
+{
+    if (!stored || stored->token->revoked_ms || !is_for_edge(stored->token)) return;
+    struct api_token token = *stored->token;
+    THRIFT_SET(&token, revoked_ms, now_ms);
+    token.revoked_by = STR("restore");
+
+    struct api_stored_token revoked = *stored;
+    revoked.token = &token;
+    save_record(backup, API_RECORD_KIND_TOKEN, token_record(&revoked));
+}
+
+static void forget_machines(struct store *backup, const struct image *old, int64_t now_ms)
 {
     const struct record_row *row;
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_OPERATIONS, &at));)
@@ -213,6 +234,7 @@ static void forget_machines(struct store *backup, const struct image *old)
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
         const struct api_feature_record *r = row->value;
         if (r->kind == API_RECORD_KIND_EDGE) remove_record(backup, r);
+        revoke_edge_token(backup, token_of_record(r), now_ms);
     }
 }
 
@@ -245,7 +267,7 @@ void relocate(struct store *backup, const struct image *present, const struct ap
     struct image *old = image_take(backup, 0);
     replace_tasks(backup, old, now_ms, &rng);
     pause_updates(backup, now_ms);
-    forget_machines(backup, old);
+    forget_machines(backup, old, now_ms);
     image_unref(old);
     adopt_machines(backup, present);
 }
