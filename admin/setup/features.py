@@ -3,6 +3,7 @@ import argparse
 import json
 import re
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 
 from . import checks, client, restore_calls, settings
 from .machine import Failure, Machine, bash, text_of
@@ -84,6 +85,14 @@ def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     if options.offsite is not None:
         yield from checks.programs(machine, {"restic": "restic"})
         yield from offsite_problems(machine, options.offsite)
+
+
+def name_step(machine: Machine) -> Step:
+    """A new cluster gets the name by which the client calls it, unless the operator has chosen one."""
+    def is_named() -> bool:
+        return settings.read(machine, SCHEDULER_SETTINGS).get("CLUSTER_NAME") != "example"
+
+    return replace(settings.step(machine, SCHEDULER_SETTINGS, {"CLUSTER_NAME": "local"}), is_done=is_named)
 
 
 def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:

@@ -2,7 +2,7 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, client, features, mesos_init, server
+from . import checks, features, mesos_init, server
 from .machine import Machine
 from .steps import Step, perform
 
@@ -17,7 +17,7 @@ def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step
     yield from features.steps(machine, options)
     yield from server.start_steps(machine)
     yield from features.backup_steps(machine, options)
-    yield client.probe_step(machine)
+    yield server.probe_step(machine)
 
 
 def run(options: argparse.Namespace) -> None:

@@ -9,7 +9,7 @@ from .paths import DNS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHE
 from .steps import Step, perform, say
 
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
-         "private_data": "true"}
+         "private_data": "true", "await_shared_directories": "true"}
 ENVIRONMENTS = "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$"  # as on one server: admin/trial/scheduler.flags
 
 
@@ -47,6 +47,7 @@ def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
         yield settings.flags_step(here, missing)
     if not cluster.setting("ALLOWED_JOB_ENVIRONMENTS"):
         yield settings.step(here, SCHEDULER_SETTINGS, {"ALLOWED_JOB_ENVIRONMENTS": ENVIRONMENTS})
+    yield features.name_step(here)
     yield settings.step(here, MESOS_SETTINGS, {"MASTER": master, "IP": ip})
 
     # This comes last, because a reboot can start the scheduler from here on.

@@ -3,9 +3,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from . import checks, credentials, edge, features, paths, services, settings
-from .machine import Machine, text_of
-from .steps import Step, wait_until
+from . import checks, client, credentials, edge, features, paths, services, settings
+from .machine import Machine, bash, text_of
+from .steps import Step, say, wait_until
 
 SETTINGS = {
     "MESOS_LOCAL": "true",
@@ -16,6 +16,10 @@ SETTINGS = {
 PROGRAMS = {"aurora-scheduler": "aurora-scheduler", "mesos-local": "aurora-scheduler", "aurora": "aurora-tools",
             paths.MAKE_BUNDLES: "aurora-mesos", "openssl": "openssl", "nft": "nftables", "ss": "iproute2"}
 SCHEDULER_PORTS = paths.HTTP_PORT, paths.LIBPROCESS_PORT, paths.HTTPS_PORT, paths.DNS_PORT
+
+# The probes' image has only this machine's shell, so that they need no registry.
+PROBE_IMAGE = "localhost/aurora-probe"
+IMPORT_SHELL = f"ldd /bin/sh | grep -o '/[^ ]*' | tar -ch /bin/sh -T - 2>/dev/null | docker import - {PROBE_IMAGE}"
 
 
 def is_server(machine: Machine) -> bool:
@@ -48,7 +52,7 @@ def other_cluster(machine: Machine) -> Iterator[str]:
         yield "it is set up for a cluster on Mesos. Use `init --mesos`, or a new machine."
         return
 
-    # After a reboot, the package's scheduler runs without logins. Jobs from that time may be anyone's.
+    # A scheduler that was started before the set-up has no logins, so its jobs may be anyone's.
     log = values.get("LOGDB_FILE_PATH", "")
     roles = machine.attempt("curl", "-s", "-m", "10", f"http://127.0.0.1:{paths.HTTP_PORT}/api/v1/getRoleSummary")
     if machine.exists(log) and b'"summaries":[]' not in roles.stdout:
@@ -90,6 +94,8 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
                lambda: is_server(machine))
 
     # Later changes of these settings are the operator's, and stay.
+    name = features.name_step(machine)
+    yield replace(name, is_done=lambda: is_server(machine) or name.is_done())
     yield replace(settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS), is_done=lambda: is_server(machine))
 
 
@@ -103,3 +109,20 @@ def start_steps(machine: Machine) -> Iterator[Step]:
         advice="See `journalctl -u 'aurora-*'`."))
     yield credentials.login_step([machine.name])
     yield from edge.steps(machine, [f"https://127.0.0.1:{paths.HTTPS_PORT}"])
+
+
+def probe_step(machine: Machine) -> Step:
+    with_image = client.probe_step(machine, f"--image={PROBE_IMAGE}")
+
+    def probe() -> None:
+        p = machine.attempt(*bash(IMPORT_SHELL))
+        if p.returncode:
+            say(f"Docker does not work, so containers are not tried: {text_of(p.stderr)}")
+            client.probe_step(machine).do()
+            return
+        try:
+            with_image.do()
+        finally:
+            machine.attempt("docker", "rmi", "--force", PROBE_IMAGE)
+
+    return replace(with_image, do=probe)

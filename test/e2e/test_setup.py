@@ -72,6 +72,7 @@ class InitTest(ServerTest):
         self.assertRegex(output, r"files +passed")
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertEqual(self.type("stat -c '%a %U' .netrc"), "600 ops\n")
+        self.assertIn("flag_cluster_name local\n", self.type("curl -sn http://127.0.0.1:8081/vars"))
         self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
 
         self.server.run("systemd-run -q --socket-property=ListenStream=31500 sleep infinity")
@@ -150,7 +151,7 @@ class InitTest(ServerTest):
             self.save("restic.env", text)
             rejects(OPTIONS, message)
 
-        # The package's scheduler, as after a reboot.
+        # A scheduler that was started before the set-up.
         self.server.run("systemctl start aurora-scheduler")
         self.type("aurora job list")
         self.init("--dry-run")
