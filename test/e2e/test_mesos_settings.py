@@ -135,6 +135,11 @@ class FlagsTest(unittest.TestCase):
         self.assertIn("--containerizers=docker,mesos", self.flags("--print agent"))
         self.assertIn("--containerizers=mesos", self.flags("--print agent", host=hide))
 
+        hide_client = 'for p in $(which -a docker); do mount --bind /dev/null "$p"; done'
+        done = self.start("--print agent", JOINED, hide_client)
+        self.assertIn("--containerizers=mesos\n", done.stdout)
+        self.assertIn("Install docker-cli", done.stderr)
+
     def test_the_units_are_sound(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
         units = sorted(self.dir.glob("lib/systemd/system/aurora-mesos-*"))
