@@ -430,7 +430,7 @@ PKGS_TEST := $(PKGS_QUICK) libnss-wrapper clang clang-tidy clang-format libclang
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry xz-utils
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
-PKGS_TEST += python3-django python3-gunicorn python3-rq
+PKGS_TEST += python3-django python3-gunicorn python3-rq python3-whitenoise dbus
 PKGS_TEST += postgresql python3-psycopg2 restic
 PKGS_TEST += attr btrfs-progs lego pebble rclone xfsprogs
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip

@@ -65,7 +65,8 @@ EXTRA_JOBS_QUICK, EXTRA_JOBS = 4, 2
 # These judge response times, so each runs alone, after all others.
 ALONE = {"test_hand_over", "test_overload"}
 # These start first, so that the run does not end with one of them alone.
-LONGEST = {"test_costs", "test_demo", "test_faults", "test_launch_commands", "test_releases", "test_ui"}
+LONGEST = {"test_costs", "test_demo", "test_faults", "test_launch_commands", "test_production", "test_releases",
+           "test_ui"}
 
 Job = collections.namedtuple("Job", "name command env count")
 Result = collections.namedtuple("Result", "name passed failed skipped seconds cpu_seconds output")

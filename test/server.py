@@ -1,13 +1,12 @@
-"""Types docs/one-server.md in a new Debian, with the packages in $BUILD, and then puts the server through its life.
+"""Types docs/one-server.md and production.md in a new Debian, and then puts the server through its life.
 
-`make test-package` runs it, as root. The server's network has only one other machine, which is the CA, the restic
-repository and the visitor. With TEST_GUEST=yes the server has a kernel of its own, and so all limits of cgroups v2.
+`make test-package` runs it, as root, with the packages in $BUILD. The server's network has only one other machine.
+With TEST_GUEST=yes the server has a kernel of its own, and so all limits of cgroups v2.
 That needs a linux.uml with NF_TABLES_INET, which Debian's lacks.
 """
 import json
 import os
 import re
-import shlex
 import sys
 import tempfile
 import time
@@ -15,54 +14,26 @@ import unittest
 from pathlib import Path
 
 sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
-from certs import Authority  # noqa: E402
 from clock import LIBRARY  # noqa: E402
 from debian_image import BUILD, debian  # noqa: E402
 from guest_machine import add_guest  # noqa: E402
 from machines import Machines  # noqa: E402
-from official_images import add_postgres  # noqa: E402
-from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
+from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS  # noqa: E402
 from package import with_version  # noqa: E402
+from production import ACME, ORDER, ProductionTest  # noqa: E402
 from test_docs import Command, steps  # noqa: E402
 
 PUBLIC_PORTS = {22, 80, 443, 8443}
-# The stand-in for the shop. /cgi-bin/order?N stores order N, and prints the number of orders.
-SHOP = r"""
-cat >/manage.py <<'END'
-#!/bin/sh
-exec psql "$DATABASE_URL" -c 'create table if not exists orders (n int primary key)'
-END
-mkdir /www/cgi-bin
-cat >/www/cgi-bin/order <<'END'
-#!/bin/sh
-printf 'Content-Type: text/plain\r\n\r\n'
-psql "$DATABASE_URL" -qAtc "insert into orders values ($QUERY_STRING) on conflict do nothing;
-    select count(*) from orders"
-END
-chmod +x /manage.py /www/cgi-bin/order
-echo ok >/www/up
-"""
 FAST_CLOCK = f"""[Service]
 Environment=LD_PRELOAD={LIBRARY} FAKETIME_TIMESTAMP_FILE=/etc/%N.clock FAKETIME_NO_CACHE=1
 Environment=FAKETIME_DONT_FAKE_MONOTONIC=0
 """
 
 
-class Importer:
-    """The server's Docker, as the Engine of official_images.py."""
-
-    def __init__(self, test: "LifeTest") -> None:
-        self.test = test
-
-    def run(self, *args: str, data: bytes) -> None:
-        Path(self.test.dir, "image.tar").write_bytes(data)
-        self.test.server.run(f"docker {shlex.join(args)} </host{self.test.dir}/image.tar")
-
-
-class LifeTest(ServerTest):
+class LifeTest(ProductionTest):
     def setUp(self) -> None:
         self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="server-", dir=BUILD))
-        self.orders = 0
+        self.orders = 1
         self.volume_copies: set[str] = set()
         machines = self.enterContext(Machines())
         self.outside = machines.add("outside", OUTSIDE)
@@ -72,29 +43,11 @@ class LifeTest(ServerTest):
             self.server = add_guest(machines, "server", SERVER, debian())
         self.server.run(f"cp /host{BUILD}/aurora-*.deb ~ops; rm -f ~ops/*-dbgsym_*")
         self.server.run("echo 'APT::Get::Assume-Yes 1;' >/etc/apt/apt.conf.d/yes")
-        self.serve_restic()
-        self.serve_acme()
-
-        add_postgres(Importer(self), "postgres:17")
-        self.server.run(f"""docker run --name shop postgres:17 sh -ec {shlex.quote(SHOP)} &&
-            docker commit -c 'CMD ["httpd", "-f", "-p", "8000", "-h", "/www"]' shop registry.example.com/shop:7 &&
-            docker rm shop""")
-
-    def serve_acme(self) -> None:
-        ca = Authority(self.dir)
-        cert, key = ca.issue("pebble", f"IP:{OUTSIDE}")
-        Path(self.dir, "pebble.json").write_text(json.dumps({"pebble": {
-            "listenAddress": f"{OUTSIDE}:14000", "managementListenAddress": f"{OUTSIDE}:15000", "certificate": cert,
-            "privateKey": key, "httpPort": 80, "certificateValidityPeriod": 90 * 86400}}))
-        self.outside.run(f"echo {SERVER} shop.example.com >>/etc/hosts; "
-                         f"systemd-run -q -E PEBBLE_VA_NOSLEEP=1 pebble -config {self.dir}/pebble.json")
-        fetch_root = f"curl -sf --cacert {ca.cert} -o /srv/root.pem https://{OUTSIDE}:15000/roots/0"
-        self.until("Pebble responds", lambda: self.outside.run(fetch_root, check=False).returncode == 0)
-        self.server.run(f"cat /host{ca.cert} >>/etc/ssl/certs/ca-certificates.crt")
+        self.prepare()
 
     def follow(self, block: list[Command]) -> None:
         for command in block:
-            own_ca = f" --acme-directory https://{OUTSIDE}:14000/dir" if "--email" in command.text else ""
+            own_ca = f" --acme-directory {ACME}" if "--email" in command.text else ""
             output = self.type(command.text + own_ca)
             print(f"$ {command.text}\n{output}", flush=True)
             self.assertTrue(re.search(command.shape(), output, re.S), command.shown)
@@ -102,12 +55,24 @@ class LifeTest(ServerTest):
 
     def sells(self, after: str) -> None:
         """The shop takes one more order over HTTPS, and has all earlier ones."""
-        self.orders += 1
         began = time.monotonic()
-        order = f"curl -s -m 10 --cacert /srv/root.pem https://shop.example.com/cgi-bin/order?{self.orders}"
-        self.until(f"three tasks after {after}", lambda: len(self.running("shop")) == 3)
-        self.until(f"an order after {after}", lambda: self.outside.run(order, False).stdout == f"{self.orders}\n")
+        self.until(f"two tasks after {after}", lambda: len(self.running("shop")) == 2)
+        self.await_orders(self.orders)
+        self.outside.run(ORDER)
+        self.orders += 1
+        self.await_orders(self.orders)
         print(f"order {self.orders}: {time.monotonic() - began:.0f} s after {after}", flush=True)
+
+    def check_boots_before_the_set_up(self) -> None:
+        """A boot starts the scheduler without logins only after the operator has done so."""
+        self.server.reboot()
+        self.assertEqual(self.type("systemctl is-active aurora-scheduler", None), "inactive\n")
+        self.assertEqual(self.listening_ports(), {22})
+
+        self.type("sudo systemctl start aurora-scheduler")
+        self.server.reboot()
+        self.assertIn(8081, self.listening_ports())
+        self.type("sudo systemctl stop aurora-scheduler && sudo rm -r /var/lib/aurora/scheduler/db")
 
     def check_ports(self) -> None:
         self.add_ipv6()
@@ -184,12 +149,14 @@ class LifeTest(ServerTest):
         self.volume_copies |= {item["copyId"] for item in items if item["kind"] == "VOLUME" and "copyId" in item}
         if items[0]["copiedMs"] < since_ms:
             return False
-        return not any(item["pending"] for item in items) and len(self.running("shop")) == 3
+        return not any(item["pending"] for item in items) and len(self.running("shop")) == 2
 
     def test_the_life_of_a_server(self) -> None:
-        _, set_up, shop, deploy, open_port, restart = (block for _, block in steps("docs/one-server.md"))
-        self.save("shop.yaml", shop)
-        self.follow(set_up + deploy)
+        _, (install, init), open_port, restart = (block for _, block in steps("docs/one-server.md"))
+        self.follow([install])
+        self.check_boots_before_the_set_up()
+        self.follow([init])
+        self.follow_the_guide()
         self.sells("the release")
         self.check_containers_are_closed()
 

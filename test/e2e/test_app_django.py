@@ -15,7 +15,8 @@ from command_line import client_env, run_aurora
 from edges import Edge, SteadyRequests
 from schedules import NOT_DUE
 
-SOURCE = Path(__file__).resolve().parents[1] / "data/django"
+SOURCE = Path(__file__).resolve().parents[1] / "data/django"  # adds a queue to the example
+EXAMPLE = Path(__file__).resolve().parents[2] / "docs/examples/django"
 APP, KEY = "www-data/prod/store", {"role": "www-data", "environment": "prod", "name": "store"}
 DEADLINE_S = 600
 AS_CURRENT_USER = ("--no-switch_user", "--executor_environment_variables=")
@@ -49,7 +50,9 @@ class ShopTest(unittest.TestCase):
         self.edge = self.enterContext(Edge(self.c.dir, [self.env["AURORA_URL"]]))
         self.c.rpc("setSecret", role="www-data", name="password", value="sesame")
 
-        common = {"archive": shutil.make_archive(self.dir / "shop", "gztar", SOURCE), "schedule": NOT_DUE}
+        for part in EXAMPLE, SOURCE:
+            shutil.copytree(part, self.dir / "shop", dirs_exist_ok=True)
+        common = {"archive": shutil.make_archive(self.dir / "shop", "gztar", self.dir / "shop"), "schedule": NOT_DUE}
         for env, web in (("staging", 1), ("prod", 2)):
             values = common | {"env": env, "web": web, "host": f"{env}.shop.test", "db_port": ports.pop(),
                                "redis_port": ports.pop()}

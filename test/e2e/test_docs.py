@@ -28,6 +28,7 @@ TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make 
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
                                          "routes", "placement", "shared-storage", "https")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
+GUIDES += ["docs/production.md"]  # test_production types it
 CREDENTIALS = "docs/reference/credentials.md"
 USERS = "docs/reference/users.md"
 EDGES = "docs/reference/running-edges.md"

@@ -98,7 +98,7 @@ def root_file_system(commands: list[str], files: dict[str, str]) -> bytes:
         for command in set(commands) - {"busybox"}:
             add(f"bin/{command}", type=tarfile.SYMTYPE, linkname="busybox")
         for path, text in ({"etc/passwd": USERS, "www/index.html": "hello\n"} | files).items():
-            add(path, text.encode(), mode=0o644)
+            add(path, text.encode(), mode=0o755 if path.startswith("bin/") else 0o644)
     return data.getvalue()
 
 

@@ -1,6 +1,6 @@
-"""Stand-ins for the official images of nginx, PostgreSQL and Redis, made of this machine's Debian packages.
+"""Stand-ins for the official images of nginx, PostgreSQL, Python and Redis, made of this machine's Debian packages.
 
-Like the originals, each starts as root, gives its data to a user of its own, and becomes that user.
+Like the originals, each server starts as root, gives its data to a user of its own, and becomes that user.
 """
 
 import io
@@ -57,6 +57,14 @@ http {
     include /etc/nginx/conf.d/*.conf;
 }
 """
+PYTHON_PACKAGES = ["asgiref", "django", "gunicorn", "pkg_resources", "psycopg2", "pytz", "sqlparse", "whitenoise"]
+# `pip install -r FILE` only checks that the image has each package, in whatever version.
+PIP = """#!/bin/sh -e
+for file; do :; done
+names=$(grep -o '^[A-Za-z0-9_]*' "$file")
+cd /usr/lib/python3/dist-packages
+ls -d $(echo "$names" | tr A-Z a-z)
+"""
 
 
 def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str], settings: list[str]) -> None:
@@ -82,11 +90,27 @@ def add_postgres(engine: Engine, name: str) -> None:
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
     paths = [home / "bin" / program for program in ("postgres", "initdb", "psql", "pg_isready", "pg_dump")]
     paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
+    paths.append(Path("/usr/share/zoneinfo/UTC"))
     for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
         paths += [path for path in directory.rglob("*") if path.is_file() and "man" not in path.parts]
 
     settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", "ENV PGDATA=/var/lib/postgresql/data", 'CMD ["postgres"]']
     add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings)
+
+
+def add_python(engine: Engine, name: str) -> None:
+    """With Django and gunicorn installed, and without what they do not need."""
+    python = Path("/usr/bin/python3")
+    paths = [python, Path("/usr/sbin/useradd")]
+    paths += [Path("/usr/share/zoneinfo", file) for file in ("UTC", "tzdata.zi", "zone1970.tab")]
+    unused = re.compile(r"/(bin|config-3.*|test|lib2to3|pydoc_data|contrib/(?!staticfiles|__).*|locale/(?!en/|__).*)/")
+    packages = [Path("/usr/lib/python3/dist-packages", package) for package in PYTHON_PACKAGES]
+    for directory in Path("/usr/lib", python.resolve().name), *packages:
+        paths += [path for path in directory.rglob("*") if path.is_file() and not unused.search(str(path))]
+
+    files = {"etc/entrypoint": 'exec "$@"', "bin/pip": PIP, "bin/python": '#!/bin/sh\nexec python3 "$@"',
+             "bin/gunicorn": '#!/bin/sh\nexec python3 -m gunicorn "$@"'}
+    add_image(engine, name, paths, files, ["ENV LANG=C.UTF-8", 'CMD ["python3"]'])
 
 
 def add_redis(engine: Engine, name: str) -> None:

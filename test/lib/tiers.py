@@ -172,6 +172,7 @@ TABLE = {
     "test_guides": [CI, "GuidesTest.test_cron_and_quotas"],
     "test_locked_cluster": [MESOS],
     "test_manual_jobs": [FULL],
+    "test_production": [CI],
     "test_rotation": [MESOS],
     "test_setup_mesos": [MESOS],
     "test_tutorial": [CI],
