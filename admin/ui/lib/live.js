@@ -50,6 +50,12 @@ function followLeader() {
     goTo(leader);
 }
 
+/** Repeats every useRead() of the page. */
+export function readAllAgain() {
+    state = { ...state, gap: state.gap + 1 };
+    for (const w of watchers) w();
+}
+
 export function startLive() {
     port = open();
     port.onmessage = onMessage;
@@ -59,8 +65,7 @@ export function startLive() {
     addEventListener("pageshow", (e) => {
         if (!e.persisted) return;
         sendWants();
-        state = { ...state, gap: state.gap + 1 };
-        for (const w of watchers) w();
+        readAllAgain();
     });
 }
 

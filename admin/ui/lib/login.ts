@@ -1,7 +1,7 @@
 // Who is logged in, and what the scheduler lets that user do. The types follow api.thrift.
-import { call } from "./api.js";
+import { call, type ApiError } from "./api.js";
 import type { JobKey } from "./deploy";
-import { useRead } from "./live.js";
+import { readAllAgain, useRead } from "./live.js";
 
 export interface Login {
     user?: string;
@@ -9,6 +9,10 @@ export interface Login {
     token?: { expiresMs?: number };
     methods: string[];
     mayDeploySome: boolean;
+    maySetSomeSecret: boolean;
+    mayConfirmMassFailure: boolean;
+    usesKerberos: boolean;
+    denial?: string;
 }
 
 /** A job, an environment, a role, or with {} the cluster. */
@@ -18,8 +22,8 @@ export type Scope = Partial<JobKey>;
 export const SHARED_MS = 2000;
 const calls = new Map<string, Promise<Login>>();
 
-function getLogin({ role, environment, name }: Scope): Promise<Login> {
-    const args = role ? { job: { role, environment, name } } : {};
+function getLogin({ role, environment, name }: Scope, method?: string): Promise<Login> {
+    const args = role ? { job: { role, environment, name }, method } : { method };
     const key = JSON.stringify(args);
     const shared = calls.get(key);
     if (shared) return shared;
@@ -30,22 +34,46 @@ function getLogin({ role, environment, name }: Scope): Promise<Login> {
     return asked;
 }
 
-export function useLogin(scope: Scope = {}) {
-    const read = useRead(() => getLogin(scope), [scope.role, scope.environment, scope.name]);
-    return { ...read, login: read.data as Login | null };
+/** `rejection` says why the scheduler does not accept the browser's credentials. */
+export function useLogin(scope: Scope = {}, method?: string) {
+    const read = useRead(() => getLogin(scope, method), [scope.role, scope.environment, scope.name, method]);
+    const error = read.error as ApiError | null;
+    const rejection = error?.status === 401 || error?.status === 403 ? error : null;
+    return { ...read, login: read.data as Login | null, rejection };
 }
 
-/** Stands for a method where the job is not known yet. */
-export const DEPLOY_SOME_JOB = "deploy some job";
+/** Has the browser ask for credentials. The page stays, with all that has been typed into it. */
+export async function logIn() {
+    const response = await fetch("/login", { redirect: "manual" }).catch(() => null);
+    if (response?.type !== "opaqueredirect") return; // only a valid login is redirected
 
-/** Whether to offer a method. The scheduler has the last word. */
-export function useMay(scope?: Scope): (method: string) => boolean {
-    const { login, error } = useLogin(scope);
-    return (method) => {
+    calls.clear();
+    readAllAgain();
+}
+
+/** Not with Kerberos: browsers send a ticket only when a call demands it, so an unknown user may well have one. */
+export const mustLogIn = (login: Login) => login.loginsRequired && !login.user && !login.usesKerberos;
+
+/** A method, or another test of the login. */
+export type Need = string | ((login: Login) => boolean);
+
+export const DEPLOY_SOME_JOB: Need = (login) => login.mayDeploySome;
+
+/** Whether to offer an action. The scheduler has the last word, so it is offered if getLogin itself fails. */
+export function useMay(scope?: Scope): (need: Need) => boolean {
+    const { login, error, rejection } = useLogin(scope);
+    return (need) => {
+        if (rejection) return false;
         if (!login) return !!error;
-
-        // Offer everything to an unknown user. Browsers send a Kerberos ticket only when a call demands it.
-        if (!login.user) return true;
-        return method === DEPLOY_SOME_JOB ? login.mayDeploySome : login.methods.includes(method);
+        if (!login.user) return !mustLogIn(login);
+        return typeof need === "string" ? login.methods.includes(need) : need(login);
     };
+}
+
+/** Why the user may not send a form, as a sentence. `scope` is undefined until the form's text has named it. */
+export function useDenial(method: string, scope?: Scope): string | undefined {
+    const { login, rejection } = useLogin(scope, scope && method);
+    if (rejection) return rejection.message;
+    if (login && mustLogIn(login)) return "Log in to make this change.";
+    return scope && login?.denial;
 }

@@ -104,10 +104,13 @@ const EndMaintenance = ({ host, cluster, onClose }) => (
 
 const isInService = (a) => (a.mode ?? "NONE") === "NONE";
 
+/** The permission drainHosts includes the dialog's call, which names no coordinator. */
+const mayDrain = ({ methods }) => methods.includes("slaDrainHosts") || methods.includes("drainHosts");
+
 function ModeButton({ a, open, className }) {
     const props = { host: a.host, tasks: a.tasks, cluster: useCluster() };
     return (
-        <IfAllowed method={isInService(a) ? "slaDrainHosts" : "endMaintenance"}>
+        <IfAllowed method={isInService(a) ? mayDrain : "endMaintenance"}>
             <button className={className} onClick={() => open(isInService(a) ? Drain : EndMaintenance, props)}>
                 {isInService(a) ? "Drain…" : "Put back…"}
             </button>

@@ -4,6 +4,7 @@ import { useApplications } from "../lib/applications";
 import { count, duration, number } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
+import { useMay } from "../lib/login";
 import { family, FAMILY_WORD } from "../lib/states.js";
 import { useClusterStatus } from "../lib/status";
 import { ApplicationTable } from "../parts/applications";
@@ -102,6 +103,7 @@ export function ClusterPage() {
     const applications = useApplications();
     const updates = useTroubledUpdates();
     const failures = useRead(() => get("/massfailure"), [], 10000);
+    const mayConfirm = useMay()((login) => login.mayConfirmMassFailure);
     const [open, dialog] = useDialog();
     const c = cluster.data;
     if (!c) {
@@ -121,7 +123,7 @@ export function ClusterPage() {
         return <EmptyPage cluster={c} troubles={problemRows(status)} now={now} onSubmitted={cluster.reload} />;
     const counts = countFamilies(c);
     const confirm = () => open(ConfirmFailure, { failures: failures.data, onDone: failures.reload });
-    const troubles = listTroubles(c, status, updates, failures.data && confirm);
+    const troubles = listTroubles(c, status, updates, mayConfirm && failures.data && confirm);
     const jobs = c.roles.reduce((sum, r) => sum + r.jobs, 0);
     const showsLog = c.replicas.length > 1 || troubles.some((t) => t.open?.[1] === "#log");
     const [title, answer] = status ? answerFor(troubles, counts, now) : [name || "The cluster", "\u00a0"];

@@ -13,6 +13,7 @@ import { useTaskHistory } from "../lib/task-history";
 import { useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
+import { IfAllowed } from "../parts/login";
 import { Drawer } from "../parts/output.jsx";
 import { Restart, RestartProgress } from "../parts/restart";
 import { SettingsTable } from "../parts/settings";
@@ -216,7 +217,9 @@ export function JobPage({ job }) {
                 !configs.error && (
                     <Panel>
                         <Note icon="waiting" title={`Nothing is known of ${jobName(job)}`}>
-                            To run it, <a href="/scheduler?view=submit">submit the job</a>.
+                            <IfAllowed method="applyJob" scope={job}>
+                                To run it, <a href="/scheduler?view=submit">submit the job</a>.
+                            </IfAllowed>
                         </Note>
                     </Panel>
                 )}

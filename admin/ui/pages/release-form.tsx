@@ -5,6 +5,7 @@ import { applicationUrl, placeholdersOf, planRelease, type ReleasePlan, type Rel
 import { count } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
+import { useDenial } from "../lib/login";
 import { STARTED_FROM_THE_UI } from "../lib/messages";
 import { go } from "../lib/route.js";
 import { useSettled } from "../lib/settled";
@@ -48,6 +49,8 @@ export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>)
     const [message, setMessage] = useState("");
     const [sent, setSent] = useState<{ isBusy?: boolean; error?: string }>({});
     const { plan, error } = usePlan(request);
+    const denial = useDenial("startRelease", plan?.release.application);
+    const canStart = plan?.origin === "NEW" && !denial && !sent.isBusy;
     const set = (change: Partial<ReleaseRequest>) => {
         setRequest({ ...request, ...change });
         setSent({});
@@ -72,7 +75,7 @@ export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>)
         <>
             <Head title={plan ? `Release ${jobName(plan.release.application)}` : "New release"} answer={answer}>
                 <div className="acts">
-                    <button className="btn go" disabled={plan?.origin !== "NEW" || sent.isBusy} onClick={start}>
+                    <button className="btn go" disabled={!canStart} onClick={start}>
                         Start the release
                     </button>
                 </div>
@@ -122,7 +125,7 @@ export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>)
                                 </label>
                             ))}
                             {request.file.trim() ? (
-                                <Verdict plan={plan} error={error ?? sent.error} />
+                                <Verdict plan={plan} error={error ?? denial ?? sent.error} />
                             ) : (
                                 <p className="dim">Open or paste the application's job file.</p>
                             )}

@@ -87,7 +87,7 @@ function Answer({ jobs, environment, quota }) {
                     ? `${number(bad)} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`
                     : "No job needs attention"}
             </b>
-            {whole > 0 && `, and ${percent(used, whole)} of the CPU quota is in use`}
+            {whole > 0 && `, and ${percent(used, whole)} of the CPU quota is requested`}
             .
         </>
     );
@@ -149,8 +149,7 @@ export function RolePage({ role, environment }) {
             {jobs?.length === 0 && (
                 <Panel>
                     <Note icon="waiting" title={`${environment ? `${role}/${environment}` : role} has no jobs`}>
-                        <a href="/scheduler?view=submit">Submit a job</a>, or look at{" "}
-                        <a href="/scheduler?view=jobs">all jobs</a>.
+                        Look at <a href="/scheduler?view=jobs">all jobs</a>.
                     </Note>
                 </Panel>
             )}

@@ -3,7 +3,9 @@ import { useRef, useState } from "react";
 import { call, callFull } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
+import { useDenial } from "../lib/login";
 import { secretArgument, secretKey, secretName, type Secret } from "../lib/secrets";
+import { useSettled } from "../lib/settled";
 import { Confirm } from "../parts/dialog.jsx";
 
 const isExposed = () => !window.isSecureContext;
@@ -29,6 +31,8 @@ export function SetSecret({ cluster, role, name = "", environment = "", stored, 
     const [hasValue, setHasValue] = useState(false);
     const value = useRef<HTMLTextAreaElement>(null); // not state, which React would copy into the document
     const old = stored.find((secret) => secretName(secret) === secretName(path));
+    const target = secretKey(useSettled(path));
+    const denial = useDenial("setSecret", target.role && target.name ? target : undefined);
 
     async function run() {
         const response = await callFull("setSecret", { ...secretKey(path), value: value.current?.value });
@@ -64,7 +68,7 @@ export function SetSecret({ cluster, role, name = "", environment = "", stored, 
             command={`aurora secret set ${secretArgument(cluster, path)}`}
             keep={old ? "Keep the old value" : "Set nothing"}
             action={old ? "Replace the value" : "Set the secret"}
-            isReady={!!path.role && !!path.name && hasValue}
+            isReady={!!path.role && !!path.name && hasValue && !denial}
             run={run}
             onClose={onClose}
         >
@@ -88,6 +92,11 @@ export function SetSecret({ cluster, role, name = "", environment = "", stored, 
                     spellCheck="false"
                 />
             </label>
+            {denial && (
+                <p className="refused" role="alert">
+                    {denial}
+                </p>
+            )}
         </Confirm>
     );
 }

@@ -4,7 +4,6 @@ import { count, fullTime, moment, number } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
 import { useCluster } from "../lib/live.js";
 import { secretName, useSecrets, type Secret, type Secrets } from "../lib/secrets";
-import { DEPLOY_SOME_JOB, useMay } from "../lib/login";
 import { useDialog } from "../parts/actions.jsx";
 import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
@@ -175,7 +174,6 @@ export function SecretsPage({ query }: { query: URLSearchParams }) {
     const environment = query.get("environment") ?? undefined;
     const cluster = useCluster();
     const read = useSecrets(role, environment);
-    const may = useMay({ role, environment });
     const all = read.data as Secrets | null;
     const [notes, setNotes] = useState<string[]>([]);
     const [open, dialog] = useDialog() as [Open, ReactNode];
@@ -194,11 +192,11 @@ export function SecretsPage({ query }: { query: URLSearchParams }) {
                 answer={answerOf(all)}
             >
                 <div className="acts">
-                    {(may("setSecret") || may(DEPLOY_SOME_JOB)) && (
+                    <IfAllowed method={(login) => login.maySetSomeSecret}>
                         <button className="btn go" disabled={!all?.keyId} onClick={() => set({ role, environment })}>
                             Set a secret…
                         </button>
-                    )}
+                    </IfAllowed>
                 </div>
             </Head>
             <ReadError of={read} what="the secrets" />

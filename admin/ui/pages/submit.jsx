@@ -4,6 +4,7 @@ import { looksLikeApplication } from "../lib/applications";
 import { applyJob, changesNothing, exportJob, planJob } from "../lib/deploy";
 import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
+import { useDenial } from "../lib/login";
 import { go } from "../lib/route.js";
 import { Note, Panel } from "../parts/basics.jsx";
 import { Editor, OpenFile, Verdict, Warnings } from "../parts/editor.jsx";
@@ -46,6 +47,7 @@ export function usePlan(text) {
     }, [text, round]);
 
     const { plan, error } = result.text === text && result.round === round ? result : {};
+    const denial = useDenial("applyJob", plan?.description.key);
     const again = (failure) => {
         setSent({ text, error: failure });
         setRound((n) => n + 1);
@@ -61,9 +63,9 @@ export function usePlan(text) {
     };
     return {
         plan,
-        error: error ?? plan?.rejection ?? (sent.text === text ? sent.error : null),
+        error: error ?? denial ?? plan?.rejection ?? (sent.text === text ? sent.error : null),
         isInvalid: !!error,
-        canSend: !!plan && !plan.rejection && !changesNothing(plan) && !sent.busy,
+        canSend: !!plan && !denial && !plan.rejection && !changesNothing(plan) && !sent.busy,
         send,
         again: () => again(null),
     };

@@ -1,12 +1,11 @@
 // The user's name at the top, why a login has stopped working, and what only some users are offered.
 import { useEffect, type ReactNode } from "react";
-import type { ApiError } from "../lib/api.js";
 import { fullTime } from "../lib/format.js";
-import { useLive } from "../lib/live.js";
-import { DEPLOY_SOME_JOB, SHARED_MS, useLogin, useMay, type Scope } from "../lib/login";
+import { readAllAgain, useLive } from "../lib/live.js";
+import { DEPLOY_SOME_JOB, logIn, mustLogIn, SHARED_MS, useLogin, useMay, type Need, type Scope } from "../lib/login";
 import { Note, Panel } from "./basics.jsx";
 
-export function IfAllowed({ method, scope, children }: { method: string; scope?: Scope; children: ReactNode }) {
+export function IfAllowed({ method, scope, children }: { method: Need; scope?: Scope; children: ReactNode }) {
     return useMay(scope)(method) && children;
 }
 
@@ -20,14 +19,15 @@ export const SubmitButton = () => (
 
 export function User() {
     const { login } = useLogin();
-    if (!login?.loginsRequired) return null;
-    if (!login.user) {
+    if (login && mustLogIn(login)) {
         return (
-            <a className="user" href="/login">
+            <button className="link user" onClick={logIn}>
                 Log in
-            </a>
+            </button>
         );
     }
+    if (!login?.user) return null;
+
     const expiresMs = login.token?.expiresMs;
     return (
         <span className="user one" title={expiresMs ? `The token expires on ${fullTime(expiresMs)}` : login.user}>
@@ -37,7 +37,7 @@ export function User() {
 }
 
 export function LoginTrouble() {
-    const { login, error, reload } = useLogin();
+    const { login, rejection, reload } = useLogin();
 
     // Ask again when the event stream ends, which is all that a quiet page sees of a revoked token.
     const hasLostStream = !useLive().live && !!login?.token;
@@ -47,12 +47,19 @@ export function LoginTrouble() {
         return () => clearTimeout(timer);
     }, [hasLostStream]);
 
-    const denial = error as ApiError | null;
-    if (denial?.status !== 401 && denial?.status !== 403) return null;
+    // Let the page's buttons learn of an invalid token. Not after a 401, where each read would prompt the user.
+    const hasInvalidToken = rejection?.status === 403;
+    useEffect(() => {
+        if (hasInvalidToken) readAllAgain();
+    }, [hasInvalidToken]);
+
+    if (!rejection) return null;
     return (
         <Panel className="red banner">
-            <Note icon="failed" title={denial.message}>
-                <a href="/login">Log in again</a>
+            <Note icon="failed" title={rejection.message}>
+                <button className="link" onClick={logIn}>
+                    Log in again
+                </button>
             </Note>
         </Panel>
     );

@@ -5,6 +5,7 @@ import { jobArgument } from "../lib/commands";
 import type { JobKey } from "../lib/deploy";
 import { count, number } from "../lib/format.js";
 import { jobKey } from "../lib/jobs.js";
+import { useDenial } from "../lib/login";
 import { plainMessage } from "../lib/messages";
 import type { JobStatus } from "../lib/status";
 import { Numbers, subject, useNumbers } from "./actions.jsx";
@@ -83,6 +84,8 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     const settings = { watchMs: watch * 1000, ...(!keepsBudget && { batchSize: batch }) };
     const method = isRolling ? "restartJob" : "restartShards";
     const args = { job: jobKey(job), ...(isRolling ? { instances: chosen } : { shardIds: chosen }) };
+    const denial = useDenial(method, job);
+    problem ||= denial ?? "";
     const blocked = useBlocked(method, problem ? null : args, { canWait: isRolling });
     const run = () => call(method, isRolling ? { ...args, settings: { ...settings, ...blocked.fields } } : args);
 
