@@ -12,6 +12,7 @@ import { useClusterStatus } from "../lib/status";
 import { ActionBar } from "../parts/action-bar";
 import { useDialog } from "../parts/actions.jsx";
 import { Addresses, downSentence } from "../parts/applications";
+import { JobsBackups } from "../parts/backups";
 import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
@@ -187,6 +188,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                         </Panel>
                     )}
                     <Jobs app={app} down={down} />
+                    <JobsBackups jobs={app.jobs.map((job) => job.key)} />
                 </div>
             </div>
             {dialog}

@@ -18,8 +18,9 @@ import { Crumbs, Head } from "../parts/frame.jsx";
 import { Drawer } from "../parts/output.jsx";
 import { Restart } from "../parts/restart";
 import { Files } from "./instance-files";
-import { Output, UsesNow, Where } from "./instance-panels.jsx";
+import { Output, Where } from "./instance-panels.jsx";
 import { Answer, beginOf, Earlier, isOver, MOST_RUNS, Steps, Strip } from "./instance-runs.jsx";
+import { UsesNow } from "./instance-usage";
 
 async function readRuns(job, instance, taskId) {
     const query = taskId ? { taskIds: [taskId] } : { jobKeys: [jobKey(job)], instanceIds: [instance] };

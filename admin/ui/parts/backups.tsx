@@ -103,6 +103,20 @@ export function BackupsPanel({ data, withState = false }: { data: StoredData; wi
     );
 }
 
+/** The data of several jobs. A shared directory is listed once, however many of them use it. */
+export function JobsBackups({ jobs }: { jobs: JobKey[] }) {
+    const read = useRead(() => Promise.all(jobs.map((job) => call("listVolumes", { job }))), [jobs], 30000);
+    usePoll(read.reload);
+    const all = (read.data ?? []) as StoredData[];
+    const directories = new Map(all.flatMap((data) => data.directories ?? []).map((d) => [jobName(d.key), d]));
+    const merged = {
+        volumes: all.flatMap((data) => data.volumes ?? []),
+        directories: [...directories.values()],
+        offsite: all[0]?.offsite && { ...all[0].offsite, items: all.flatMap((data) => data.offsite?.items ?? []) },
+    };
+    return <BackupsPanel data={merged} />;
+}
+
 export function ClusterBackups() {
     const read = useRead(() => call("listVolumes", {}), [], 60000);
     usePoll(read.reload);

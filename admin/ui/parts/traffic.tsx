@@ -4,9 +4,9 @@ import type { JobKey } from "../lib/deploy";
 import { count, number } from "../lib/format.js";
 import { usePoll, useRead } from "../lib/live.js";
 import { Panel } from "./basics.jsx";
-import { Curve, GridLines, roundUp, Scale, TimeAxis } from "./chart.jsx";
+import { TimeAxis } from "./chart.jsx";
+import { Graph } from "./graph";
 
-const HEIGHT = 72;
 const LEAST_STEPS = 30;
 const MOST_POINTS = 90;
 
@@ -45,32 +45,6 @@ function pointsOf(histories: History[], known: number, shown: number, stepMs: nu
         x: 1 - (i * size) / shown,
         minutes: (size * stepMs) / 60000,
     }));
-}
-
-interface GraphProps {
-    title: string;
-    points: Point[];
-    /** Undefined is a gap. */
-    value: (p: Point) => number | undefined;
-    className: string;
-}
-
-function Graph({ title, points, value, className }: GraphProps) {
-    const high = roundUp(Math.max(1, ...points.map((p) => value(p) ?? 0)));
-    return (
-        <>
-            <div className="cap">{title}</div>
-            <Scale marks={[high, 0]} />
-            <svg className="plot" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none">
-                <GridLines height={HEIGHT} />
-                <Curve
-                    height={HEIGHT}
-                    className={className}
-                    points={points.map((p) => [p.x, (value(p) ?? NaN) / high])}
-                />
-            </svg>
-        </>
-    );
 }
 
 const perMinute = (p: Point) => p.requests / p.minutes;

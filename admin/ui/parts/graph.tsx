@@ -1,0 +1,33 @@
+// One curve with its title and scale, as a row of a <figure className="chart">.
+import { Curve, GridLines, roundUp, Scale } from "./chart.jsx";
+
+const HEIGHT = 72;
+
+interface Props<Point> {
+    title: string;
+    points: Point[];
+    /** Undefined is a gap. */
+    value: (p: Point) => number | undefined;
+    className: string;
+    /** The scale reaches at least this value. */
+    least?: number;
+}
+
+/** A point's `x` goes from 0 at the left to 1 at the right. */
+export function Graph<Point extends { x: number }>({ title, points, value, className, least = 1 }: Props<Point>) {
+    const high = roundUp(Math.max(least, ...points.map((p) => value(p) ?? 0)));
+    return (
+        <>
+            <div className="cap">{title}</div>
+            <Scale marks={[high, 0]} />
+            <svg className="plot" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none">
+                <GridLines height={HEIGHT} />
+                <Curve
+                    height={HEIGHT}
+                    className={className}
+                    points={points.map((p) => [p.x, (value(p) ?? NaN) / high])}
+                />
+            </svg>
+        </>
+    );
+}
