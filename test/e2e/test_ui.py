@@ -76,6 +76,8 @@ class Pages(Case):
             if name:
                 browser.dark(True)
                 self.assertEqual([], violations(browser, axe, ["color-contrast"]))
+                if os.environ.get("SCREENSHOTS"):
+                    self.shoot(f"{name}-dark")
             browser.dark(False)
             browser.size(400)
             self.assertFalse(browser.too_wide())
@@ -87,7 +89,7 @@ class Pages(Case):
 
     def test_role(self):
         self.check("/scheduler/ads", "37 of 40", "ui-role")
-        browser.wait("of the CPU quota")
+        browser.wait("of the CPU quota is requested")
         self.check("/scheduler/ads/prod", "click-log")
 
     def test_job(self):
@@ -117,6 +119,8 @@ class Pages(Case):
     def test_statistics(self):
         query = urllib.parse.quote("1 + 1 * 50 + task_store_LOST\ntask_store_RUNNING")
         self.check(f"/graphview?query={query}", "Draw", "ui-statistics")
+        self.assertIn("Memory of the scheduler", browser.text())
+        self.assertNotIn("black_hole_rests", browser.text())
         browser.wait("100")  # from left to right, as in the original
         browser.type("textarea.expressions", "no_such_thing")
         browser.press("Draw")

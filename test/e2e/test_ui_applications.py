@@ -2,9 +2,11 @@
 import os
 import unittest
 
+import test_kerberos
 from browser import Browser, axe_source, violations
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from kdc import Realm
 from scene import key
 from secured import DEADLINE_S, require_logins, succeed, write
 from tiers import extended
@@ -27,13 +29,19 @@ jobs:
     ram: 32 MB
     update: {watch: 0s, batch: 2, surge: 0}
 """
+JOB = "{job: www/prod/new, command: exec sleep 999}"
 PAGE = "/applications/www/prod/store"
 
 
 class Case(unittest.TestCase):
-    def setUp(self):
+    flags = ("-private_reads=true",)
+
+    def prepare(self):
         self.c = self.enterContext(Cluster(start=False, agents=2, master_flags=["--allocation-interval=100ms"]))
-        require_logins(self.c, "-private_reads=true", f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
+        require_logins(self.c, *self.flags, f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
+
+    def setUp(self):
+        self.prepare()
         self.c.start()
         self.b = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
         self.addCleanup(self.b.close)
@@ -59,6 +67,17 @@ class Case(unittest.TestCase):
     def paste(self, text):
         self.b.js("const [e, text] = arguments; e.focus(); e.select(); document.execCommand('insertText', false, text)",
                   self.b.find("textarea"), text)
+
+    def token(self, *words):
+        write(self.c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
+        env = client_env(self.c.scheduler.http_port, HOME=self.c.dir)
+        return run_aurora("token", *words, env=env).stdout.strip()
+
+    def buttons(self):
+        return self.b.js("return [...document.querySelectorAll('main .btn')].map(e => e.innerText)")
+
+    def is_enabled(self, css="main .btn.go"):
+        return self.b.find(css).is_enabled()
 
     def look(self, picture):
         self.assertNotRegex(self.b.text(), r"UNSECURE|undefined|NaN|\[object|[A-Z]_[A-Z]")
@@ -141,14 +160,6 @@ class ApplicationTest(Case):
 
 @extended
 class LoginTest(Case):
-    def token(self, *words):
-        write(self.c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
-        env = client_env(self.c.scheduler.http_port, HOME=self.c.dir)
-        return run_aurora("token", *words, env=env).stdout.strip()
-
-    def buttons(self):
-        return self.b.js("return [...document.querySelectorAll('main .btn')].map(e => e.innerText)")
-
     def test_a_token_is_offered_what_it_may_do_until_it_is_revoked(self):
         for build, env in ((1, "prod"), (2, "prod"), (1, "test")):
             self.release(build, env)
@@ -163,15 +174,56 @@ class LoginTest(Case):
 
         self.b.open(f"{PAGE}?new")
         self.paste(FILE.replace("999", "998"))
-        self.b.press("Start the release")
-        self.b.wait("--deploy www/prod")
+        self.b.wait("lacks the grant --deploy www/prod.")
+        self.assertFalse(self.is_enabled())
+        self.b.type("input[name=value-env]", "test")
+        wait_until(self.is_enabled, DEADLINE_S, pause=0.2)
 
+        self.b.open("/scheduler?view=submit&job=www/prod/web")
+        self.paste(JOB)
+        self.b.wait("lacks the grant --deploy www/prod/new.")
+        self.assertFalse(self.is_enabled())
+        self.look("denied")
+
+        self.b.open("/applications/www/test/store", "New release…")
         self.token("revoke", "ci")
         self.b.wait("revoked")
+        self.b.wait_gone("New release…")
         self.look("revoked")
+        self.b.answer_prompt("Log in again", "ci2", self.token("create", "--deploy=www", "ci2"))
+        for text in ("Token ci2", "New release…", "Live"):
+            self.b.wait(text)
+
+        self.token("revoke", "ci2")
         self.b.open("/scheduler", "was revoked")
         self.log_in("owner")
         self.b.open(PAGE, "User owner")
+
+    def test_single_permissions(self):
+        self.release(1)
+        permissions = ("AuroraAdmin:drainHosts", "AuroraSchedulerManager:setSecret,restartJob:www:prod")
+        self.log_in("few", self.token("create", "--read=*", *(f"--permission=thrift.{p}" for p in permissions), "few"))
+        self.b.open("/scheduler?view=secrets")
+        self.b.press("Set a secret")
+        for field, text in (("[name=role]", "www"), ("[name=name]", "db"), ("textarea", "x")):
+            self.b.type(f"dialog {field}", text)
+        self.b.wait("lacks the grant --deploy www.")
+        self.assertFalse(self.is_enabled("dialog .go"))
+        self.look("secret-denied")
+        self.b.type("dialog [name=environment]", "prod")
+        self.b.press("Set the secret")
+        self.b.wait("1 stored secret")
+
+        self.b.open("/scheduler/www/prod/web")
+        self.b.press("Restart…")
+        self.b.wait("They restart 1 at a time")
+        self.b.type("dialog [name=batch]", "2")
+        self.b.wait("lacks the grant")
+
+        self.b.open("/scheduler?view=agents")
+        self.b.press("Drain…")
+        self.b.press("Drain")
+        self.b.wait_gone("Keep it in service")
 
     def test_secrets_of_an_environment(self):
         succeed(self.c, "setSecret", role="www", name="db", value="of all")
@@ -187,6 +239,68 @@ class LoginTest(Case):
         self.b.wait("1 stored secret")
         secrets = succeed(self.c, "listSecrets")["result"]["secretsResult"]["secrets"]
         self.assertEqual([secret.get("environment") for secret in secrets], [None])
+
+
+@extended
+class VisitorTest(Case):
+    flags = ("-mass_failure_max_tasks=1", "-mass_failure_max_agents=0", "-mass_failure_tasks_per_min=0")
+
+    def test_a_visitor_only_looks_and_keeps_the_form_after_a_login(self):
+        self.b.open("/scheduler", "Log in to make this change")
+        self.assertFalse(self.is_enabled())
+        self.release(1)
+        self.release(2)
+        for path, text in ((PAGE, "web: env.BUILD"), ("/scheduler?view=agents", "CPUs reserved"),
+                           ("/scheduler?view=secrets", "Secrets"), ("/scheduler/nobody", "has no jobs"),
+                           ("/scheduler/a/b/c", "Nothing is known"), ("/scheduler/www/prod/web", "Version 1")):
+            self.b.open(path, text)
+            self.b.wait("Log in")
+            self.assertLessEqual(set(self.buttons()), {"Secrets"}, path)
+            self.assertNotIn("submit", self.b.text().lower(), path)
+
+        self.b.open("/scheduler?view=submit")
+        self.paste(JOB)
+        self.b.wait("Run 1 instance")
+        self.b.answer_prompt("Log in", "", "")
+        self.look("visitor")
+        self.assertFalse(self.is_enabled())
+        self.b.answer_prompt("Log in", "owner", "pw-owner")
+        self.b.wait("User owner")
+        self.b.press("Run 1 instance")
+        self.b.wait("Kill…")
+        self.assertEqual(len(self.c.tasks(jobName="new")), 1)
+
+    def test_only_an_operator_is_offered_to_confirm_a_mass_failure(self):
+        self.release(1)
+        self.log_in("owner")
+        for agent in ("S0", "S1"):
+            self.c.master.post("/control/agents/lose", {"agent": agent, "how": "unreachable"})
+        self.b.open("/scheduler", "circuit breaker")
+        self.b.wait("User owner")
+        self.assertNotIn("Start them…", self.buttons())
+
+        self.b = Browser(self.b.base)
+        self.addCleanup(self.b.close)
+        self.log_in("root")
+        self.b.open("/scheduler", "Start them…")
+
+
+@extended
+class KerberosTest(Case):
+    def prepare(self):
+        self.c = self.enterContext(Cluster(start=False, simulate=True))
+        realm = Realm(self.c.dir)
+        self.addCleanup(realm.stop)
+        write(self.c.dir, "shiro.ini", test_kerberos.INI)
+        self.c.scheduler.argv += test_kerberos.flags(self.c.dir, realm.keytab(test_kerberos.SERVICE))
+        self.c.scheduler.env |= realm.env
+
+    def test_actions_are_offered_before_the_browser_has_sent_a_ticket(self):
+        self.b.open("/scheduler/www")
+        self.b.press("Submit a job")
+        self.b.wait("The job file is valid")
+        self.assertTrue(self.is_enabled())
+        self.assertNotIn("Log in", self.b.text())
 
 
 if __name__ == "__main__":

@@ -223,6 +223,41 @@ class DailyTest(unittest.TestCase):
         self.c.rpc("pruneTasks", query={"jobName": "chatty"})
         self.b.open(path, "may be missing")
 
+    def test_graphs_of_usage_go_on_after_an_error(self):
+        def points():
+            return self.b.js("return [...document.querySelectorAll('.chart polyline')].map(e => e.points.length)")
+
+        def block(*urls):
+            self.b.driver.execute_cdp_cmd("Network.enable", {})
+            self.b.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": urls})
+
+        command = "exec /usr/bin/python3 -c 'import time; held = b\"x\" * (100 << 20); time.sleep(999)'"
+        self.b.open(self.serve("hungry", ram=256, command=command) + "/0", "of the task and its executor")
+        wait_until(lambda: re.match(r"Up to 1\d\d", self.b.find(".chart").get_attribute("aria-label")), 60, pause=0.5)
+        self.addCleanup(block)
+        block("*/api/v1/usage*")
+        self.b.wait("Not current: The scheduler does not respond")
+        before = sum(points())
+        block()
+        self.b.wait_gone("Not current")
+        wait_until(lambda: sum(points()) > before, 60, pause=0.5)
+        self.look("usage")
+
+    def test_a_lost_run_is_no_failure_and_a_bad_version_is_marked(self):
+        self.deploy("past", cpus=500)
+        path = self.serve("past", command=f"seq 99; {SLEEP}")
+        self.b.open(path, "never available")
+        self.b.wait("Stop…")
+        self.assertEqual(self.b.js("return [...document.querySelectorAll('.warn')].map(e => e.innerText)"), ["Kill…"])
+        self.look("never-available")
+
+        self.c.rpc("forceTaskState", taskId=self.task_ids("past")[0], status="LOST")
+        self.wait_status("past", reasonCode="AVAILABLE")
+        self.b.open(f"{path}/0", "98\n99")
+        self.assertIn("0 failures", self.b.find(".strip").get_attribute("aria-label"))
+        self.assertGreater(self.b.find(".instance-log .log").size["height"], 500)
+        self.look("lost")
+
     def test_a_service_that_is_down_comes_first(self):
         self.deploy("batch", service=False, command="exit 1")
         self.deploy("cache", job="www/devel/cache", cpus=500)

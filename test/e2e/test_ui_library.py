@@ -8,7 +8,7 @@ class Library(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.js(library("config", "expression", "format", "line-diff", "line-time", "links", "messages", "route", "uptime"))
+        cls.browser.js(library("config", "expression", "format", "line-diff", "line-time", "links", "messages", "route", "uptime", "usage"))
 
     @classmethod
     def tearDownClass(cls):
@@ -74,6 +74,16 @@ class Library(unittest.TestCase):
                          "10.0.0.1 - - [31/Jan/2026:06:30:00 -05:30] a": noon, "1:M 31 Jan 2026 12:00:00 a": noon,
                          "12:00:00": None, "31 Foo 2026 12:00:00": None, "x" * 64 + "2026-01-31T12:00:00": None}.items():
             self.assertEqual(ms, self.call("line_time.lineTime", line), line)
+
+    def test_samples_of_usage(self):
+        first = {"at": 10_000, "cpuSecs": 1}
+
+        def add(at):
+            return [(s["at"], s.get("cpus")) for s in self.call("usage.addSample", [first], {"at": at, "cpuSecs": 11})]
+        self.assertEqual(add(15_000), [(10_000, None), (15_000, 2)])
+        self.assertEqual(add(25_001), [(10_000, None), (15_000, None), (25_001, None)])  # a gap
+        self.assertEqual(add(1_810_000), [(1_810_000, None)])
+        self.assertEqual(add(9_000), [(9_000, None)])  # the agent's clock was set back
 
     def test_links(self):
         task = {"host": "h1", "ports": {"http": 31000}, "instance": 3}
