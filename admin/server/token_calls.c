@@ -9,9 +9,16 @@
 static void respond_with_login(const struct app *a, struct rpc_call *call)
 {
     const struct api_get_login_args *args = rpc_call_request(call)->args;
+    const struct method *asked = args->method.p ? method_find(args->method) : NULL;
+    if (args->method.p && !asked) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_INVALID_REQUEST, "method must be one of those that GET /api/v1 lists.");
+        return;
+    }
+
     struct api_job_key scope = args->job ? *args->job : (struct api_job_key){ 0 };
     struct arena arena = { 0 };
     struct api_result result = { .login = auth_describe(a->auth, rpc_call_login(call), scope, &arena) };
+    if (asked) result.login->denial = auth_explain(a->auth, rpc_call_login(call), asked, scope, &arena);
 
     struct fingerprint ca = a->tls ? tls_root_fingerprint(a->tls) : (struct fingerprint){ 0 };
     if (*ca.hex) result.login->ca_fingerprint = str_c(ca.hex);

@@ -231,6 +231,12 @@ class OneSchedulerTest(TokenCase):
         self.assertEqual(stored["expiresMs"] - stored["createdMs"], 90 * 86400_000)
         anonymous = json.loads(self.ask("of-a-proxy", "/api/v1/getLogin")[2])["result"]["login"]
         self.assertEqual([anonymous.get(f) for f in ("user", "loginsRequired", "mayDeploySome")], [None, True, False])
+        denial = f"The user reader lacks the permission {JOBS}:startRelease:www:prod."
+        for user, method, status, wanted in (("reader", "startRelease", 200, denial), ("owner", "applyJob", 200, None),
+                                             (None, "applyJob", 200, None), ("owner", "nothing", 400, None)):
+            got = c.scheduler.request("GET", f"/api/v1/getLogin?job=www/prod/a&method={method}", headers=login(user))
+            told = json.loads(got[2]).get("result", {}).get("login", {})
+            self.assertEqual((got[0], told.get("denial")), (status, wanted))
 
         c.scheduler.stop()
         c.scheduler.argv.remove("-http_authentication_mechanism=BASIC")

@@ -116,5 +116,8 @@ enum auth_verdict auth_read_data(struct auth *a, struct str user, const struct a
 
 /* The result of getLogin, without the fingerprint. An unset part of the scope stands for all. */
 struct api_login *auth_describe(const struct auth *a, struct str user, struct api_job_key scope, struct arena *arena);
+/* Login.denial for a method. Unlike auth_call(), it counts no failure. */
+struct str auth_explain(const struct auth *a, struct str user, const struct method *m, struct api_job_key scope,
+                        struct arena *arena);
 
 #endif

@@ -9,6 +9,7 @@
 #include <assert.h>
 
 #define ALL_JOBS ((struct api_job_key){ 0 })
+#define NO_TOKEN_FROM_TOKEN "A token cannot create tokens. Use the login of a user of shiro.ini."
 
 enum { GRANTS_SHOWN = 4 }; /* proxies limit the size of a header */
 
@@ -45,6 +46,13 @@ static void advise_grant(const struct api_token *t, const struct permission *wan
     buf_adds(out, t->n_grants > GRANTS_SHOWN ? " and more." : ".");
 }
 
+static void advise_permission(struct str user, const struct permission *wanted, struct buf *out)
+{
+    buf_addf(out, "The user %.*s lacks the permission ", STR_ARG(user));
+    permission_write(out, wanted);
+    buf_addc(out, '.');
+}
+
 /* For a denial whose message the caller has written. */
 static enum auth_verdict deny(struct auth *a, struct denial *why)
 {
@@ -61,9 +69,7 @@ static enum auth_verdict deny_permission(struct auth *a, const struct subject *w
         if (!why->advice.len) advise_grant(who->token, &wanted, &why->advice);
     } else if (why->message.len) {
         /* Aurora's messages do not show the permission as shiro.ini has it. */
-        buf_addf(&why->advice, "The user %.*s lacks the permission ", STR_ARG(who->name));
-        permission_write(&why->advice, &wanted);
-        buf_addc(&why->advice, '.');
+        advise_permission(who->name, &wanted, &why->advice);
     }
 
     if (!why->message.len) {
@@ -191,7 +197,7 @@ static enum auth_verdict deny_call(struct auth *a, const struct subject *who, co
                                    struct api_job_key scope, struct denial *why)
 {
     if (method_id(m) == API_METHOD_CREATE_TOKEN && who->token) {
-        buf_adds(&why->message, "A token cannot create tokens. Use the login of a user of shiro.ini.");
+        buf_adds(&why->message, NO_TOKEN_FROM_TOKEN);
         return deny(a, why);
     }
 
@@ -297,9 +303,31 @@ struct api_login *auth_describe(const struct auth *a, struct str user, struct ap
     THRIFT_SET(l, may_exec, !a->on || (user.p && subject_has(&who, permission_for("task", "exec", scope))));
     struct api_job_key some_job = { str_c(permission_some), str_c(permission_some), str_c(permission_some) };
     THRIFT_SET(l, may_deploy_some, !a->on || may_call(a, &who, &method_table[API_METHOD_APPLY_JOB], some_job));
+    THRIFT_SET(l, may_set_some_secret, !a->on || may_call(a, &who, &method_table[API_METHOD_SET_SECRET], some_job));
+    struct permission confirming = permission_for("http", "massfailure", ALL_JOBS);
+    THRIFT_SET(l, may_confirm_mass_failure, !a->on || (user.p && subject_has(&who, confirming)));
+    THRIFT_SET(l, uses_kerberos, a->kerberos != NULL);
 
     THRIFT_SET(l, methods, ARENA_ARRAY(arena, struct str, API_METHODS));
     for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
         if (!a->on || may_call(a, &who, m, scope)) l->methods[l->n_methods++] = str_c(m->idl->name);
     return l;
+}
+
+struct str auth_explain(const struct auth *a, struct str user, const struct method *m, struct api_job_key scope,
+                        struct arena *arena)
+{
+    struct subject who = auth_subject(a, user);
+    if (!a->on || !user.p || may_call(a, &who, m, scope)) return (struct str){ 0 };
+    if (method_id(m) == API_METHOD_CREATE_TOKEN && who.token) return STR(NO_TOKEN_FROM_TOKEN);
+
+    struct permission wanted = permission_of_call(m, scope);
+    struct buf advice = { 0 };
+    if (who.token)
+        advise_grant(who.token, &wanted, &advice);
+    else
+        advise_permission(user, &wanted, &advice);
+    struct str text = arena_str(arena, str_c(buf_cstr(&advice)));
+    buf_release(&advice);
+    return text;
 }
