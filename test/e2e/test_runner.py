@@ -31,7 +31,7 @@ MODULE = ("import unittest\nfrom tiers import extended, older_release\n"
 # The modules that are too long for CI, each with one that tests the same feature there.
 COVERED_BY = {"test_costs": "test_request_guards", "test_demo": "test_run", "test_manual_jobs": "test_tutorial",
               "test_overload": "test_client_limits", "test_threads": "test_streaming", "test_ui_large": "test_ui",
-              "test_ui_states": "test_ui", "test_app_django": "test_app"}
+              "test_ui_states": "test_ui", "test_ui_shop": "test_ui_applications", "test_app_django": "test_app"}
 
 
 @contextlib.contextmanager

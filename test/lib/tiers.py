@@ -150,6 +150,7 @@ TABLE = {
     "test_ui_large": [FULL],
     "test_ui_library": [CI],
     "test_ui_secrets": [CI],
+    "test_ui_shop": [FULL],
     "test_ui_states": [FULL],
     # Compatibility with Aurora and earlier releases.
     "test_parity": [CI, "FlagsTest.test_all_are_accepted", "RunningTest.test_the_endpoints"],
