@@ -173,7 +173,7 @@ class FaultsTest(OffsiteCase):
         self.assertEqual((client.returncode, self.repository.copies(ITEM)), (4, []))
         self.running("db")
         self.wait(lambda: "volume_backup_failing" in str(self.c.rpc("getClusterStatus")), "the problem")
-        self.assertRegex(self.shell("aurora_admin check", status=1).stdout, rb"WARNING +\S+/db: ")
+        self.assertRegex(self.shell("aurora_admin check", status=1).stdout, r"WARNING +\S+/db: ")
         self.holds = False
         self.aurora("volume backup @db/0")
         self.wait(lambda: "volume_backup_failing" not in str(self.c.rpc("getClusterStatus")), "its end")
