@@ -341,10 +341,10 @@ has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
 # A recipe that names MAKE itself would also run under `make -n`, and record passes.
 CHECK_MAKE = $(MAKE)
-release-check: has-mesos has-aurora ## what a release must pass beyond test-all, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR
+release-check: has-mesos has-aurora ## what a release must pass beyond test-all, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR [AT_ONCE=3]
 	@test "$$(id -u)" = 0 || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
 	@$(PYTHON) -B test/release_check.py --make "$(CHECK_MAKE)" --records $(B)/release-check \
-	    --version $(VERSION) --mesos-bin "$(MESOS_BIN)" --aurora-bin "$(AURORA_BIN)"
+	    --version $(VERSION) --mesos-bin "$(MESOS_BIN)" --aurora-bin "$(AURORA_BIN)" $(if $(AT_ONCE),--at-once $(AT_ONCE))
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local

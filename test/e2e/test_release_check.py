@@ -1,20 +1,35 @@
 """`make release-check`, with a script in place of the make that runs its parts."""
+import contextlib
+import io
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from tiers import ON_CGROUPS_V2, ON_MESOS, WITH_GUEST
-from tree import make
+from tree import ROOT, make
+
+sys.path.insert(0, f"{ROOT}/test")
+import release_check
 
 # It logs its words, without those that clear variables. If a file has these as its name, it prints that and fails.
 PART = """shift 7; cd "$(dirname "$0")"; echo "$*" >>calls
 test -e "$*" || exit 0
 cat "$*"; test -e always || rm "$*"; exit 2"""
-PARTS = ["tidy lint SINCE_RELEASE=1", "test-package", "test-aurora", "test-older", "test-previous",
-         *(f"test-mesos ONLY={module}" for module in ON_MESOS + WITH_GUEST),
+PARTS = ["tidy lint SINCE_RELEASE=1", "test-package", "test-older", "test-previous",
+         f"test-mesos ONLY={ON_MESOS[0]}", "test-aurora",
+         *(f"test-mesos ONLY={module}" for module in ON_MESOS[1:] + WITH_GUEST),
          *(f"test-mesos CGROUPS=v2 ONLY={module}" for module in ON_CGROUPS_V2)]
+# "slow" ends only after "last" has begun, so two parts must run at once. A repetition has a second word.
+OVERLAPPING = """cd "$0"; echo "$1 begins"; touch "$1"
+case "$*" in
+slow) timeout 60 sh -c 'until test -e last; do sleep 0.05; done' && echo "slow ends";;
+flaky|broken*) echo "FAILED CASE test_a.A"; exit 1;;
+flaky*) test -e slow.passed;;
+esac"""
 
 
 class ReleaseCheckTest(unittest.TestCase):
@@ -75,6 +90,17 @@ class ReleaseCheckTest(unittest.TestCase):
         (self.dir / "test-older").unlink()
         self.assertIn("  test_a.A.test_a [test-older]", self.check())
         self.assertEqual(self.calls(), ["test-older"])
+
+    def test_parts_run_side_by_side_and_are_repeated_alone(self) -> None:
+        self.assertIn("--at-once 2", self.check("-n", "AT_ONCE=2"))
+        parts = ["slow", "flaky", "broken", "last"]
+        this_round = release_check.Round(["sh", "-c", OVERLAPPING, str(self.dir)], self.dir)
+        with mock.patch("release_check.discarded_session_copies"), contextlib.redirect_stdout(io.StringIO()) as output:
+            this_round.check(parts, 2)
+
+        self.assertEqual(list(filter(this_round.has_passed, parts)), ["slow", "flaky", "last"])
+        self.assertEqual(list(filter(this_round.failures, parts)), ["flaky", "broken"])
+        self.assertIn("== slow\nslow begins\nslow ends\n", output.getvalue())
 
 
 if __name__ == "__main__":
