@@ -29,6 +29,7 @@ GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "dat
                                          "routes", "placement", "shared-storage", "https")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
+GUIDES += ["docs/offsite.md"]  # test_offsite types it, with a repository
 CREDENTIALS = "docs/reference/credentials.md"
 USERS = "docs/reference/users.md"
 EDGES = "docs/reference/running-edges.md"
