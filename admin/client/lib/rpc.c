@@ -51,7 +51,8 @@ static int read_answer(struct str body, struct arena *a, struct api_response **r
     return err;
 }
 
-/* The plain words for a denial become the last message of its response. People get only these; scripts may look for Aurora's text. */
+/* The plain words for a denial become the last message of its response. People get only these; scripts may look for
+ * Aurora's text. */
 static void add_explanation(struct http_exchange *x, struct api_response *r, struct arena *a)
 {
     if (!x->is_explained) return;
