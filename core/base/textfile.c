@@ -76,8 +76,18 @@ static uint32_t normalize_lines(struct buf *b)
     return line;
 }
 
+/* Most files need no change, and the C library finds that out much faster than the loops above. */
+static bool is_decoded(struct buf *content)
+{
+    const char *text = buf_cstr(content);
+    if (detect_encoding(content).width != 1 || strlen(text) != content->len) return false;
+    return !strchr(text, '\r') && !strstr(text, "\xef\xbb\xbf");
+}
+
 const char *textfile_decode(struct buf *content, uint32_t *ret_line)
 {
+    if (is_decoded(content)) return NULL;
+
     struct buf out = { 0 };
     const char *problem = convert_to_utf8(content, &out);
     uint32_t last_line = normalize_lines(&out);

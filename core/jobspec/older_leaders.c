@@ -130,6 +130,9 @@ void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a)
 
 void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
 {
+    /* Only a task with an image is worth a plan, which decodes all its files. */
+    if (!task->container || !task->container->mesos || !task->container->mesos->image) return;
+
     const struct launch_plan *plan = launch_plan_make(task, a);
     bool needs_group = plan->check_is_root || launch_checks_with_headers(plan);
     if (plan->kind != LAUNCH_IMAGE || !needs_group || jobspec_newer_field(task, a)) return;

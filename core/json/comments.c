@@ -22,8 +22,13 @@ static const char *verbatim_end(const char *p, const char *end)
     if (*p == '/') return end;
     if (*p++ != '"') return p;
 
-    while (p < end && *p != '"') p += *p == '\\' && p + 1 < end ? 2 : 1;
-    return p < end ? p + 1 : end;
+    /* A quote ends the string unless it follows an odd number of backslashes. */
+    for (const char *quote; (quote = memchr(p, '"', (size_t)(end - p))); p = quote + 1) {
+        const char *backslashes = quote;
+        while (backslashes > p && backslashes[-1] == '\\') backslashes--;
+        if ((quote - backslashes) % 2 == 0) return quote + 1;
+    }
+    return end;
 }
 
 struct str json_strip_comments(struct str text, struct arena *a)
@@ -46,7 +51,10 @@ struct str json_strip_comments(struct str text, struct arena *a)
             comma = *p == ',' && after_value ? out : NULL;
             after_value = !strchr("{[,:", *p);
         }
-        for (next = verbatim_end(p, end); p < next;) *out++ = *p++;
+        size_t n = (size_t)(verbatim_end(p, end) - p);
+        memcpy(out, p, n);
+        out += n;
+        p += n;
     }
     return (struct str){ copy, (uint32_t)(out - copy) };
 }

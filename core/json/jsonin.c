@@ -73,6 +73,11 @@ static bool hex4(const uint8_t *p, uint32_t *ret)
     return true;
 }
 
+/* What a backslash and one character stand for; 0: JSON has no such escape. */
+static const char escaped[256] = {
+    ['"'] = '"', ['\\'] = '\\', ['/'] = '/', ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t',
+};
+
 /* Skips an escape, after its backslash. */
 static int scan_escape(struct jsonin *in)
 {
@@ -80,7 +85,7 @@ static int scan_escape(struct jsonin *in)
     if (!left(in)) return ERR_TRUNCATED;
     uint8_t c = *in->p++;
     if (c == '\'' && in->gson) return 0;
-    if (c != 'u') return c && strchr("\"\\/bfnrt", c) ? 0 : ERR_MALFORMED;
+    if (c != 'u') return escaped[c] ? 0 : ERR_MALFORMED;
     if (left(in) < 4) return ERR_TRUNCATED;
     if (!hex4(in->p, &code)) return ERR_MALFORMED;
     in->p += 4;
@@ -131,7 +136,6 @@ static size_t decode_unicode(const uint8_t *p, const uint8_t *end, uint32_t *ret
 /* Decodes the escapes of a string that scan_string() has checked. `to` has room for raw.n bytes. Returns the length. */
 static uint32_t decode(struct str raw, char *to)
 {
-    static const char names[] = "bfnrt", values[] = "\b\f\n\r\t";
     struct buf out = { .data = (uint8_t *)to, .cap = raw.n };
     const uint8_t *p = (const uint8_t *)raw.p, *end = p + raw.n;
     while (p < end) {
@@ -139,8 +143,11 @@ static uint32_t decode(struct str raw, char *to)
         buf_add(&out, p, (size_t)((escape ? escape : end) - p));
         if (!escape) break;
         p = escape + 2;
-        const char *name = strchr(names, escape[1]);
-        uint32_t code = name ? (uint8_t)values[name - names] : escape[1];
+        if (escaped[escape[1]]) {
+            buf_addc(&out, escaped[escape[1]]);
+            continue;
+        }
+        uint32_t code = escape[1];
         if (code == 'u') p += decode_unicode(p, end, &code);
         utf8_add(&out, code);
     }

@@ -163,6 +163,7 @@ static int compare_fields(const struct tfield *f, const void *x, const void *y)
 
 int thrift_compare(const struct tdesc *d, const void *x, const void *y)
 {
+    if (x == y) return 0;
     for (uint32_t i = 0; i < d->n_fields; i++) {
         int c = compare_fields(&d->fields[i], x, y);
         if (c) return c;
