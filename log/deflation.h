@@ -1,5 +1,5 @@
-/* Compresses a transaction in libuv's thread pool before it is written. Each change of a task logs its whole config, so
- * a transaction with many tasks of one job is mostly repetition.
+/* Compresses a transaction in libuv's thread pool before it is written. A transaction with many tasks of one job is
+ * mostly repetition, above all if each has its whole config.
  *
  * Compression is optional. A write waits only briefly for the pool, which other work may occupy. */
 #ifndef AURORA_LOG_DEFLATION_H

@@ -3,6 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/store/config_references.h"
 #include "log/entry/large.h"
 #include "log/entry/snapshot.h"
 
@@ -27,7 +28,7 @@ struct large {
     struct stream *stream; /* NULL: closed */
     struct large_transaction t;
     size_t max_entry_bytes;
-    bool in_pool, last;
+    bool in_pool, last, has_references;
     struct buf entry; /* the complete entry */
     struct entry_frames frames;
     int err;
@@ -274,7 +275,7 @@ static void seal(struct stream *s, struct pending *p)
     entry_transaction_end(&p->t);
     p->sealed = true;
     s->expected_bytes = before < s->c.max_entry_bytes ? before : s->c.max_entry_bytes;
-    p->may_deflate = p->t.bytes.len >= p->n_tasks * DEFLATION_MIN_TASK_BYTES;
+    p->may_deflate = p->t.bytes.len + p->omitted_bytes >= p->n_tasks * DEFLATION_MIN_TASK_BYTES;
     count_queued(s, before, p->t.bytes.len);
 }
 
@@ -395,6 +396,7 @@ static void transaction_written(struct stream *s)
 {
     add_stat(s->st.unsnapshotted, 1);
     s->unsnapshotted.saved_bytes += s->head->saved_bytes;
+    if (s->head->has_references) s->references_end = s->last_position + 1;
     if (s->on_growth) s->on_growth(s->growth_arg);
     pop(s);
     stream_kick_later(s);
@@ -451,6 +453,16 @@ static struct pending *open_transaction(struct stream *s)
     return p;
 }
 
+/* A config that is referred to counts as if it were written, so that references never turn compression off. */
+static void count_tasks(struct pending *p, const struct api_save_tasks *op)
+{
+    p->n_tasks += op->n_tasks;
+    for (uint32_t i = 0; i < op->n_tasks; i++) {
+        const struct api_assigned_task *t = op->tasks[i].assigned_task;
+        if (t && t->config_of.p && t->task->executor_config) p->omitted_bytes += t->task->executor_config->data.n;
+    }
+}
+
 /* Appends the group to p. If p would then exceed one record, the group gets an entry of its own. */
 static int add_group(struct stream *s, struct pending *p, const struct api_op *ops, uint32_t n)
 {
@@ -468,8 +480,10 @@ static int add_group(struct stream *s, struct pending *p, const struct api_op *o
     if (err) return err;
 
     p->last = s->index + 1;
-    for (uint32_t i = 0; i < n; i++)
-        if (ops[i].save_tasks) p->n_tasks += ops[i].save_tasks->n_tasks;
+    for (uint32_t i = 0; i < n; i++) {
+        if (ops[i].save_tasks) count_tasks(p, ops[i].save_tasks);
+        p->has_references |= op_has_references(&ops[i]);
+    }
     return 0;
 }
 
@@ -536,7 +550,10 @@ void stream_prepare(struct stream *s, const struct api_op *ops, uint32_t n, bool
     struct large *l = s->large ? s->large : large_new(s);
     assert(!l->in_pool);
     assert(!l->last);
-    for (uint32_t i = 0; i < n && !l->err; i++) l->err = large_transaction_add(&l->t, &ops[i]);
+    for (uint32_t i = 0; i < n && !l->err; i++) {
+        l->err = large_transaction_add(&l->t, &ops[i]);
+        l->has_references |= op_has_references(&ops[i]);
+    }
     l->last = last;
     l->in_pool = true;
     int rc = uv_queue_work(s->c.loop, &l->work, pack_in_pool, after_packing);
@@ -552,6 +569,7 @@ uint64_t stream_commit(struct stream *s)
     assert(!l->in_pool);
     struct pending *p = push(s, KIND_TRANSACTION);
     p->sealed = true;
+    p->has_references = l->has_references;
     p->t.bytes = l->entry;
     p->saved_bytes = log_tail_saved_bytes(l->t.ops.plain_n + ENTRY_TRANSACTION_FRAME, l->entry.len);
     p->frames = l->frames;
@@ -571,6 +589,11 @@ uint64_t stream_durable(const struct stream *s)
 uint64_t stream_position(const struct stream *s)
 {
     return s->ready ? s->last_position : replay_position(s->replay);
+}
+
+bool stream_has_references(const struct stream *s)
+{
+    return s->references_end > log_begin(s->c.log);
 }
 
 size_t stream_queued_bytes(const struct stream *s)

@@ -89,6 +89,9 @@ uint64_t stream_durable(const struct stream *s);
 uint64_t stream_position(const struct stream *s);
 /* During on_snapshot: whether entries before the snapshot were truncated before this process could read them. */
 bool stream_has_skipped(const struct stream *s);
+/* Whether an entry that this process has read or written refers to a config, and has not been truncated. Earlier
+ * releases cannot replay such a log (core/store/config_references.h). */
+bool stream_has_references(const struct stream *s);
 size_t stream_queued_bytes(const struct stream *s);
 /* What decides when a snapshot is due. Valid after on_ready, and includes what earlier writers have written. */
 struct stream_growth {

@@ -22,10 +22,12 @@ struct snapshot;
 struct pending {
     struct pending *next;
     enum kind kind;
-    bool sealed;        /* no more ops may be added */
-    bool may_deflate;   /* a sealed transaction for which that has not been considered yet */
-    size_t n_tasks;     /* that its ops save */
-    size_t saved_bytes; /* by compression */
+    bool sealed;          /* no more ops may be added */
+    bool may_deflate;     /* a sealed transaction for which that has not been considered yet */
+    bool has_references;  /* to configs */
+    size_t n_tasks;       /* that its ops save */
+    size_t omitted_bytes; /* roughly, of the configs that they refer to */
+    size_t saved_bytes;   /* by compression */
     struct entry_transaction t;
     struct entry_frames frames; /* of a large transaction; others are framed when they are written */
     uint64_t last;              /* the last index that becomes durable with this entry */
@@ -58,6 +60,7 @@ struct stream {
     uint64_t first_position, last_position; /* of the records so far */
     uint64_t entry_started_ns;
 
+    uint64_t references_end; /* the position after the last entry that refers to a config; 0: none */
     struct log_tail unsnapshotted;
     void (*on_growth)(void *arg);
     void *growth_arg;

@@ -1,6 +1,7 @@
 /* The reading side of a stream: replays the log, follows another writer, and takes over from it. */
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "core/store/config_references.h"
 #include "log/stream_internal.h"
 
 #include <assert.h>
@@ -244,6 +245,7 @@ bool stream_has_skipped(const struct stream *s)
 static int on_op(const struct api_op *op, void *arg)
 {
     struct stream *s = arg;
+    if (op_has_references(op)) s->references_end = replay_position(s->replay) + 1;
     return s->c.on_op(op, s->c.arg);
 }
 

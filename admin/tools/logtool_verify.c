@@ -5,6 +5,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/thrift/thrift.h"
+#include "core/store/config_references.h"
 #include "log/entry/decode.h"
 
 #include <inttypes.h>
@@ -144,7 +145,8 @@ static int check_transaction(struct verifying *v, struct entry_decoder *d, uint6
     do {
         struct arena arena = { 0 };
         err = entry_decoder_op(d, &arena, &op, why);
-        if (!err && op && can_apply(v, position) && store_apply(v->store, op)) contradicts(v, position);
+        if (!err && op && can_apply(v, position) && (op_resolve_references(v->store, op) || store_apply(v->store, op)))
+            contradicts(v, position);
         arena_release(&arena);
     } while (!err && op);
     return err;

@@ -1,11 +1,13 @@
 #include "core/sched/sched.h"
 
 #include "core/base/buf.h"
+#include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/sched/sched_impl.h"
 #include "core/base/stats.h"
+#include "core/store/config_references.h"
 
 #include <assert.h>
 
@@ -55,7 +57,8 @@ void sched_free(struct sched *s)
 int sched_apply(struct sched *s, const struct api_op *op)
 {
     assert(!s->leading); /* a leader changes its state only by sched_step() */
-    return store_apply(s->store, op);
+    int err = op_resolve_references(s->store, op);
+    return err ? err : store_apply(s->store, op);
 }
 
 struct store *sched_replace_store(struct sched *s, struct store *state)
@@ -224,6 +227,7 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
     s->mono_ms = ev->mono_ms;
     s->wall_ms = ev->wall_ms;
     step_begin(&s->step, s->store, update);
+    s->step.refers_to_configs = s->config.dlog_config_references && sched_group_supports(s, GROUP_FEATURES_0_7);
     handle(s, ev);
     for (const struct sched_feature *const *m = sched_features; *m && ev->type != EV_TIMER; m++)
         if ((*m)->on_event) (*m)->on_event(s, ev);

@@ -316,7 +316,7 @@ void sched_free(struct sched *s);
 void sched_set_tiers(struct sched *s, const struct sched_config *from);
 
 /* Applies one op of the log. Returns ERR_INVALID, and changes nothing, for an op that is unknown or that no scheduler
- * could have written. Not for a leader. */
+ * could have written. Not for a leader. Fills in the configs that the op refers to (core/store/config_references.h). */
 int sched_apply(struct sched *s, const struct api_op *op);
 /* Replaces the whole state by that of a snapshot. The old store is returned and belongs to the caller. A snapshot
  * without a framework id leaves the present one in place. */

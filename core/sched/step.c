@@ -3,6 +3,7 @@
 #include "core/store/image.h"
 #include "core/base/buf.h"
 #include "core/base/limits.h"
+#include "core/store/config_references.h"
 #include "core/store/task.h"
 
 #include <assert.h>
@@ -48,7 +49,11 @@ static void flush_saves(struct step *st)
     struct arena *a = &st->update->arena;
     struct api_save_tasks *op = ARENA_NEW(a, struct api_save_tasks);
     *op = (struct api_save_tasks){ .has_tasks = true, .tasks = ARENA_ARRAY(a, struct api_scheduled_task, n) };
-    for (struct saved_task *t = st->saved; t; t = t->hh.next) task_to_stored(t->task, &op->tasks[op->n_tasks++], a);
+    for (struct saved_task *t = st->saved; t; t = t->hh.next) {
+        struct api_scheduled_task *api = &op->tasks[op->n_tasks++];
+        task_to_stored(t->task, api, a);
+        api->assigned_task->config_of = t->config_of;
+    }
     assert(op->n_tasks == n);
     HASH_CLEAR(hh, st->saved);
     add_op(st->update)->save_tasks = op;
@@ -85,6 +90,30 @@ bool step_has_capacity(const struct step *st)
     return !step_full(st) && st->n_changes < LIMIT_STEP_CHANGED_TASKS && st->sla_looks < LIMIT_STEP_SLA_LOOKS;
 }
 
+/* The part of a config that a reference makes free. The rest still counts, because a change of a task may read its
+ * constraints, resources and metadata. */
+static size_t executor_data_bytes(const struct config *config)
+{
+    const struct api_executor_config *executor = config->api->executor_config;
+    return executor ? executor->data.n : 0;
+}
+
+size_t step_task_bytes(const struct step *st, const struct config *config)
+{
+    size_t bytes = TASK_BYTES_WITHOUT_CONFIG + config->n_bytes;
+    return st->refers_to_configs ? bytes - executor_data_bytes(config) : bytes;
+}
+
+static size_t change_bytes(const struct task *t, bool has_reference)
+{
+    if (!has_reference) return task_bytes(t);
+
+    /* A launch sends the config to Mesos in any case. */
+    if (t->status == API_SCHEDULE_STATUS_ASSIGNED)
+        return task_bytes(t) - t->config->n_bytes + config_launch_bytes(t->config);
+    return task_bytes(t) - executor_data_bytes(t->config);
+}
+
 uint32_t step_room(const struct step *st, size_t task_bytes)
 {
     if (step_full(st)) return 0;
@@ -94,14 +123,32 @@ uint32_t step_room(const struct step *st, size_t task_bytes)
 
 /* ---------------- changes ---------------- */
 
+/* For a task that is about to be saved. Unset if no task with its config is found. */
+static struct str choose_reference(struct step *st, const struct api_assigned_task *api)
+{
+    const struct task *old = store_task(st->store, api->task_id);
+    if (old && old->config->api == api->task) return CONFIG_OF_SAME_TASK;
+
+    /* A task that gets another config must not replace its version in the open op: others may refer to that one. */
+    struct saved_task *known;
+    HASH_FIND(hh, st->saved, api->task_id.p, api->task_id.n, known);
+    if (known) flush_saves(st);
+
+    const struct task *source = store_task_with_config(st->store, api->task);
+    return source ? step_pin(st, source)->id : (struct str){ 0 };
+}
+
 const struct task *step_save_task(struct step *st, const struct api_scheduled_task *api)
 {
     flush_removals(st);
+    struct str config_of = { 0 };
+    if (st->refers_to_configs) config_of = choose_reference(st, api->assigned_task);
+
     struct api_save_tasks save = { .has_tasks = true, .n_tasks = 1, .tasks = (struct api_scheduled_task *)api };
     apply(st, &(struct api_op){ .save_tasks = &save });
     const struct task *t = step_pin(st, store_task(st->store, api->assigned_task->task_id));
     st->n_changes++;
-    st->bytes += task_bytes(t);
+    st->bytes += change_bytes(t, config_of.p != NULL);
     struct saved_task *known;
     HASH_FIND(hh, st->saved, t->id.p, t->id.n, known);
     if (known) {
@@ -110,6 +157,7 @@ const struct task *step_save_task(struct step *st, const struct api_scheduled_ta
     }
     known = ARENA_NEW(&st->scratch, struct saved_task);
     known->task = t;
+    known->config_of = config_of;
     /* The key is the id in the first version, which is pinned. */
     HASH_ADD_KEYPTR(hh, st->saved, t->id.p, t->id.n, known);
     return t;

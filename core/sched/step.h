@@ -9,8 +9,8 @@
 /* Consecutive saves become one op. If a task is saved twice, the later version replaces the earlier one. */
 struct saved_task {
     const struct task *task; /* the update keeps a reference */
-    struct saved_task *next;
-    UT_hash_handle hh; /* by task id */
+    struct str config_of;    /* core/store/config_references.h; unset: the log gets the config */
+    UT_hash_handle hh;       /* by task id */
 };
 
 struct step {
@@ -19,11 +19,12 @@ struct step {
     struct saved_task *saved; /* consecutive saves, in the order of their first save */
     struct str *removed;      /* or consecutive removals; never both */
     uint32_t n_removed, cap_removed;
-    uint32_t placed;      /* number of tasks placed; see LIMIT_STEP_PLACED_TASKS */
-    uint32_t n_changes;   /* number of tasks saved or removed */
-    uint32_t sla_looks;   /* number of tasks that SLA checks have looked at; see LIMIT_STEP_SLA_LOOKS */
-    size_t bytes;         /* of the operations so far, roughly */
-    struct arena scratch; /* memory that is freed when the step ends */
+    uint32_t placed;        /* number of tasks placed; see LIMIT_STEP_PLACED_TASKS */
+    uint32_t n_changes;     /* number of tasks saved or removed */
+    uint32_t sla_looks;     /* number of tasks that SLA checks have looked at; see LIMIT_STEP_SLA_LOOKS */
+    size_t bytes;           /* of the operations so far, roughly */
+    bool refers_to_configs; /* its ops may: core/store/config_references.h */
+    struct arena scratch;   /* memory that is freed when the step ends */
 };
 
 void step_begin(struct step *st, struct store *store, struct sched_update *u);
@@ -35,6 +36,8 @@ void step_end(struct step *st);
 bool step_full(const struct step *st);
 /* Whether the step may still ask the SLA gate and change tasks: it is not full, and within its limits for both. */
 bool step_has_capacity(const struct step *st);
+/* What a task with this config counts toward that limit, if the log has the config already. */
+size_t step_task_bytes(const struct step *st, const struct config *config);
 /* How many more tasks of that size fit into the step; at least 1 if it has changed none. */
 uint32_t step_room(const struct step *st, size_t task_bytes);
 

@@ -116,6 +116,7 @@ static struct config_entry *entry_new(struct config_pool *pool, struct arena are
     e->arena = arena;
     e->encoded = encoded;
     e->pub.api = api;
+    e->pub.serial = ++pool->n_created;
     e->pub.hash = hash_bytes(encoded.data, encoded.len, 0); /* in revisions, which clients keep across upgrades */
     e->pub.quota_class = config_quota_class(api);
     e->pub.is_per_agent = task_is_per_agent(api);
@@ -181,6 +182,14 @@ const struct launch_plan *config_plan(const struct config *c)
     struct config_entry *e = config_entry((struct config *)c);
     if (!e->plan) e->plan = launch_plan_make(c->api, &e->arena);
     return e->plan;
+}
+
+size_t config_launch_bytes(const struct config *c)
+{
+    const struct launch_plan *plan = config_plan(c);
+    size_t file_bytes = 0;
+    for (uint32_t i = 0; i < plan->n_files; i++) file_bytes += plan->files[i].file->text.n;
+    return file_bytes < c->n_bytes ? c->n_bytes - file_bytes : 0;
 }
 
 struct config *config_ref(struct config *c)

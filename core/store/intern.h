@@ -66,6 +66,7 @@ struct config_entry {
 
 struct config_pool {
     struct table by_value, by_api;
+    uint64_t n_created;
     size_t bytes; /* of all encodings */
     struct fixed_port_counts fixed_ports;
     /* The config that was interned last: the tasks of a message often share one, and so do the changes of a step. Its

@@ -39,6 +39,7 @@ enum quota_class {
 struct config {
     const struct api_task_config *api; /* in the config's own memory */
     uint64_t hash;
+    uint64_t serial;  /* from 1; unlike its address, never used again in its store */
     uint32_t n_bytes; /* of its encoding (TBinary) */
     uint32_t refs;
     enum quota_class quota_class;
@@ -49,6 +50,8 @@ struct config {
 
 /* core/launch/plan.h. It is made at the first call, so only the loop's thread may ask for it. */
 const struct launch_plan *config_plan(const struct config *c);
+/* Roughly what a launch sends to Mesos: all but the files, which the agent fetches. It needs the plan. */
+size_t config_launch_bytes(const struct config *c);
 
 struct task_event {
     int64_t timestamp_ms;

@@ -9,6 +9,7 @@
 #include "core/base/logline.h"
 #include "core/sched/long_command.h"
 #include "core/sched/repeat.h"
+#include "core/store/config_references.h"
 #include "core/store/new_tasks.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/tasks.h"
@@ -48,10 +49,19 @@ static int32_t instance_id(const struct creation *k, uint32_t i)
     return k->ids ? k->ids[i] : k->first + (int32_t)i;
 }
 
-static bool fits_one_step(const struct creation *k)
+static bool fits_one_step(const struct sched *s, const struct creation *k)
 {
-    return k->n == 1 || (k->n <= LIMIT_STEP_CHANGED_TASKS &&
-                         k->n * (size_t)(k->config->n_bytes + TASK_BYTES_WITHOUT_CONFIG) <= LIMIT_STEP_BYTES);
+    return k->n == 1 ||
+           (k->n <= LIMIT_STEP_CHANGED_TASKS && k->n * step_task_bytes(&s->step, k->config) <= LIMIT_STEP_BYTES);
+}
+
+/* The versionConfigOf of the job's version. `t` is a task with its config that precedes it in the log, or NULL. */
+static struct str version_reference(const struct sched *s, const struct creation *k, const struct task *t)
+{
+    const struct api_job_configuration *job = k->version->job;
+    if (!s->step.refers_to_configs || !t) return (struct str){ 0 };
+    if (job->task_config != t->config->api || !job_key_eq(job->key, task_job(t))) return (struct str){ 0 };
+    return t->id;
 }
 
 static void insert_at_once(struct sched *s, struct creation *k)
@@ -59,8 +69,12 @@ static void insert_at_once(struct sched *s, struct creation *k)
     int32_t ids[LIMIT_STEP_CHANGED_TASKS];
     for (uint32_t i = 0; i < k->n; i++) ids[i] = instance_id(k, i);
     tasks_insert(s, k->config, ids, k->n, "create");
-    struct api_remove_tasks carrier = { .job_version = k->version };
-    if (k->version) step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
+    if (k->version) {
+        const struct task *t = store_task_with_config(s->store, k->config->api);
+        struct api_remove_tasks carrier = { .job_version = k->version,
+                                            .version_config_of = version_reference(s, k, t) };
+        step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
+    }
     instances_created(s, k->config, k->n, k->version_number);
 }
 
@@ -79,7 +93,7 @@ static void begin_preparing(struct sched *s, struct creation *k)
 
 static void prepare_slice(struct sched *s, struct creation *k)
 {
-    uint32_t room = step_room(&s->step, k->config->n_bytes + TASK_BYTES_WITHOUT_CONFIG), left = k->n - k->tasks.n;
+    uint32_t room = step_room(&s->step, step_task_bytes(&s->step, k->config)), left = k->n - k->tasks.n;
     uint32_t n = left < room ? left : room;
     if (n > LIMIT_STEP_CHANGED_TASKS) n = LIMIT_STEP_CHANGED_TASKS;
     struct arena *a = &s->step.update->arena;
@@ -89,6 +103,10 @@ static void prepare_slice(struct sched *s, struct creation *k)
                                      .tasks = ARENA_ARRAY(a, struct api_scheduled_task, n) };
     for (uint32_t i = 0; i < n; i++) {
         task_prepare(s, k->config, instance_id(k, k->tasks.n), k->created_ms, a, &save->tasks[i]);
+
+        /* Refer only within the transaction: a stored task may be gone when it is committed. */
+        if (s->step.refers_to_configs && k->tasks.n)
+            save->tasks[i].assigned_task->config_of = arena_str(a, k->tasks.v[k->tasks.n - 1]->id);
         new_tasks_add(&k->tasks, s->store, &save->tasks[i], k->config);
     }
     step_prepare(&s->step, &(struct api_op){ .save_tasks = save },
@@ -98,6 +116,7 @@ static void prepare_slice(struct sched *s, struct creation *k)
 static void prepare_version(struct sched *s, struct creation *k)
 {
     k->version_is_due = false;
+    k->save_version->remove_tasks->version_config_of = version_reference(s, k, k->tasks.v[0]);
     step_prepare(&s->step, k->save_version, !k->l.call.key.p);
 }
 
@@ -172,7 +191,9 @@ static enum slice next_slice(struct sched *s, struct long_command *l)
 {
     struct creation *k = creation_of_command(l);
     if (k->stored) return announce_slice(s, k);
-    if (fits_one_step(k)) {
+
+    /* A transaction that has been begun is completed, even if the group's upgrade lets the job fit now. */
+    if (s->preparing != l && fits_one_step(s, k)) {
         insert_at_once(s, k);
         return SLICE_LAST;
     }
@@ -278,7 +299,7 @@ bool creation_queue(struct sched *s, struct config *config, int32_t first, uint3
 {
     if (!state_has_room(s, bytes_of(n))) return false;
     struct creation *k = creation_new(s, config, first, n);
-    if (fits_one_step(k)) {
+    if (fits_one_step(s, k)) {
         insert_at_once(s, k);
         release(s, &k->l);
     } else {

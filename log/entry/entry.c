@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/store/config_references.h"
 #include "core/thrift/thrift.h"
 
 #include <assert.h>
@@ -119,7 +120,7 @@ void entry_transaction_rewind(struct entry_transaction *t, size_t n, uint32_t n_
 int entry_transaction_op(struct entry_transaction *t, const struct api_op *op)
 {
     size_t n = t->bytes.len;
-    int err = t->n_ops < LIMIT_CODEC_ELEMENTS ? tbinary_write(&t->bytes, &api_op_desc, op) : ERR_TOO_BIG;
+    int err = t->n_ops < LIMIT_CODEC_ELEMENTS ? op_write_for_log(&t->bytes, op) : ERR_TOO_BIG;
     if (err)
         t->bytes.len = n;
     else

@@ -2,7 +2,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
-#include "core/thrift/thrift.h"
+#include "core/store/config_references.h"
 #include "log/entry/entry.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@ void large_transaction_release(struct large_transaction *t)
 
 int large_transaction_add(struct large_transaction *t, const struct api_op *op)
 {
-    int err = tbinary_write(&t->plain, &api_op_desc, op);
+    int err = op_write_for_log(&t->plain, op);
     if (!err) t->n_ops++;
     return err;
 }

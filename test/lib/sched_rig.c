@@ -3,6 +3,7 @@
 #include "core/placement/offers/resources.h"
 #include "core/sched/repeat.h"
 #include "core/store/config_ports.h"
+#include "core/store/config_references.h"
 #include "core/store/image.h"
 #include "core/store/task.h"
 #include "test/lib/whole_snapshot.h"
@@ -52,9 +53,10 @@ static void mirror_op(struct rig *r, const struct api_op *op)
 {
     struct buf b = { 0 };
     struct arena a = { 0 };
-    assert_int_equal(tbinary_write(&b, &api_op_desc, op), 0);
+    assert_int_equal(op_write_for_log(&b, op), 0);
     struct api_op *back = ARENA_NEW(&a, struct api_op);
     assert_int_equal(tbinary_read(b.data, b.len, &api_op_desc, back, &a, NULL), 0);
+    assert_int_equal(op_resolve_references(r->mirror, back), 0);
     assert_int_equal(store_apply(r->mirror, back), 0);
     buf_release(&b);
     arena_release(&a);

@@ -86,6 +86,7 @@ TABLE = {
     "test_traffic": [CI],
     # The replicated log.
     "test_backup": [CI, "RestoredTest.test_a_backup_of_aurora", "WrittenTest.test_a_backup_is_what_there_is"],
+    "test_log_references": [CI],
     "test_setup_restore": [CI],
     "test_backup_trust": [CI, "RestoreTest"],
     "test_catchup": [CI, "CatchUpTest.test_away_during_a_truncation"],

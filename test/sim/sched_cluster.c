@@ -94,6 +94,10 @@ static void begin(struct run *r, uint64_t seed, struct fault_counts *counts)
     unsigned n = sizes[rng_below(&g, 10)];
     sched_cluster_init(&r->s, rng_next(&g), n, counts);
     if (n > 1 && rng_below(&g, 3) == 0) cluster_allow_resizing(&r->s.c, process_command);
+
+    /* No process refers to configs, or all do, or that differs between the processes and their restarts. */
+    const uint64_t references[] = { 0, UINT64_MAX, rng_next(&g) };
+    r->s.config_references = references[rng_below(&g, 3)];
     clients_init(&r->clients, &r->s);
     crons_init(&r->s);
     r->s.on_reply = on_reply;
@@ -220,7 +224,7 @@ static void calm_down(struct run *r)
 struct totals {
     uint64_t events, virtual_us, healing_us_max, ops;
     unsigned elections, takeovers, comparisons, snapshots, deposed, launched, answers[ASKS], doubtful, cron_runs,
-        partitions;
+        partitions, referring_ops;
     struct fault_counts faults;
 };
 
@@ -230,6 +234,7 @@ static void add_up(struct totals *t, const struct run *r, uint64_t healed_at_us)
     t->events += r->s.c.w.ran;
     t->virtual_us += r->s.c.w.now_us;
     t->ops += r->s.truth.ops;
+    t->referring_ops += r->s.truth.referring_ops;
     t->cron_runs += r->s.truth.cron_runs;
     if (healing > t->healing_us_max) t->healing_us_max = healing;
     t->elections += r->s.c.check.n_elections;
@@ -266,9 +271,9 @@ static void any_fault_then_progress(void **state)
     print_message("%" PRIu64 " seeds: %" PRIu64 " events in %" PRIu64 " virtual s; slowest healing %" PRIu64 " s\n",
                   seeds, t.events, t.virtual_us / SECOND_US, t.healing_us_max / SECOND_US);
     print_message("%u elections, %u takeovers (%u from an active leader), %u snapshots, %" PRIu64
-                  " ops, %u comparisons of stores; %u launches, %u agents cut off, %u cron runs\n",
-                  t.elections, t.takeovers, t.deposed, t.snapshots, t.ops, t.comparisons, t.launched, t.partitions,
-                  t.cron_runs);
+                  " ops (%u with references), %u comparisons of stores; %u launches, %u agents cut off, %u cron runs\n",
+                  t.elections, t.takeovers, t.deposed, t.snapshots, t.ops, t.referring_ops, t.comparisons, t.launched,
+                  t.partitions, t.cron_runs);
     print_message("%u jobs created, %u killed, %u read, %u restarted, %u updated, steered %u times, enlarged %u times; "
                   "%u times maintenance, %u times quota; %u doubtful answers\n",
                   t.answers[ASK_CREATE], t.answers[ASK_KILL], t.answers[ASK_READ], t.answers[ASK_RESTART],

@@ -7,6 +7,7 @@
 #include "admin/server/config/settings.h"
 #include "core/json/write.h"
 #include "core/launch/agent_features.h"
+#include "log/stream.h"
 #include "mesos/driver.h"
 
 #include "build_info.h"
@@ -41,6 +42,13 @@ static struct str https_state(const struct page *p)
     return str_c(p->view->https_port ? "offered" : "off");
 }
 
+static struct str config_references_state(const struct page *p)
+{
+    if (p->view->settings->sched.dlog_config_references) return STR("on");
+    if (p->view->stream && stream_has_references(p->view->stream)) return STR("until-snapshot");
+    return STR("off");
+}
+
 void page_release(struct page *p)
 {
     uint32_t disabled = disabled_features(p);
@@ -50,6 +58,7 @@ void page_release(struct page *p)
     enum access access = auth_reads_are_private(p->site->c.auth) ? ACCESS_CLOSED : ACCESS_OPEN;
     json_add_string_field(p->out, "access", str_c(access_name(access)));
     json_add_string_field(p->out, "https", https_state(p));
+    json_add_string_field(p->out, "configReferences", config_references_state(p));
     json_add_name(p->out, STR("off"));
     buf_addc(p->out, '{');
     for (enum agent_feature_id id = 0; id < N_FEATURES; id++)

@@ -53,8 +53,9 @@ struct finding {
 
 struct check_scheduler {
     const char *address;
-    const char *release; /* "": unknown */
-    const char *access;  /* as that of an agent */
+    const char *release;           /* "": unknown */
+    const char *access;            /* as that of an agent */
+    const char *config_references; /* as in /release; "": unknown */
 };
 
 struct check {
@@ -85,7 +86,7 @@ const char *check_string(const struct node *object, const char *field);
 bool check_read(struct check *c, const struct hosts *only);
 /* Adds the leader's problems and notices. If there are hosts, only what concerns them or the voters. */
 void check_read_problems(struct check *c, const struct hosts *only);
-/* Only waits for the leader's report, and takes the agents that it has. Returns false after a finding. */
+/* Only waits for the leader's report, and takes the schedulers and agents. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
 
 struct probe_options {

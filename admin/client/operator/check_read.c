@@ -129,7 +129,8 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
     other.url = origin;
     struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
     const char *release = page.status == 200 ? check_string(page.root, "release") : "";
-    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access") };
+    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access"),
+                                                                 check_string(page.root, "configReferences") };
 
     /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
     if (!*release && page.status != 404) {
@@ -150,7 +151,7 @@ static void read_schedulers(struct check *c, const struct node *report)
     c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
     c->schedulers[c->n_schedulers++] =
         (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
-                                  check_string(leader, "access") };
+                                  check_string(leader, "access"), check_string(leader, "configReferences") };
 
     const char *scheme = cluster_scheme_of_others(c->cluster, node_member(report, "others"));
     for (const struct node *other = first_of(report, "others"); other; other = other->next)
@@ -303,8 +304,15 @@ void check_read_problems(struct check *c, const struct hosts *only)
 bool check_finds_leader(struct check *c)
 {
     const struct node *report = fetch_report(c);
-    if (report) read_agents(c, report, &(struct hosts){ 0 });
-    return report != NULL;
+    if (!report) return false;
+    read_agents(c, report, &(struct hosts){ 0 });
+
+    /* Differences between the schedulers are no findings here: they are normal during a rollback. */
+    struct check all = { .cluster = c->cluster };
+    read_schedulers(&all, report);
+    c->schedulers = all.schedulers;
+    c->n_schedulers = all.n_schedulers;
+    return true;
 }
 
 bool check_read(struct check *c, const struct hosts *only)

@@ -290,8 +290,30 @@ static void find_in_access(struct check *c)
                               "ignore them. See docs/upgrading.md.");
 }
 
+static void find_in_log(struct check *c)
+{
+    for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++) {
+        if (strcmp(s->config_references, "on") == 0)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The replicated log would be unreadable. Restart scheduler %s without "
+                              "-dlog_config_references, then run 'aurora_admin scheduler_snapshot'.",
+                              s->address);
+        else if (strcmp(s->config_references, "until-snapshot") == 0)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The replica of scheduler %s would be unreadable: it still refers to configs. Run "
+                              "'aurora_admin scheduler_snapshot'.",
+                              s->address);
+        else if (!*s->release)
+            check_add_finding(
+                c, LEVEL_NOTE, NULL,
+                "The flags of scheduler %s cannot be read from here. It must not have -dlog_config_references.",
+                s->address);
+    }
+}
+
 static void find_losses(struct check *c, enum target target)
 {
+    find_in_log(c);
     if (target < TARGET_0_5) find_in_access(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
     find_in_transfers(c, target);
@@ -328,8 +350,8 @@ void check_rollback(struct check *c)
 
     if (check_finds_leader(c)) find_losses(c, target);
 
-    /* The report has no table of agents. */
-    c->n_agents = c->n_features = 0;
+    /* The report has no tables of schedulers and agents. */
+    c->n_schedulers = c->n_agents = c->n_features = 0;
     if (client.json)
         check_print(c);
     else

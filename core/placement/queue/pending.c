@@ -287,7 +287,8 @@ static int64_t limiter_wait(struct sched *s)
  * while the step is not full. */
 static uint32_t room_for(const struct sched *s, const struct group *g, uint32_t placed)
 {
-    uint32_t room = step_room(&s->step, g->config->n_bytes + TASK_BYTES_WITHOUT_CONFIG);
+    size_t config_bytes = s->step.refers_to_configs ? config_launch_bytes(g->config) : g->config->n_bytes;
+    uint32_t room = step_room(&s->step, config_bytes + TASK_BYTES_WITHOUT_CONFIG);
     return room || placed ? room : 1;
 }
 

@@ -244,6 +244,7 @@ static void configure(struct sched_cluster *s, struct sched_config *c)
 static void parse_flags(const struct host *h, struct flags *flags, struct arena *a, struct buf *why)
 {
     const struct sim_node *n = node_of(h);
+    bool refers = h->s->config_references >> (7 * n->life + h->id) % 64 & 1;
     const char *const argv[] = {
         "aurora-scheduler",
         "-cluster_name=test",
@@ -255,6 +256,7 @@ static void parse_flags(const struct host *h, struct flags *flags, struct arena 
         arena_strf(a, "-zk_endpoints=%s", h->s->standalone ? "" : ZOOKEEPER_ADDRESS).p,
         arena_strf(a, "-mesos_master_address=%s", MESOS_ADDRESS).p,
         arena_strf(a, "-fast_failover=%s", h->s->leases ? "true" : "false").p,
+        arena_strf(a, "-dlog_config_references=%s", refers ? "true" : "false").p,
         arena_strf(a, "-ip=%s", n->ip).p,
         arena_strf(a, "-hostname=%s", n->ip).p,
         arena_strf(a, "-http_port=%d", HTTP_PORT).p,

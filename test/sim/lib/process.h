@@ -21,10 +21,11 @@ struct sched_cluster {
     struct consents consents;
     struct mesos *mesos;
     struct host hosts[SIM_NODES_MAX];
-    bool standalone;        /* a single scheduler without ZooKeeper */
-    bool leases;            /* -fast_failover */
-    uint64_t acting_ballot; /* of the latest leader that has released anything */
-    unsigned snapshot_secs; /* 0: the default */
+    bool standalone;            /* a single scheduler without ZooKeeper */
+    bool leases;                /* -fast_failover */
+    uint64_t acting_ballot;     /* of the latest leader that has released anything */
+    uint64_t config_references; /* each process takes its flag from one of these bits */
+    unsigned snapshot_secs;     /* 0: the default */
     int64_t cron_catch_up_ms, mass_failure_max_tasks;
     unsigned n_takeovers, n_comparisons;
     unsigned n_deposed; /* leaders that were still active when their successor acted */

@@ -4,6 +4,7 @@
 #include "core/base/hash.h"
 #include "core/base/rng.h"
 #include "core/sched/task_fsm.h"
+#include "core/store/config_references.h"
 #include "core/thrift/thrift.h"
 #include "test/sim/lib/crons.h"
 #include "test/sim/lib/drains.h"
@@ -161,6 +162,11 @@ static void apply(struct truth *t, const struct api_op *op)
 {
     struct touched jobs = { 0 };
     t->ops++;
+    t->referring_ops += op_has_references(op);
+    if (op_resolve_references(t->store, op)) {
+        checker_fail(t->check, "op %llu refers to the config of an unknown task", LL(t->ops));
+        return;
+    }
     if (op->save_tasks) touch_saved(t, op->save_tasks, &jobs);
     if (op->remove_tasks) touch_removed(t, op->remove_tasks, &jobs);
     drain_check(t->check, t->store, op);

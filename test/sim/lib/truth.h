@@ -52,7 +52,7 @@ struct truth {
     bool clocks_agree; /* of all schedulers, in this run */
     struct consents *consents;
     int64_t last_cron_run_ms;
-    unsigned cron_runs;
+    unsigned cron_runs, referring_ops;
 };
 
 void truth_init(struct truth *t, struct checker *check);

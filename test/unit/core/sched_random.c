@@ -356,6 +356,7 @@ static void run_seed(uint64_t seed)
     c.seed = seed;
     c.history_max_per_job_threshold = 20;
     c.enable_update_affinity = true;
+    c.dlog_config_references = seed % 2;
     c.sla_aware_kill_non_prod = true;
     c.min_required_instances_for_sla_check = 2;
     struct rig r;
