@@ -4,6 +4,7 @@
 #include "mesos/proto_json.h"
 
 #include "core/base/err.h"
+#include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
 
@@ -223,11 +224,10 @@ bool driver_is_master(const struct driver *d, const struct upid *from)
 
 void driver_send(struct driver *d, const char *name, const void *message)
 {
-    struct buf b = { 0 };
-    proto_pack(message, &b);
+    ProtobufCBinaryData b = packer_pack(&d->packer, message);
     int err = lp_send(d->self, &d->master, name, b.data, b.len);
     if (err) logline(LOG_ERROR, "mesos-send", "message=%s bytes=%zu error=\"%s\"", name, b.len, err_str(err));
-    buf_release(&b);
+    if (d->packer.cap > 2 * (size_t)LIMIT_STEP_BYTES) packer_release(&d->packer);
 }
 
 void driver_emit(struct driver *d, struct sched_event *ev)
@@ -246,6 +246,8 @@ static void finish_close(uv_handle_t *h)
     void *arg = d->on_closed_arg;
     offer_table_release(&d->offers);
     local_updates_release(&d->local);
+    packer_release(&d->packer);
+    script_cache_release(&d->scripts);
     free((char *)d->framework_id.p);
     arena_release(&d->strings);
     free(d);
@@ -371,6 +373,11 @@ int driver_set_master(struct driver *d, const char *pid)
     patience_reset(&d->auth.patience);
     begin_attempt(d);
     return 0;
+}
+
+size_t driver_unsent_bytes(const struct driver *d)
+{
+    return driver_connected(d) ? lp_unsent_bytes(d->self, &d->master) : 0;
 }
 
 bool driver_connected(const struct driver *d)

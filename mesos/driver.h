@@ -73,6 +73,8 @@ int driver_new(const struct driver_config *c, struct driver **ret);
  * registration. ERR_MALFORMED. */
 int driver_set_master(struct driver *d, const char *pid);
 bool driver_connected(const struct driver *d);
+/* Of calls that the master has yet to read. 0 while the driver is not connected. */
+size_t driver_unsent_bytes(const struct driver *d);
 
 /* Carries out an effect of type KILL, LAUNCH, DECLINE, RECONCILE or ACK. While the driver is not connected, it drops
  * them: the core derives each of them again from its state after the next EV_REGISTERED. A launch that cannot be sent,

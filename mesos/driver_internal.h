@@ -13,7 +13,9 @@
 #include "mesos/backoff.h"
 #include "mesos/driver.h"
 #include "mesos/offer_table.h"
+#include "mesos/packer.h"
 #include "mesos/registration.h"
+#include "mesos/script_cache.h"
 
 #include "mesos/scheduler.pb-c.h"
 
@@ -84,6 +86,8 @@ struct driver {
         struct patience patience;
     } auth;
 
+    struct packer packer;
+    struct script_cache scripts;
     struct offer_table offers;
     struct local_updates local;
     /* Offers that have arrived and are not decoded yet: ResourceOffersMessages, one after another. */

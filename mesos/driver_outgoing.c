@@ -248,6 +248,7 @@ static void build_launch(struct driver *d, const struct effect *e, const Mesos__
         .cni_network = d->c.cni_network,
         .dns_domain = d->c.dns_domain,
         .files = files_source(d),
+        .scripts = &d->scripts,
     };
     l->plain.task_infos = ARENA_ARRAY(a, Mesos__TaskInfo *, e->launch.n_tasks);
     l->groups = ARENA_ARRAY(a, Mesos__Offer__Operation__LaunchGroup *, e->launch.n_tasks);

@@ -120,7 +120,7 @@ Mesos__Offer__Operation__LaunchGroup *group_build(Mesos__TaskInfo *main_task, co
     const struct executor *x = executors_find(c->executors, plan->task->executor_config->name);
     assert(x != NULL);
     const struct api_command_task *command = launch_command(plan);
-    struct process instance = { lt->task, plan, &plan->processes[0], &x->policy, lt->secrets };
+    struct process instance = { lt->task, plan, &plan->processes[0], &x->policy, lt->secrets, c->scripts };
 
     Mesos__TaskGroupInfo *members = proto_new(&mesos__task_group_info__descriptor, a);
     members->tasks = ARENA_ARRAY(a, Mesos__TaskInfo *, plan->n_processes);

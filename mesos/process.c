@@ -3,6 +3,7 @@
 #include "mesos/command.h"
 #include "mesos/container.h"
 #include "mesos/proto.h"
+#include "mesos/script_cache.h"
 #include "mesos/task_files.h"
 
 #include "core/base/logline.h"
@@ -88,7 +89,7 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
     m->has_shell = true;
     m->shell = c->command.p != NULL;
     if (m->shell) {
-        m->value = (char *)fitting_process_script(p->plan, p->planned, p->policy, a).p;
+        m->value = (char *)script_cache_get(p, a).p;
     } else {
         set_arguments(m, p, a);
         if (c->has_entrypoint) replace_entrypoint(info, p, a);

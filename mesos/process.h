@@ -12,7 +12,8 @@ struct process {
     const struct launch_plan *plan;
     const struct launch_process *planned; /* one of plan->processes */
     const struct launch_policy *policy;
-    struct secret_list secrets; /* plan->secrets, with values */
+    struct secret_list secrets;   /* plan->secrets, with values */
+    struct script_cache *scripts; /* may be NULL */
 };
 
 /* Sets the command, the kill policy and the health check. info->container must be set before: a Docker container gets

@@ -163,12 +163,18 @@ static ProtobufCBinaryData assigned_task(const struct builder *b)
 {
     struct api_scheduled_task st = { 0 };
     task_to_api(b->task, &st, b->a);
-    struct api_assigned_task *at = thrift_clone(&api_assigned_task_desc, st.assigned_task, b->a);
+
+    /* The config is left out, since it has that form already, and may be large. */
+    struct api_assigned_task *at = st.assigned_task;
+    at->task = NULL;
     thrift_normalize(&api_assigned_task_desc, at, b->a);
+    at->task = (struct api_task_config *)b->config;
+
     struct buf out = { 0 };
+    (void)buf_reserve(&out, task_bytes(b->task));
     int err = tbinary_write(&out, &api_assigned_task_desc, at);
     assert(!err); /* the log has already written it */
-    ProtobufCBinaryData data = { out.len, ARENA_ARRAY(b->a, uint8_t, out.len) };
+    ProtobufCBinaryData data = { out.len, arena_alloc_unset(b->a, out.len) };
     memcpy(data.data, out.data, out.len);
     buf_release(&out);
     return data;
@@ -227,7 +233,8 @@ static void set_main_process(struct builder *b, const struct executor *x, struct
     const struct api_command_task *c = launch_command(b->plan);
     set_container(b);
     if (c->n_storage) container_add_storage(container_of_task(b->info, b->a), b->plan, x->policy.shared_storage, b->a);
-    process_describe(b->info, &(struct process){ b->task, b->plan, &b->plan->processes[0], &x->policy, secrets }, b->a);
+    struct process process = { b->task, b->plan, &b->plan->processes[0], &x->policy, secrets, b->c->scripts };
+    process_describe(b->info, &process, b->a);
     if (c->limits) set_limits(b->info, c->limits, b->a);
     b->info->command = command_with_uris(b->info->command, x, b);
 }

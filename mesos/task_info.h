@@ -15,6 +15,7 @@ struct task_info_config {
     struct str cni_network;
     struct str dns_domain; /* unset: there is no DNS server */
     struct task_files_source files;
+    struct script_cache *scripts; /* may be NULL */
 };
 
 /* Builds the TaskInfo of one task of an EFFECT_LAUNCH. The result is in a and points into the task and the offer. Each

@@ -92,6 +92,8 @@ const struct upid *lp_self(const struct lp_process *p);
  * process is dropped. ERR_TOO_BIG: the body exceeds LIMIT_LIBPROCESS_BODY_BYTES. ERR_FULL: there are too many peers,
  * or too many bytes wait for this one; its connection is then closed as if it had failed. */
 int lp_send(struct lp_process *p, const struct upid *to, const char *name, const void *body, size_t n);
+/* The bytes that wait for the peer with that address. */
+size_t lp_unsent_bytes(const struct lp_process *p, const struct upid *to);
 /* Connects to the peer's address, if that is not done yet, and watches the connection: on_exited is called once when
  * it fails or closes. If the peer is one of our own processes, on_exited is called when it terminates. */
 void lp_link(struct lp_process *p, const struct upid *peer);

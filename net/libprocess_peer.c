@@ -167,9 +167,14 @@ void libprocess_name_peer(struct libprocess *lp, const struct sockaddr_in *addre
     if (lp->cfg.tls && uv_inet_pton(AF_INET, host, &literal) != 0) tls_name_server(lp->cfg.tls, address, str_c(host));
 }
 
+static uint64_t peer_key(uint32_t ip, uint16_t port)
+{
+    return (uint64_t)ip << 16 | port;
+}
+
 int peer_get(struct libprocess *lp, uint32_t ip, uint16_t port, struct lp_peer **ret)
 {
-    uint64_t key = (uint64_t)ip << 16 | port;
+    uint64_t key = peer_key(ip, port);
     struct lp_peer *p;
     HASH_FIND(hh, lp->peers, &key, sizeof(key), p);
     if (!p) {
@@ -189,6 +194,14 @@ int peer_get(struct libprocess *lp, uint32_t ip, uint16_t port, struct lp_peer *
 size_t peer_waiting(const struct lp_peer *p)
 {
     return p->out.len + (p->conn ? channel_waiting(&p->conn->ch) : 0);
+}
+
+size_t lp_unsent_bytes(const struct lp_process *p, const struct upid *to)
+{
+    uint64_t key = peer_key(to->ip, to->port);
+    struct lp_peer *peer;
+    HASH_FIND(hh, p->lp->peers, &key, sizeof(key), peer);
+    return peer ? peer_waiting(peer) : 0;
 }
 
 void peer_touch(struct lp_peer *p)

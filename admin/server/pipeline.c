@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/launch/variables.h"
+#include "core/store/store.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -20,7 +21,7 @@ struct held {
 struct pipeline {
     struct pipeline_config c;
     struct held *first, **last;
-    size_t n_held, n_commands;
+    size_t n_held, n_commands, launch_bytes;
     uint64_t durable;
     int64_t allowance; /* the weight that may still be carried out; negative if the last effect exceeded it */
     bool releasing, stepping;
@@ -79,12 +80,21 @@ static void count(struct pipeline *p, const struct held *h, int sign)
     stat_set(p->commands_stat, (int64_t)p->n_commands);
 }
 
+static size_t launch_bytes(const struct effect *e)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; e->type == EFFECT_LAUNCH && i < e->launch.n_tasks; i++)
+        bytes += config_launch_bytes(e->launch.tasks[i].task->config);
+    return bytes;
+}
+
 /* The approximate cost of carrying out an effect. A launch builds a message for each task. */
 static uint32_t weight(const struct effect *e)
 {
     if (e->type != EFFECT_LAUNCH) return 1;
 
-    uint32_t work = e->launch.n_tasks;
+    enum { BYTES_PER_WORK = LIMIT_STEP_BYTES / LIMIT_RELEASE_WORK };
+    uint32_t work = e->launch.n_tasks + (uint32_t)(launch_bytes(e) / BYTES_PER_WORK);
     for (uint32_t i = 0; i < e->launch.n_tasks; i++) work += variables_extra_work(e->launch.tasks[i].secrets);
     return work;
 }
@@ -100,6 +110,7 @@ static uint32_t step_weight(const struct sched_update *u)
 static void carry_out(struct pipeline *p, struct held *h, const struct effect *e)
 {
     p->allowance -= weight(e);
+    p->launch_bytes -= launch_bytes(e);
     if (e->type == EFFECT_REPLY)
         p->c.reply(e->reply.cookie, e->reply.response, h, p->c.arg);
     else
@@ -188,6 +199,7 @@ uint64_t pipeline_step(struct pipeline *p, struct sched_event *ev)
     for (uint32_t i = 0; p->c.charge && i < h->update.n_effects; i++)
         if (h->update.effects[i].type == EFFECT_REPLY)
             p->c.charge(h->update.effects[i].reply.cookie, sched_update_bytes(&h->update));
+    for (uint32_t i = 0; i < h->update.n_effects; i++) p->launch_bytes += launch_bytes(&h->update.effects[i]);
     enqueue(p, h);
     p->stepping = false;
 
@@ -208,6 +220,11 @@ bool pipeline_has_room(const struct pipeline *p, bool urgent)
 size_t pipeline_held(const struct pipeline *p)
 {
     return p->n_held;
+}
+
+size_t pipeline_launch_bytes(const struct pipeline *p)
+{
+    return p->launch_bytes;
 }
 
 size_t pipeline_held_commands(const struct pipeline *p)

@@ -70,6 +70,8 @@ bool pipeline_has_room(const struct pipeline *p, bool urgent);
 /* The number of steps whose effects are held, and how many of them are commands. */
 size_t pipeline_held(const struct pipeline *p);
 size_t pipeline_held_commands(const struct pipeline *p);
+/* Roughly what the held launches will send to Mesos. */
+size_t pipeline_launch_bytes(const struct pipeline *p);
 
 void held_pin(struct held *h);
 void held_unpin(struct held *h);

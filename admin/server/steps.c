@@ -10,6 +10,8 @@
 
 /* A timer that is due for longer than this was held up. */
 #define LATE_MS 50
+/* How often the backlog of launches is checked while it holds timers back. */
+#define BACKLOG_POLL_MS 5
 
 static int64_t mono_ms(void)
 {
@@ -75,6 +77,14 @@ static bool log_lags(const struct app *a)
     return stream_queued_bytes(a->stream) > LIMIT_LOG_BACKLOG_BYTES;
 }
 
+/* Timers, which place tasks, also wait for the master. A log that refers to configs takes large launches faster than
+ * the master reads them, and a full buffer would close the connection. */
+static bool launches_lag(const struct app *a)
+{
+    size_t unsent = a->driver ? driver_unsent_bytes(a->driver) : 0;
+    return pipeline_launch_bytes(a->pipeline) + unsent > LIMIT_LAUNCH_BACKLOG_BYTES;
+}
+
 static void step_statuses(struct app *a);
 static void on_sched_timer(uv_timer_t *t);
 
@@ -116,7 +126,12 @@ static void on_sched_timer(uv_timer_t *t)
 {
     struct app *a = t->data;
     note_long_pause(a, mono_ms());
-    if (!steps_run(a) || log_lags(a) || must_read_first(a)) return;
+    if (!steps_run(a) || log_lags(a)) return;
+    if (launches_lag(a)) {
+        app_start_timer(a, TIMER_SCHED, on_sched_timer, BACKLOG_POLL_MS, 0);
+        return;
+    }
+    if (must_read_first(a)) return;
     if (mono_ms() < a->timers_resume_ms) {
         arm_sched_timer(a);
         return;
