@@ -9,7 +9,7 @@ from .paths import DNS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHE
 from .steps import Step, perform, say
 
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
-         "private_data": "true", "await_shared_directories": "true"}
+         "private_data": "true", "await_shared_directories": "true", **server.NEW_LOG_FLAGS}
 ENVIRONMENTS = "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$"  # as on one server: admin/trial/scheduler.flags
 
 

@@ -13,6 +13,8 @@ SETTINGS = {
     "LIBPROCESS_IP": "127.0.0.1",
     "SHARED_STORAGE": f"{paths.LOCAL_STATE}/storage",
 }
+# Only for a new cluster: an adopted one may go back to a release that cannot read such a log.
+NEW_LOG_FLAGS = {"dlog_config_references": "true"}
 PROGRAMS = {"aurora-scheduler": "aurora-scheduler", "mesos-local": "aurora-scheduler", "aurora": "aurora-tools",
             paths.MAKE_BUNDLES: "aurora-mesos", "openssl": "openssl", "nft": "nftables", "ss": "iproute2"}
 SCHEDULER_PORTS = paths.HTTP_PORT, paths.LIBPROCESS_PORT, paths.HTTPS_PORT, paths.DNS_PORT
@@ -96,6 +98,8 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
     # Later changes of these settings are the operator's, and stay.
     name = features.name_step(machine)
     yield replace(name, is_done=lambda: is_server(machine) or name.is_done())
+    if not NEW_LOG_FLAGS.keys() & {name.removeprefix("no_") for name in settings.flags(machine)}:
+        yield replace(settings.flags_step(machine, NEW_LOG_FLAGS), is_done=lambda: is_server(machine))
     yield replace(settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS), is_done=lambda: is_server(machine))
 
 

@@ -70,6 +70,7 @@ class InitTest(ServerTest):
         output = self.init()
         self.assertEqual(self.server.run("journalctl -u aurora-scheduler").stdout.count("dns-agent-loopback"), 1)
         self.assertRegex(output, r"files +passed")
+        self.assertIn("without -dlog_config_references", self.type("aurora_admin check --rollback-to=0.6.0", 1))
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertEqual(self.type("stat -c '%a %U' .netrc"), "600 ops\n")
         self.assertIn("flag_cluster_name local\n", self.type("curl -sn http://127.0.0.1:8081/vars"))
