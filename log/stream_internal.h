@@ -79,6 +79,7 @@ struct stream {
     bool elect_after_replay; /* see stream_start() */
     uint64_t next;           /* the first position that has not been read */
     uint64_t skipped_to;     /* unread positions before this one were truncated; 0: none since the last snapshot */
+    bool needs_snapshot;     /* an op after those positions could not be applied */
     uint64_t applied;        /* all positions before this one have been applied */
     uint64_t applying;       /* the first position after the batch that is being applied */
     uint64_t last;           /* the last position to replay; set by the election */

@@ -18,6 +18,11 @@ static void count_lag(struct stream *s)
 
 static void replayed(struct stream *s)
 {
+    if (s->needs_snapshot) {
+        buf_adds(&s->why, "an operation cannot be applied without the truncated entries, and no snapshot follows");
+        stream_fail(s, ERR_INVALID, "replaying the log failed");
+        return;
+    }
     replay_end(s->replay);
     s->unsnapshotted = replay_tail(s->replay);
     s->ready = true;
@@ -234,6 +239,7 @@ static struct store *on_snapshot(struct store *state, void *arg)
     struct stream *s = arg;
     struct store *unused = s->c.on_snapshot(state, s->c.arg);
     if (replay_position(s->replay) >= s->skipped_to) s->skipped_to = 0;
+    s->needs_snapshot = false;
     return unused;
 }
 
@@ -246,7 +252,13 @@ static int on_op(const struct api_op *op, void *arg)
 {
     struct stream *s = arg;
     if (op_has_references(op)) s->references_end = replay_position(s->replay) + 1;
-    return s->c.on_op(op, s->c.arg);
+    int err = s->c.on_op(op, s->c.arg);
+    if (!err || !stream_has_skipped(s)) return err;
+
+    /* Go on to the snapshot, which replaces the state. A replica that finds one missing position truncated still has
+     * the entries after it, and those may refer to a task or an update that it has never seen. */
+    s->needs_snapshot = true;
+    return 0;
 }
 
 void stream_replay_init(struct stream *s)

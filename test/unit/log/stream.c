@@ -4,6 +4,7 @@
 #include "log/stream.h"
 
 #include "core/base/err.h"
+#include "core/store/config_references.h"
 #include "log/deflation.h"
 #include "log/entry/entry.h"
 #include "log/log.h"
@@ -68,7 +69,8 @@ static int on_op(const struct api_op *op, void *arg)
     p->ops_replayed++;
     if (op->save_tasks && op->save_tasks->n_tasks > p->most_tasks) p->most_tasks = op->save_tasks->n_tasks;
     if (p->replay_fails_after && p->ops_replayed == (unsigned)p->replay_fails_after) return ERR_INVALID;
-    return store_apply(p->store, op);
+    int err = op_resolve_references(p->store, op);
+    return err ? err : store_apply(p->store, op);
 }
 
 static struct store *on_snapshot(struct store *state, void *arg)
@@ -838,6 +840,60 @@ static void the_log_outlives_the_stream_of_a_former_follower(void **state)
     end(&p);
 }
 
+static void on_request_done(struct log_req *r, int err)
+{
+    assert_int_equal(err, 0);
+    r->data = r;
+}
+
+/* Leaves the log of a replica that has filled a hole with a tombstone: it begins with a reference to an unknown task. */
+static void truncate_a_source(struct process *p)
+{
+    must_begin(p);
+    wait_durable(p, save(p, 1, 0, 0));
+    struct arena a = { 0 };
+    struct api_op op = task_op(&a, 1, 0, 0);
+    op.save_tasks->tasks->assigned_task->config_of = CONFIG_OF_SAME_TASK;
+    wait_durable(p, apply(p, &op));
+    arena_release(&a);
+
+    struct log_req r = { .cb = on_request_done };
+    log_truncate(p->log, &r, stream_position(p->stream));
+    while (!r.data) uv_run(&p->loop, UV_RUN_ONCE);
+}
+
+static void a_snapshot_makes_up_for_a_truncated_source(void **state)
+{
+    (void)state;
+    static const uint8_t empty_snapshot[] = { TT_STRUCT, 0, 1, TT_STOP, TT_STOP };
+    struct process p = { 0 }, next = { 0 };
+    truncate_a_source(&p);
+    struct log_req r = { .cb = on_request_done };
+    log_append(p.log, &r, empty_snapshot, sizeof(empty_snapshot));
+    while (!r.data) uv_run(&p.loop, UV_RUN_ONCE);
+    end(&p);
+
+    must_begin(&next);
+    assert_int_equal(next.ops_replayed, 1);
+    assert_int_equal(next.snapshots_replayed, 1);
+    assert_true(stream_has_references(next.stream));
+    end(&next);
+}
+
+static void a_truncated_source_fails_without_a_snapshot(void **state)
+{
+    (void)state;
+    struct process p = { 0 }, next = { 0 };
+    truncate_a_source(&p);
+    end(&p);
+
+    begin(&next);
+    run_until_ready(&next);
+    assert_false(next.ready);
+    assert_non_null(strstr(buf_cstr(&next.failure), "no snapshot follows"));
+    end(&next);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -864,6 +920,8 @@ int main(void)
         WITH_FOLDER(a_failure_while_a_write_is_under_way),
         WITH_FOLDER(nothing_is_durable_after_a_failure),
         WITH_FOLDER(a_failing_replay_says_where),
+        WITH_FOLDER(a_snapshot_makes_up_for_a_truncated_source),
+        WITH_FOLDER(a_truncated_source_fails_without_a_snapshot),
         WITH_FOLDER(a_rival_stops_the_stream),
         WITH_FOLDER(random_histories_replay),
     };
