@@ -64,4 +64,4 @@ def compare(what: str, results: list[list[Any]], figure: Callable[[Any], float],
         row(what, texts[0], LEFT_OUT)
         return
     ratio = median([ours / theirs for ours, theirs in zip(*figures, strict=True)])
-    row(what, texts[0], f"{name()}: {texts[1]}", f"{ratio:.2f}", aim)
+    row(what, texts[0], f"{name()}: {texts[1]}", f"{ratio:.2f}" if ratio >= 0.1 else f"{ratio:.4f}", aim)

@@ -27,6 +27,7 @@ import group_output  # noqa: E402
 import group_placement  # noqa: E402
 import group_release  # noqa: E402
 import group_resize  # noqa: E402
+import group_server  # noqa: E402
 import group_sizes  # noqa: E402
 import group_start  # noqa: E402
 import group_submit  # noqa: E402
@@ -43,7 +44,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
-          "offsite": group_offsite.run,
+          "offsite": group_offsite.run, "server": group_server.run,
           "output": group_output.run, "transfer": group_transfer.run, "waits": group_waits.run, "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"configs", "spread", "launch", "start", "release", "next", "many", "update", "waits"}

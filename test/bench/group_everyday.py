@@ -15,8 +15,10 @@ from functools import partial
 from typing import Protocol
 
 import baseline
+import start_share
 from cluster import Cluster, wait_until
 from nomad import Workstation
+from start_share import Launch
 from table import median, row
 
 SCALE = float(os.environ.get("EVERYDAY_SCALE", "1"))
@@ -64,7 +66,7 @@ class Aurora:
 
 
 @contextlib.contextmanager
-def aurora(build: str, scheduler_build: str, mesos_bin: str) -> Iterator[Side]:
+def aurora(build: str, scheduler_build: str, mesos_bin: str) -> Iterator[Aurora]:
     """On mesos-local if `mesos_bin` is empty."""
     with (unittest.mock.patch.dict(os.environ, TEST_MESOS_BIN=mesos_bin),
           baseline.cluster(build, scheduler_build, agent_resources=RESOURCES) as c):
@@ -79,35 +81,41 @@ def marks() -> Iterator[str]:
         yield directory
 
 
-def start_s(side: Side, name: str, instances: int) -> float:
+def launch(side: Side, name: str, instances: int) -> Launch:
     with marks() as directory:
-        began = time.perf_counter()
-        side.deploy(name, f": >{directory}/$$; {SERVICE}", instances, instances, WATCH_S)
+        command = f": >{directory}/$$; {SERVICE}"
+        submitted, began = time.time(), time.perf_counter()
+        side.deploy(name, command, instances, instances, WATCH_S)
         pause = 0.001 if instances == 1 else 0.02
         wait_until(lambda: len(os.listdir(directory)) >= instances, 200, pause=pause)
-        return time.perf_counter() - began
+        seconds = time.perf_counter() - began
+        return Launch(name, command, int(os.listdir(directory)[0]), submitted, seconds)
 
 
-def one_after_another(side: Side, turns: int) -> tuple[float, float]:
-    """Medians for a task on an idle cluster, and for one that is submitted when that one has started."""
+def median_s(launches: list[Launch]) -> float:
+    return float(median(one.seconds for one in launches))
+
+
+def one_after_another(side: Side, turns: int) -> tuple[list[Launch], list[Launch]]:
+    """Tasks on an idle cluster, and tasks that are submitted when one of those has started."""
     idle, after = [], []
     for turn in range(turns):
         wait_until(side.is_idle, 60)
         time.sleep(0.5 + turn / turns)  # at different points of the allocation interval
-        idle.append(start_s(side, f"idle{turn}", 1))
-        after.append(start_s(side, f"after{turn}", 1))
-    return median(idle), median(after)
+        idle.append(launch(side, f"idle{turn}", 1))
+        after.append(launch(side, f"after{turn}", 1))
+    return idle, after
 
 
 def many_s(side: Side) -> float:
     wait_until(side.is_idle, 60)
-    return start_s(side, "many", MANY)
+    return launch(side, "many", MANY).seconds
 
 
 def update_s(side: Side) -> float:
     """Without the watch times."""
     wait_until(side.is_idle, 60)
-    start_s(side, "web", UPDATED)
+    launch(side, "web", UPDATED)
     wait_until(lambda: side.is_deployed("web"), 200)
     with marks() as directory:
         began = time.perf_counter()
@@ -146,12 +154,13 @@ def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int
 
 def run_next(build: str, rounds: int) -> None:
     what = "a task right after another, to its first instruction"
-    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.8", local_aim="<= 0.2")
+    compare(build, what, lambda side: median_s(one_after_another(side, 2 * rounds)[1]), 1, "<= 0.8", local_aim="<= 0.2")
     if programs := os.environ.get("MESOS_BIN"):
         with aurora(build, build, programs) as side:
             idle, after = one_after_another(side, 2 * rounds)
-        beside = f"idle cluster: {idle:.3f} s"
-        row("the same on a real Mesos", f"{after:.3f} s", beside, f"{after / idle:.2f}", "<= 1.2")
+            row("the same on a real Mesos", f"{median_s(after):.3f} s", f"idle cluster: {median_s(idle):.3f} s",
+                f"{median_s(after) / median_s(idle):.2f}", "<= 1.2")
+            start_share.report(side.c, after)
 
 
 def run_many(build: str, rounds: int) -> None:

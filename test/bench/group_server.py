@@ -1,0 +1,76 @@
+"""What our programs cost on an idle server of `aurora-setup init` with ten small jobs. Needs root."""
+import contextlib
+import json
+import os
+import re
+import shlex
+import time
+from pathlib import Path
+
+from cluster import wait_until
+from debian_image import install_build
+from machines import Machine, Machines
+from one_server import SERVER, UNITS
+from table import row
+
+JOBS, WEB_JOBS = 10, 5
+SETTLE_S, SECONDS_PER_ROUND = 10, 20
+
+
+def job(number: int) -> dict[str, object]:
+    """Web services have a route, and a health check with its defaults. The others are workers."""
+    fields = {"job": f"www-data/production/j{number}", "cpus": 0.05, "ram": "32 MB", "disk": "16 MB"}
+    if number >= WEB_JOBS:
+        return fields | {"command": "exec sleep infinity"}
+    return fields | {"command": "echo ok >up; exec /usr/bin/python3 -m http.server $PORT0", "ports": ["http"],
+                     "health": {"path": "/up"}, "routes": [{"host": f"j{number}.test", "certificate": "none"}]}
+
+
+def set_up(server: Machine) -> None:
+    server.run("ln -s / /host && useradd -m ops && ln -s /dev/null /etc/systemd/system/docker.service")
+    install_build(server)
+    server.run("echo LOCAL_FLAGS=--container-engine=none >>/etc/default/aurora-local; SUDO_USER=ops aurora-setup init")
+    for number in range(JOBS):
+        server.run(f"runuser -u ops -- aurora job run --detach - <<<{shlex.quote(json.dumps(job(number)))}")
+    requests = " && ".join(f"curl -sf -H 'Host: j{number}.test' http://127.0.0.1/up" for number in range(WEB_JOBS))
+    wait_until(lambda: server.run(requests, check=False).returncode == 0, 120, pause=1, what="the routes work")
+
+
+def cgroup(root: Path, unit: str) -> Path:
+    """Without the tasks, which are beside the agent of mesos-local."""
+    (path,) = root.glob(f"sys/fs/cgroup/*.slice/{unit}.service")
+    return path / "agent" if unit == "aurora-local" else path
+
+
+def cpu_s(root: Path, unit: str) -> float:
+    """With that of processes that have exited."""
+    return int(re.findall(r"usage_usec (\d+)", (cgroup(root, unit) / "cpu.stat").read_text())[0]) / 1e6
+
+
+def resident_mb(root: Path, unit: str) -> float:
+    """Shared libraries count again for each process."""
+    pids = (cgroup(root, unit) / "cgroup.procs").read_text().split()
+    assert pids, f"{unit} does not run"
+    pages = 0
+    for pid in pids:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            pages += int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+    return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+
+
+def run(_build: str, rounds: int) -> None:
+    with Machines() as machines:
+        server = machines.add("server", SERVER)
+        set_up(server)
+        time.sleep(SETTLE_S)
+
+        root, seconds = Path(f"/proc/{server.pid}/root"), SECONDS_PER_ROUND * rounds
+        before = {unit: cpu_s(root, unit) for unit in UNITS}
+        time.sleep(seconds)
+        shares = {unit: (cpu_s(root, unit) - before[unit]) / seconds for unit in UNITS}
+        sizes = {unit: resident_mb(root, unit) for unit in UNITS}
+
+    row(f"an idle server with {JOBS} jobs: resident memory", f"{sum(sizes.values()):.0f} MB",
+        "; ".join(f"{unit}: {mb:.0f}" for unit, mb in sizes.items()), aim="< 150 MB")
+    row("the same, CPU", f"{sum(shares.values()):.2%} of a core",
+        "; ".join(f"{unit}: {share:.2%}" for unit, share in shares.items()), aim="< 1%")
