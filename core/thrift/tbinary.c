@@ -366,6 +366,10 @@ static int in_skip_struct(struct in *in)
         if (!p) return ERR_TRUNCATED;
         if (*p == TT_STOP) return 0;
         if (!in_take(in, 2)) return ERR_TRUNCATED;
+
+        /* Most fields are numbers, which need no call. */
+        if (*p == TT_I32 && in_take(in, 4)) continue;
+        if (*p == TT_I64 && in_take(in, 8)) continue;
         int err = in_skip(in, *p);
         if (err) return err;
     }

@@ -11,7 +11,7 @@
 #include <uthash.h>
 
 enum { ENTRY_DEDUPLICATED = 6, PARTIAL_SNAPSHOT = 1, PARTIAL_TASKS = 2, TASK_CONFIGS = 3 };
-enum { CONFIG_PART_BYTES = 1 << 20 };
+enum { CONFIG_PART_BYTES = 1 << 20, SCRATCH_BYTES = 24 << 10 };
 
 struct config_number {
     const struct config *config;
@@ -99,7 +99,7 @@ static void put_task(struct snapshot_writer *w, const struct task *t)
                                                  .has_task_config_id = true,
                                                  .task_config_id = number_of(w, t->config) };
     put_struct(w, &api_deduplicated_scheduled_task_desc, &d);
-    arena_release(&w->scratch);
+    if (w->scratch.used > SCRATCH_BYTES) arena_release(&w->scratch);
 }
 
 static void make_task_part(struct snapshot_writer *w, const struct image *i, struct task_part *p)
