@@ -71,7 +71,7 @@ class Import(TaskClientTest):
         self.job("volumes: [./photos:/library]")
         self.assert_noted("4: ./photos must fit .* 1 GB")
 
-    def test_a_database_without_a_password(self):
+    def test_other_ways_to_turn_passwords_off(self):
         self.shell = {"POSTGRES_HOST_AUTH_METHOD": "trust"}
         for fields, is_open in (("env_file: vars", True), ("environment: [POSTGRES_HOST_AUTH_METHOD]", True),
                                 ("environment: [MYSQL_ALLOW_EMPTY_PASSWORD=1]", True),
