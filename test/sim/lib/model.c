@@ -1,6 +1,7 @@
 /* Time, calls and leaders, and the answers that do not come from Mesos. */
 #include "core/base/logline.h"
 #include "test/sim/lib/model_impl.h"
+#include "core/placement/fit/holds.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -45,9 +46,12 @@ static void print_line(enum log_level level, const char *line, void *arg)
     printf("    %s\n", line);
 }
 
+static bool is_tracing;
+
 void model_trace_scheduler(void)
 {
-    if (getenv("TRACE")) logline_set_sink(print_line, NULL);
+    is_tracing = getenv("TRACE") != NULL;
+    if (is_tracing) logline_set_sink(print_line, NULL);
 }
 
 /* ---------------- questions of the leader ---------------- */
@@ -275,6 +279,24 @@ void model_fail_over_slowly(struct model *m, int64_t pause_ms)
 
 /* ---------------- time ---------------- */
 
+/* Prints the holds of each agent if they have changed, as JOB/INSTANCE*CPUS:STATE. */
+static void trace_holds(struct model *m)
+{
+    static const char *const names[HOLD_STATES] = { "preempting", "committed", "place",      "lapsed",   "throttled",
+                                                    "lent",       "queued",    "collecting", "clearing", "ready",
+                                                    "expired",    "retained",  "planned",    "booked" };
+    static char shown[MODEL_AGENTS][512];
+    for (int i = 0; i < m->n_agents; i++) {
+        struct buf line = { 0 };
+        for (const struct hold *h = holds_on(m->rig.s, m->agents[i].host); h; h = h->next)
+            buf_addf(&line, " %s/%d*%d:%s%s", h->config->api->job->name.p, h->instance,
+                     (int)(h->request.total[RES_CPUS] / MILLI), names[h->state], h->doubt_until_ms ? "?" : "");
+        if (strcmp(buf_cstr(&line), shown[i]) != 0) model_trace(m, "holds on a%d:%s", i, buf_cstr(&line));
+        (void)snprintf(shown[i], sizeof(shown[i]), "%s", buf_cstr(&line));
+        buf_release(&line);
+    }
+}
+
 static void tick(struct model *m)
 {
     read_secrets(m);
@@ -289,6 +311,7 @@ static void tick(struct model *m)
     model_run_transfers(m);
     model_survey_volumes(m);
     rig_run(&m->rig, m->tick_ms);
+    if (is_tracing) trace_holds(m);
 }
 
 void model_run(struct model *m, int64_t ms)
