@@ -219,7 +219,7 @@ static bool is_being_replaced(const struct sched *s, const struct hold *h)
     if (h->state == HOLD_COMMITTED) return true;
     if (!h->is_claim || !h->predecessor || !task_planned_stop(h->predecessor)) return false;
     if (task_was_stopped_for(h->predecessor, API_STOP_CAUSE_PREEMPTION)) return false;
-    if (h->state == HOLD_PREEMPTING) return true;
+    if (h->state == HOLD_PREEMPTING || hold_host_has_returned(s, h)) return true;
 
     /* Its place is not lost while its agent offers nothing in spite of free resources, as during a restart. */
     struct fit_agent agent = hold_agent(s, h);

@@ -69,6 +69,7 @@ static struct room_request request_room(struct sched *s, struct replacement *r)
     struct room_request request = { .config = w->successor,
                                     .instance = r->instance,
                                     .is_drain = party_of(w) == PARTY_DRAIN,
+                                    .only_collects = w->turn != WISH_NOW,
                                     .target = w->target,
                                     .leaves = w->leaves ? is_removed : NULL,
                                     .arg = r,
@@ -149,6 +150,9 @@ static enum gate_verdict check_successor(struct sched *s, struct replacement *r,
             return GATE_ALLOWS;
         }
     }
+
+    /* Room that is complete goes to the successor, even if the stop no longer waits for it. */
+    if (v == GATE_ALLOWS && w->successor && r->room.status == ROOM_READY && check_room(s, r) == GATE_ALLOWS) return v;
 
     /* The successor could not use the room, or the stop does not wait for it. */
     room_wait_end(s, &r->room);

@@ -32,6 +32,8 @@ struct operation_kind {
     /* A task has terminated, or is unreachable, although the operation is active and has not killed it. A kind
      * without tasks and hosts needs neither this function nor the next. */
     void (*on_exit)(struct sched *s, struct operation *op, const struct status_update *u);
+    /* One of its tasks has left the host, for whatever reason. Optional. */
+    void (*on_room)(struct sched *s, struct str host);
     /* Completes "Waiting for ...". */
     struct str (*describe)(const struct operation *op, struct arena *a);
     /* Frees the struct whose first member it is. */

@@ -85,6 +85,7 @@ static void remove_task(struct sched *s, struct operation *op, struct api_operat
     *t = op->record.tasks[--op->record.n_tasks];
     operation_save(s, op);
     s->operations->on_host(s, host);
+    if (op->kind->on_room) op->kind->on_room(s, host);
 }
 
 void operation_forget_tasks(struct sched *s, struct operation *op)

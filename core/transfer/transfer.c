@@ -506,6 +506,7 @@ static struct transfer *new_transfer(const struct api_operation *record)
                                                 .report = report,
                                                 .on_end = on_end,
                                                 .on_exit = on_task_exit,
+                                                .on_room = copy_on_task_gone,
                                                 .describe = describe,
                                                 .free = free_transfer };
     struct transfer *t = xcalloc(1, sizeof(*t));

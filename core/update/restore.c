@@ -145,6 +145,26 @@ static bool replacement_is_near(struct sched *s, const struct updater *u)
     return false;
 }
 
+/* Whether an instance of the list is down, and keeps its task until there is room for the next one. */
+static bool has_failing_without_room(struct sched *s, const struct instance *first)
+{
+    for (const struct instance *i = first; i; i = i->working_next, s->step.sla_looks++) {
+        const struct task *t = replacement_waits(i->wish) ? instance_task(s, i) : NULL;
+        if (t && t->unhealthy && (i->is_queued || i->wish->verdict >= GATE_WAITS_FOR_QUOTA)) return true;
+    }
+    return false;
+}
+
+/* A rollback gives such an instance some time to recover, or to get its room. */
+static bool awaits_room(struct sched *s, struct updater *u)
+{
+    enum { PATIENCE_MS = 2 * 60 * 1000, POLL_MS = 1000 };
+    if (u->forward || s->mono_ms - u->restore.failed_ms >= PATIENCE_MS) return false;
+    if (!has_failing_without_room(s, u->working) && !has_failing_without_room(s, u->deferred)) return false;
+    updater_poll(s, u, POLL_MS);
+    return true;
+}
+
 bool restore_delays_failure(struct sched *s, struct updater *u)
 {
     if (!u->restore.applies) return false;
@@ -155,7 +175,7 @@ bool restore_delays_failure(struct sched *s, struct updater *u)
         u->restore.at = 0;
     }
     return u->changed || u->restore.at < u->plan.total || sched_timer_is_set(&u->restore.rescan) ||
-           replacement_is_near(s, u);
+           replacement_is_near(s, u) || awaits_room(s, u);
 }
 
 /* What a forward update has done to the instances that it changes, and what is known of their old version. */

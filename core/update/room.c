@@ -131,6 +131,9 @@ static bool lets_siblings_pass(struct sched *s, const struct instance *i, const 
     const struct room_wait *next = u->deferred ? instance_room(u->deferred) : NULL;
     if (next && next->status > ROOM_MISSING) return true;
 
+    /* So is one whose task another cause has replaced, perhaps on an agent with more room. */
+    if (u->deferred && u->deferred->is_queued && !next) return true;
+
     return u->at < u->plan.total && fit_has_sibling_with_room(s, queued, is_next_in_line, u);
 }
 

@@ -15,6 +15,7 @@
 #include "core/placement/fit/planned.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/tasks/tasks.h"
+#include "core/placement/fit/retained.h"
 
 #include <assert.h>
 
@@ -224,13 +225,32 @@ static bool grows_in_place(const struct sched *s, const struct hold *h)
     return placement_same_preferences(before->config->api, h->config->api);
 }
 
+/* The next run of a cron job stays where the last one was killed for it. Plans count on the other agents' room. */
+static bool continues_cron_run(const struct hold *h)
+{
+    const struct task *before = h->predecessor;
+    if (h->state != HOLD_COMMITTED || !before || before->config != h->config) return false;
+    return task_was_stopped_for(before, API_STOP_CAUSE_CRON);
+}
+
+/* NULL: the instance prefers no agent. */
+static const struct hold *preferred_hold(struct sched *s, const struct hold *h)
+{
+    /* In a rollback each instance returns to its own place, since those of its siblings may have other sizes. */
+    const struct hold *retained = retained_place(s, h->config, h->instance);
+    if (retained) return retained;
+
+    return h->has_affinity || h->is_target || grows_in_place(s, h) || continues_cron_run(h) ? h : NULL;
+}
+
 /* The agent on which the group has preempted, that an updated instance prefers, or to which an instance moves. */
 static struct choice choose_held_agent(struct assignment *as)
 {
     const struct group *g = as->group;
     const struct hold *h = g->preemption ? g->preemption : g->holds;
     if (!h || h->task->booking) return (struct choice){ 0 };
-    if (!g->preemption && !h->has_affinity && !h->is_target && !grows_in_place(as->s, h)) return (struct choice){ 0 };
+    if (!g->preemption) h = preferred_hold(as->s, h);
+    if (!h) return (struct choice){ 0 };
     struct held_offer *o = hold_agent(as->s, h).offer;
     if (!o || o->rank == OFFER_RESTING) return (struct choice){ 0 };
 

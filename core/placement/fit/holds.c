@@ -16,7 +16,6 @@
 enum {
     HEAD_START_MS = 30 * 1000, /* of a claim: recency_ms() */
     PROSPECT_LOOKS = 150,      /* after which a wait judges no further prospect on an agent */
-    RETURN_MS = 15 * 1000,     /* for which all places on an agent are kept after its return */
 };
 
 /* ---------------- hosts ---------------- */
@@ -290,6 +289,12 @@ bool hold_is_covered(const struct sched *s, const struct hold *h, struct str age
     return true;
 }
 
+bool hold_host_has_returned(const struct sched *s, const struct hold *h)
+{
+    enum { RETURN_MS = 15 * 1000 };
+    return roster_has_joined_within(s, h->host->by_name.key, RETURN_MS);
+}
+
 bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks)
 {
     if (config_launch_problem(s, h->config, &s->step.scratch)) return false;
@@ -303,7 +308,7 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     q.may_preempt = s->config.enable_preemptor && !h->request.preemptible;
 
     /* An agent that has just returned may still be killing the lost tasks, whose room then seems to be missing. */
-    if (h->follows_host && roster_has_joined_within(s, h->host->by_name.key, RETURN_MS)) needs_room = false;
+    if (h->follows_host && hold_host_has_returned(s, h)) needs_room = false;
 
     /* The resources and ports of the predecessor may still be on their way back. */
     if (!needs_room && hold_is_covered(s, h, agent.id)) q.request = &nothing;
@@ -320,6 +325,11 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
 
     if (a.port.port && task_has_fixed_port(h->predecessor, h->config)) return true;
     return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
+}
+
+static bool is_on_old_host(const struct hold *h)
+{
+    return h->predecessor && str_eq(h->predecessor->slave_host, h->host->by_name.key);
 }
 
 /* Whether the instance wants more than the place that it had. */
@@ -352,6 +362,7 @@ static bool comes_before(const struct hold *a, const struct hold *b)
     if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
 
     /* Instances that have run there keep their places. */
+    if (is_on_old_host(a) != is_on_old_host(b)) return is_on_old_host(a);
     if (!a->predecessor != !b->predecessor) return !b->predecessor;
     if ((a->state == HOLD_LAPSED) != (b->state == HOLD_LAPSED)) return b->state == HOLD_LAPSED;
     if (has_grown(a) != has_grown(b)) return has_grown(b);
@@ -435,9 +446,24 @@ static bool precedes_wait(const struct sched *s, const struct hold *h, const str
     return q->group && q->group->turn.arrival < h->wait->turn.arrival;
 }
 
-static bool is_on_old_host(const struct hold *h)
+/* When the task was told to stop, on the wall clock; 0: it was not. */
+static int64_t stopped_ms(const struct task *t)
 {
-    return h->predecessor && str_eq(h->predecessor->slave_host, h->host->by_name.key);
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (status_in(t->events[i].status, TASKS_STOPPING)) return t->events[i].timestamp_ms;
+    return 0;
+}
+
+/* Whether the room of the promise was found beside the place, which was already without its task then. */
+static bool was_promised_despite(const struct hold *promise, const struct hold *place)
+{
+    if (promise->state != HOLD_COMMITTED || !status_in(place->predecessor->status, TASKS_TERMINAL)) return false;
+    if (!promise->was_found && !task_was_stopped_for(promise->predecessor, API_STOP_CAUSE_TRANSFER)) return false;
+
+    /* A new leader cannot tell whether the stop has waited for room, so it assumes that only of an old place. */
+    int64_t lost_ms = task_last_event_ms(place->predecessor);
+    if (!place->is_claim && lost_ms + HEAD_START_MS < task_last_event_ms(promise->predecessor)) return true;
+    return !promise->inherited_ms && place->state == HOLD_PLACE && lost_ms < stopped_ms(promise->predecessor);
 }
 
 /* Whether the first hold is that of an instance that returns to its place, and the second that of a newcomer which
@@ -448,13 +474,16 @@ static bool returns_before(const struct hold *place, const struct hold *other)
     bool is_newcomer = other->wait || other->state == HOLD_RETAINED;
     if (other->state == HOLD_COMMITTED)
         is_newcomer = other->predecessor && (!is_on_old_host(other) || has_grown(other));
+
+    /* Beside an instance that was stopped on purpose, so is a launch that was lost. */
+    if (other->state == HOLD_COMMITTED && place->was_found && place->state == HOLD_COMMITTED && other->predecessor)
+        is_newcomer |= !stopped_ms(other->predecessor);
+
     bool is_place = place->state == HOLD_PLACE || (place->state == HOLD_COMMITTED && other->state == HOLD_COMMITTED);
     if (!is_newcomer || !is_place || !is_on_old_host(place) || has_grown(place)) return false;
 
-    /* A place that was lost long before the stop has no right to the room that the stop frees. */
-    if (other->was_found && !place->is_claim &&
-        recency_ms(place) + HEAD_START_MS < task_last_event_ms(other->predecessor))
-        return false;
+    /* A place that was lost before the stop has no right to the room that the stop frees. */
+    if (was_promised_despite(other, place)) return false;
 
     /* Its task may well be running, and the offer be that of the wait's victims. After a failover it may well not. */
     if (place->doubt_until_ms && !other->inherited_ms) return false;
@@ -608,7 +637,9 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
 /* In a group, too, a newcomer leaves an instance its place. That one would otherwise take the place of a third. */
 static bool is_used_before(const struct hold *a, const struct hold *b)
 {
-    if (!a->task || !b->task) return comes_before(a, b);
+    /* A pending task keeps the rights of its place while its wait holds the same room. */
+    bool are_of_pending_tasks = (a->task || b->task) && (a->task || a->wait) && (b->task || b->wait);
+    if (!are_of_pending_tasks) return comes_before(a, b);
     return returns_before(a, b) || (comes_before(a, b) && !returns_before(b, a));
 }
 
@@ -627,6 +658,27 @@ static bool has_run_on_host(const struct hold *h)
     return is_on_old_host(h) && h->predecessor->config == h->config;
 }
 
+static bool is_for_drained_task(const struct hold *h)
+{
+    if (h->wait) return h->wait->request.is_drain && hold_states[h->state].keeps != KEEPS_NOTHING;
+    return hold_is_promise(h) && h->predecessor && task_was_stopped_for(h->predecessor, API_STOP_CAUSE_DRAIN);
+}
+
+/* Marks the planned places whose tasks hold that room already, so that it counts once. */
+static void mark_taken_places(const struct sched *s, struct hold *first, const struct fit_question *q,
+                              struct fit_answer *a, const struct hold *own)
+{
+    for (struct hold *h = first; h; h = h->next) h->is_taken = false;
+    for (const struct hold *h = first; h; h = h->next) {
+        if (!is_for_drained_task(h) || is_own(h, q) || !binds(s, h, q, &a->agent, own)) continue;
+        struct hold *place = first;
+        while (place && (place->state != HOLD_PLANNED || place->is_taken || place->config != h->config))
+            place = place->next;
+        if (place) place->is_taken = true;
+        a->looks++;
+    }
+}
+
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum)
 {
     struct held_host *host = find_host(s, a->agent.host->host);
@@ -635,8 +687,9 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     const struct hold *own = holds_own(host->holds, q, &a->agent);
     sum->has_seen_ports = own && (own->has_seen_ports || has_run_on_host(own));
     bool sees_plans = planned_any(s) && respects_plans(s, host->holds, q, &a->agent, own);
+    if (sees_plans) mark_taken_places(s, host->holds, q, a, own);
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
-        if (h->state == HOLD_PLANNED && !sees_plans) continue;
+        if (h->state == HOLD_PLANNED && (!sees_plans || h->is_taken)) continue;
         if (hold_states[h->state].keeps == KEEPS_NOTHING || is_own(h, q) || !hold_is_on(h, &a->agent)) continue;
         if (q->wait && h->wait && is_of_job(h, q)) sum->sibling = h;
         if (!binds(s, h, q, &a->agent, own)) {

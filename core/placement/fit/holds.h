@@ -38,6 +38,7 @@ struct hold {
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool was_found;              /* by a search, so the instance was stopped only because the room was there */
     bool is_target;              /* the instance was stopped in order to move it there */
+    bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first ends a preemption, affinity or wait */
@@ -55,6 +56,8 @@ static inline bool hold_is_promise(const struct hold *h)
 /* The hold of an instance that is between two tasks; NULL: it has none. */
 struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance);
 struct fit_agent hold_agent(const struct sched *s, const struct hold *h);
+/* Whether its agent has just returned, and so may still be killing lost tasks, whose room no offer has. */
+bool hold_host_has_returned(const struct sched *s, const struct hold *h);
 /* store_intern_config(), but much cheaper if the hold, which may be NULL, is for that config. */
 struct config *hold_intern_config(struct sched *s, const struct hold *h, const struct api_task_config *api);
 

@@ -23,6 +23,11 @@ bool planned_any(const struct sched *s)
     return s->placement->planned.first != NULL;
 }
 
+bool planned_has_places(const struct sched *s, struct str job)
+{
+    return planned_any(s) && map_find(&s->placement->planned, job);
+}
+
 static void free_place(struct sched *s, struct planned_place *p)
 {
     hold_free(s, p->hold);

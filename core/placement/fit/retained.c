@@ -26,6 +26,14 @@ static struct hold *find_hold(const struct retention *r, int32_t instance)
     return (struct hold *)map_find(&r->holds, (struct str){ (const char *)&instance, sizeof(instance) });
 }
 
+const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance)
+{
+    const struct job *j = s->placement->n_retained ? store_job(s->store, config->api->job) : NULL;
+    const struct retention *r = j ? (struct retention *)map_find(&s->placement->retentions, j->text) : NULL;
+    const struct hold *h = r ? find_hold(r, instance) : NULL;
+    return h && h->config == config ? h : NULL;
+}
+
 static void drop_hold(struct sched *s, struct retention *r, struct hold *h)
 {
     s->placement->n_retained--;

@@ -14,6 +14,8 @@ void retained_end(struct sched *s, struct str job);
 
 /* ---- for core/placement ---- */
 
+/* What is kept for the instance to return to this config; NULL: nothing. */
+const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance);
 void retained_on_task_changed(struct sched *s, const struct task_changed *c);
 /* Its maintenance mode has changed. */
 void retained_on_host_changed(struct sched *s, struct str host);

@@ -13,6 +13,7 @@ enum {
     QUIET_MS = 15 * 1000,           /* after which it gives up sooner, if nothing is happening in its job */
     UNKNOWN_MS = 6000,              /* after which a wait goes by what it has seen so far */
     RETRY_MS = 1000,                /* while offers are on their way, or the victims cannot be stopped yet */
+    MAX_CHANGES = 50,               /* of the state of a hold within that time */
     SILENT_OBSTACLE_MS = 10 * 1000, /* between looks at an obstacle that ends without an event */
 };
 
@@ -246,10 +247,27 @@ static bool is_final_answer(const struct sched *s, const struct room_wait *w, co
     return has_seen_all && best->verdict != FIT_UNKNOWN && !revive_has_declined(s, &w->need);
 }
 
+static void count_change(const struct sched *s, struct room_wait *w)
+{
+    if (s->mono_ms >= w->changes_until_ms) {
+        w->changes_until_ms = s->mono_ms + RETRY_MS;
+        w->n_changes = 0;
+    }
+    w->n_changes++;
+}
+
+bool room_wait_pauses(struct sched *s, struct room_wait *w)
+{
+    if (w->n_changes < MAX_CHANGES || s->mono_ms >= w->changes_until_ms) return false;
+    sched_timer_set(s, &w->timer, TIMER_NEEDS_FRAMEWORK, w->changes_until_ms - s->mono_ms, on_timer);
+    return true;
+}
+
 void room_wait_take_turn(struct sched *s, struct room_wait *w)
 {
     assert(w->status != ROOM_READY);
     uint32_t looks_before = s->step.sla_looks;
+    enum hold_state state_before = w->hold->state;
     struct fit_question q = question_of(s, &w->request, w);
     struct fit_answer best;
     offer_need_init(&w->need, q.request, q.config->api);
@@ -273,6 +291,8 @@ void room_wait_take_turn(struct sched *s, struct room_wait *w)
         if (delay_ms) sched_timer_set(s, &w->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
         wakeups_end_turn(s, w, has_seen_all, s->step.sla_looks - looks_before);
     }
+
+    if (w->hold->state != state_before) count_change(s, w);
 
     /* An obstacle stands until something else is known. */
     bool is_known = status != ROOM_UNKNOWN && !(status == ROOM_COMING && best.needs_offer);
@@ -338,7 +358,7 @@ enum room_status room_wait_ask(struct sched *s, struct room_wait *w, const struc
     count_blocked(s, w, 1);
 
     if (!is_new && w->status != ROOM_READY) {
-        if (w->preemption == PREEMPTION_DUE) w->preemption = PREEMPTION_CONFIRMED;
+        if (w->preemption == PREEMPTION_DUE && !request->only_collects) w->preemption = PREEMPTION_CONFIRMED;
         if (has_changed || w->preemption == PREEMPTION_CONFIRMED) wakeups_search_again(s, w);
         return w->status;
     }

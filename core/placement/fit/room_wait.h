@@ -22,6 +22,7 @@ struct room_request {
     struct config *config; /* of the successor */
     int32_t instance;
     bool is_drain;
+    bool only_collects; /* the instance would not be stopped yet, so nothing is preempted for it */
     /* If the successor is a pending task already, which does its own preempting: its group's turn.arrival. Otherwise
      * 0. */
     uint64_t pending_since;
@@ -51,6 +52,8 @@ struct room_wait {
     struct offer_need need;
     struct fit_search search;
     uint64_t searching, searched; /* wakeups.version when the present search began, and the last complete one */
+    int32_t n_changes;            /* of the hold in the present period */
+    int64_t changes_until_ms;     /* the end of that period, on the monotonic clock */
     struct sched_timer timer;     /* for what time alone changes, such as the right to preempt */
     struct room_wait *prev, *next;
 };
@@ -71,6 +74,9 @@ void room_take_if_any(struct sched *s, const struct room_request *request);
 /* ---- for core/placement ---- */
 
 void room_wait_take_turn(struct sched *s, struct room_wait *w);
+/* Whether its next turn must wait, for which it sets a timer. Each change of a hold wakes the waits of its host, so
+ * waits that contradict each other could otherwise keep all pending tasks from their turns. */
+bool room_wait_pauses(struct sched *s, struct room_wait *w);
 /* A task has terminated on the host of its hold. */
 void room_wait_on_freed(struct sched *s, struct room_wait *w);
 

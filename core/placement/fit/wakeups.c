@@ -49,7 +49,7 @@ static int64_t debt(struct sched *s)
 
 void wakeups_wake(struct sched *s, struct room_wait *w)
 {
-    if (w->status == ROOM_READY || timer_is_set(&w->turn.ready)) return;
+    if (w->status == ROOM_READY || timer_is_set(&w->turn.ready) || room_wait_pauses(s, w)) return;
     turns_begin(s, &w->turn);
     pending_start_round(s, 0);
 }

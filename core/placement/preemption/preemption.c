@@ -409,6 +409,10 @@ int64_t preemption_for_wait(struct sched *s, const struct fit_question *q, struc
     if (due_ms < first_ms) due_ms = first_ms;
     if (due_ms > s->mono_ms) return due_ms - s->mono_ms;
     if (holds_have_doubts(s, agent.host->host)) return -1; /* as in defer_if_in_doubt() */
+
+    /* The room of its last victims may still be on its way. */
+    int64_t freed_ms = holds_unoffered_since(s, agent.host->host);
+    if (q->wait->has_preempted && freed_ms && s->mono_ms - freed_ms < c->max_offer_wait) return -1;
     if (is_dry) return 0;
 
     struct str job = job_key_text(q->config->api->job, &s->step.scratch);

@@ -13,6 +13,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/thrift/job_key.h"
+#include "core/placement/fit/planned.h"
 
 #include <assert.h>
 
@@ -73,6 +74,9 @@ static bool exceeds_budget(struct sched *s, const struct victims *all, const str
 {
     if (!s->placement->budget || t->status == API_SCHEDULE_STATUS_PREEMPTING) return false;
     int64_t left = s->placement->budget(s, t);
+
+    /* A drain needs a part of the budget. */
+    if (planned_has_places(s, store_job_of(t)->text)) left--;
     for (uint32_t i = 0; i < all->n && left > 0 && left <= all->n; i++)
         left -= task_runs_healthy(all->v[i].task) && store_job_of(all->v[i].task) == store_job_of(t);
     return left <= 0;

@@ -300,6 +300,11 @@ void copy_launch_on(struct sched *s, struct operation *op, struct held_offer *o,
     launch(s, op, o, ARENA_NEW(&s->step.update->arena, struct volume_operation), task, &v, NULL);
 }
 
+void copy_on_task_gone(struct sched *s, struct str host)
+{
+    holds_wake(s, host, HOST_FREED);
+}
+
 void placement_follow_volume(struct sched *s, const struct api_job_key *job, int32_t instance)
 {
     const struct job *j = store_job(s->store, job);

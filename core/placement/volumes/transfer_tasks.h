@@ -41,6 +41,8 @@ const char *copy_host_obstacle(struct sched *s, const struct api_persistent_volu
                                const struct api_task_config *config);
 /* Whether an offer of the volume's agent is held. Mesos takes that back as soon as the agent disconnects. */
 bool copy_agent_is_offered(const struct sched *s, const struct api_persistent_volume *v);
+/* The room of a task of a transfer is about to be offered, so it does not count as missing. */
+void copy_on_task_gone(struct sched *s, struct str host);
 
 /* Whether the successor of the task could start on the agent of this spare. */
 bool spare_has_room(struct sched *s, const struct api_persistent_volume *v, const struct task *t, struct buf *why);
