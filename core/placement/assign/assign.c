@@ -240,7 +240,11 @@ static const struct hold *preferred_hold(struct sched *s, const struct hold *h)
     const struct hold *retained = retained_place(s, h->config, h->instance);
     if (retained) return retained;
 
-    return h->has_affinity || h->is_target || grows_in_place(s, h) || continues_cron_run(h) ? h : NULL;
+    /* Waiting jobs would take the place that it leaves, and it might take what is kept for a sibling's rollback. */
+    if (s->placement->pending.lists[GROUP_WAITING] && retained_for_siblings(s, h->config, h->instance)) return h;
+
+    if (h->has_affinity || h->is_target || h->was_cleared) return h;
+    return grows_in_place(s, h) || continues_cron_run(h) ? h : NULL;
 }
 
 /* The agent on which the group has preempted, that an updated instance prefers, or to which an instance moves. */

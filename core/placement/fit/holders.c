@@ -34,7 +34,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
-    h->has_affinity = h->is_target = false;
+    h->has_affinity = h->is_target = h->was_cleared = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
     h->inherited_ms = 0;

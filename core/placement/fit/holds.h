@@ -37,6 +37,7 @@ struct hold {
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool was_found;              /* by a search, so the instance was stopped only because the room was there */
+    bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
     bool is_target;              /* the instance was stopped in order to move it there */
     bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */
     bool has_affinity;           /* the task prefers this agent */

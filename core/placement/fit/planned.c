@@ -1,6 +1,7 @@
 #include "core/placement/fit/planned.h"
 
 #include "core/placement/placement_impl.h"
+#include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -88,6 +89,16 @@ void planned_add(struct sched *s, struct planned_places *all, const struct task 
     DL_APPEND(all->first, p);
     DL_APPEND2(job->places, p, prev_of_job, next_of_job);
     restart_expiry(s, all);
+}
+
+void planned_on_task_gone(struct sched *s, const struct task *t)
+{
+    const struct job *j = planned_any(s) ? store_job(s->store, task_job(t)) : NULL;
+    if (!j || t->is_extra || store_job_instance(j, t->instance_id) || task_planned_stop(t)) return;
+
+    const struct planned_job *planned = (const struct planned_job *)map_find(&s->placement->planned, j->text);
+    const struct api_host_attributes *host = store_host(s->store, t->slave_host);
+    if (planned && host && !host_is_in_service(host)) free_place(s, planned->places);
 }
 
 /* For how many of the job's limit constraints a task on the host counts as one in the place. */

@@ -26,10 +26,22 @@ static struct hold *find_hold(const struct retention *r, int32_t instance)
     return (struct hold *)map_find(&r->holds, (struct str){ (const char *)&instance, sizeof(instance) });
 }
 
-const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance)
+/* NULL: nothing is retained for the job. */
+static const struct retention *retention_of(const struct sched *s, const struct config *config)
 {
     const struct job *j = s->placement->n_retained ? store_job(s->store, config->api->job) : NULL;
-    const struct retention *r = j ? (struct retention *)map_find(&s->placement->retentions, j->text) : NULL;
+    return j ? (struct retention *)map_find(&s->placement->retentions, j->text) : NULL;
+}
+
+bool retained_for_siblings(const struct sched *s, const struct config *config, int32_t instance)
+{
+    const struct retention *r = retention_of(s, config);
+    return r && map_count(&r->holds) > (find_hold(r, instance) ? 1U : 0U);
+}
+
+const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance)
+{
+    const struct retention *r = retention_of(s, config);
     const struct hold *h = r ? find_hold(r, instance) : NULL;
     return h && h->config == config ? h : NULL;
 }

@@ -16,6 +16,7 @@ void retained_end(struct sched *s, struct str job);
 
 /* What is kept for the instance to return to this config; NULL: nothing. */
 const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance);
+bool retained_for_siblings(const struct sched *s, const struct config *config, int32_t instance);
 void retained_on_task_changed(struct sched *s, const struct task_changed *c);
 /* Its maintenance mode has changed. */
 void retained_on_host_changed(struct sched *s, struct str host);

@@ -382,7 +382,9 @@ void room_wait_commit(struct sched *s, struct room_wait *w)
     hold_enter(h, HOLD_COMMITTED);
     struct fit_answer room = { .verdict = FIT_YES, .agent = hold_agent(s, h), .port.is_unseen = !h->has_seen_ports };
     hold_take(s, h->config, h->instance, &room);
-    hold_of(s, h->config->api->job, h->instance)->is_target = w->request.target.p != NULL;
+    struct hold *promise = hold_of(s, h->config->api->job, h->instance);
+    promise->is_target = w->request.target.p != NULL;
+    promise->was_cleared = w->has_preempted;
     room_wait_end(s, w);
 }
 
