@@ -200,6 +200,16 @@ static bool is_chosen(const struct task *t, void *victims)
     return false;
 }
 
+/* The planned places of others keep what is free, but no victim goes for them: their tasks may never come. */
+static void forgive_planned_places(struct sched *s, struct fit_question q, struct victims *all)
+{
+    struct fit_answer a;
+    q.ignores_plans = true;
+    (void)fit_on_agent(s, &q, all->agent, &a);
+    for (int k = 0; k < RES_KINDS; k++)
+        if (all->spare[k] < 0) all->spare[k] = a.spare[k] < 0 ? a.spare[k] : 0;
+}
+
 bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent agent, struct victims *all)
 {
     *all = (struct victims){ .agent = agent };
@@ -212,6 +222,7 @@ bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent
     if (fit_on_agent(s, &q, agent, &a) == FIT_YES || !fit_is_shortage(&a)) return false;
 
     memcpy(all->spare, a.spare, sizeof(all->spare));
+    if (planned_any(s)) forgive_planned_places(s, q, all);
     list_victims(s, &q, all);
     struct balance b = without_victims(all, q.request);
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {

@@ -265,7 +265,11 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
                                .instance = arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance),
                                .cluster = s->config.cluster_name,
                                .is_copy = true };
-    launch(s, op, o, creation, task, v, instance_runs_on(s, w, o) ? NULL : w->config);
+
+    /* The receiver keeps room for the instance, unless that has its room there and may need it during the copy. */
+    const struct hold *h = hold_of(s, v->job, v->instance);
+    bool has_room = instance_runs_on(s, w, o) || (h && hold_is_promise(h) && str_eq(h->agent_id, o->offer.agent_id));
+    launch(s, op, o, creation, task, v, has_room ? NULL : w->config);
 }
 
 const char *copy_launch_sender(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
