@@ -17,6 +17,7 @@
 enum {
     PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
     EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
+    REMOVAL_MS = 10 * 1000, /* for a task of the job to begin giving way */
     PROMISE_MS = 30 * 1000, /* after the end of a stopped task, within which a new hold is still a promise */
 };
 #define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
@@ -34,7 +35,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
-    h->has_affinity = h->is_target = h->was_cleared = false;
+    h->has_affinity = h->is_target = h->was_cleared = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
     h->inherited_ms = 0;
@@ -478,6 +479,9 @@ void hold_check(struct sched *s, struct hold *h)
     /* The room may only seem to be missing: tasks in doubt count twice, and that of a transfer is about to end. */
     if (fit_is_withheld(&a) && holds_have_doubts(s, agent.host->host)) return;
     if (hold_lent_to_transfer(s, h, RES_CPUS)) return;
+
+    /* The task that must give way is told so only now that this one is pending. */
+    if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;
 
     /* A late offer is no reason to preempt a second time. */
     bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;

@@ -362,10 +362,10 @@ static bool comes_before(const struct hold *a, const struct hold *b)
     if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
 
     /* Instances that have run there keep their places. */
-    if (is_on_old_host(a) != is_on_old_host(b)) return is_on_old_host(a);
     if (!a->predecessor != !b->predecessor) return !b->predecessor;
     if ((a->state == HOLD_LAPSED) != (b->state == HOLD_LAPSED)) return b->state == HOLD_LAPSED;
     if (has_grown(a) != has_grown(b)) return has_grown(b);
+    if (is_on_old_host(a) != is_on_old_host(b)) return is_on_old_host(a);
     if (recency_ms(a) != recency_ms(b)) return recency_ms(a) > recency_ms(b);
     return a->seq < b->seq;
 }
@@ -504,8 +504,9 @@ static bool is_planned_anew(const struct sched *s, const struct hold *h, const s
 static bool respects_plans(const struct sched *s, const struct hold *first, const struct fit_question *q,
                            const struct fit_agent *agent, const struct hold *own)
 {
-    /* Only tasks that are moved on purpose do. */
-    if (q->ignores_plans || (!q->target.p && !is_for_drain(s, q))) return false;
+    /* Only tasks that are moved on purpose do, and a cron run that would replace one that is running. */
+    bool replaces_run = q->wait && !q->wait->request.pending_since && !q->config->api->is_service;
+    if (q->ignores_plans || (!q->target.p && !replaces_run && !is_for_drain(s, q))) return false;
     if (plans_drain(q)) return true;
     if (own && hold_is_promise(own)) return false;
 

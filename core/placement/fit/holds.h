@@ -38,6 +38,7 @@ struct hold {
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool was_found;              /* by a search, so the instance was stopped only because the room was there */
     bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
+    bool needs_removal;          /* of a task of its job: hold_make_room() */
     bool is_target;              /* the instance was stopped in order to move it there */
     bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */
     bool has_affinity;           /* the task prefers this agent */

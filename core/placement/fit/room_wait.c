@@ -385,6 +385,7 @@ void room_wait_commit(struct sched *s, struct room_wait *w)
     struct hold *promise = hold_of(s, h->config->api->job, h->instance);
     promise->is_target = w->request.target.p != NULL;
     promise->was_cleared = w->has_preempted;
+    promise->needs_removal = w->needs_removals;
     room_wait_end(s, w);
 }
 
