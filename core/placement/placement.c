@@ -105,19 +105,12 @@ static void on_event(struct sched *s, const struct sched_event *ev)
  * ones, which must not overtake production. One with a hold takes only what is kept for it anyway. */
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
-    /* A drain goes first. It resumes only when all offers are in, and would have to preempt again for its room. */
-    enum { DRAIN_RESUMES_MS = 5000 };
-    int64_t earliest = store_table_size(s->store, STORE_MAINTENANCE) ? s->config.max_offer_wait + DRAIN_RESUMES_MS : 0;
-    const struct task *before = earliest && !fit_offers_are_in(s) ? store_task(s->store, t->ancestor_id) : NULL;
-    if (before && task_was_stopped_for(before, API_STOP_CAUSE_PREEMPTION)) return earliest;
-
     if (!replayed || hold_of(s, task_job(t), t->instance_id)) return s->config.first_schedule_delay;
     struct request request;
     request_init(&request, t->config->api, &s->config);
     int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
     if (window <= 0) return 0;
-    if (earliest >= window) return window;
-    return earliest + (int64_t)rng_below(&s->rng, (uint64_t)(window - earliest));
+    return (int64_t)rng_below(&s->rng, (uint64_t)window);
 }
 
 /* Whether the task was on its way to an agent until this change. */

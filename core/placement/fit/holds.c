@@ -510,6 +510,9 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     if (plans_drain(q)) return true;
     if (own && hold_is_promise(own)) return false;
 
+    /* A wait keeps what its own victims free. */
+    if (q->wait && q->wait->has_preempted && str_eq(q->wait->hold->agent_id, agent->id)) return false;
+
     /* A task with a place there does not. If room has gone since, the places would otherwise block each other. */
     int32_t unused = 0;
     for (const struct hold *h = first; h; h = h->next) {
@@ -690,6 +693,9 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     bool sees_plans = planned_any(s) && respects_plans(s, host->holds, q, &a->agent, own);
     if (sees_plans) mark_taken_places(s, host->holds, q, a, own);
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
+        /* The plan has seen the agent's ports, which Mesos hides once other tasks have filled it. */
+        if (h->state == HOLD_PLANNED && h->config == q->config) sum->has_seen_ports = true;
+
         if (h->state == HOLD_PLANNED && (!sees_plans || h->is_taken)) continue;
         if (hold_states[h->state].keeps == KEEPS_NOTHING || is_own(h, q) || !hold_is_on(h, &a->agent)) continue;
         if (q->wait && h->wait && is_of_job(h, q)) sum->sibling = h;

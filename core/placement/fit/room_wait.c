@@ -27,9 +27,6 @@ static struct fit_question question_of(struct sched *s, const struct room_reques
     q.is_drain = r->is_drain;
     q.wait = w;
 
-    /* Pending tasks may fill a planned place again and again, so a wait clears one only once. */
-    q.ignores_plans = w && w->has_preempted;
-
     if (r->pending_since) q.may_preempt = false;
     if (r->target.p) fit_aim_at(&q, r->target);
     return q;

@@ -18,6 +18,7 @@
 #include "core/tasks/brake.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
+#include "core/placement/preemption/cleared_room.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -43,6 +44,7 @@ struct preemption {
     bool had_doubts;         /* at the last search, some tasks may have been gone already */
     int64_t registered_ms;   /* monotonic clock */
     struct found_agent *found;
+    struct map cleared; /* cleared_room.h */
     struct cache_stats found_stats;
     struct stat *runs, *unmatched;
 };
@@ -471,6 +473,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     stop(s);
+    cleared_room_release(s, &s->preemption->cleared);
     free(s->preemption);
 }
 
@@ -500,6 +503,7 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (c->from < 0) resume_preemption(s, c->task);
+    cleared_room_on_task_changed(s, &s->preemption->cleared, c);
     if (changes_victims(c)) victim_index_touch(s, c->task->slave_id, c->task->slave_host);
     if (!c->deleted || store_job_has_tasks(s->store, task_job(c->task))) return;
     struct str job = job_key_text(task_job(c->task), &s->step.scratch);
@@ -507,7 +511,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature preemption_feature = {
-    .replayed_states = ST(PREEMPTING),
+    .replayed_states = ST(PREEMPTING) | ST(PENDING),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -64,7 +64,8 @@ static bool must_give_way(struct stops *x, const struct judged_job *j)
 {
     bool has_lost_room = false;
     for (int i = 0; i < j->instances; i++) {
-        bool is_pending = j->replaced[i] && j->latest[i] == j->replaced[i] && !j->latest[i]->is_alive;
+        const struct model_process *p = j->replaced[i];
+        bool is_pending = p && j->latest[i] == p && (!p->is_alive || p->is_written_off);
         has_lost_room |= is_pending && j->lost_room[i];
     }
     if (!has_lost_room || !(j->is_updating || j->is_restarting)) return false;
