@@ -408,11 +408,19 @@ static bool is_for_extra(const struct sched *s, const struct fit_question *q)
     return is_extra(store_task(s->store, g->unbooked->id)) && is_extra(store_task(s->store, g->head->prev->id));
 }
 
+/* Whether the question is about a pending instance for which no extra stands in. */
+static bool is_missing_instance(const struct sched *s, const struct fit_question *q)
+{
+    if (!q->group || is_for_extra(s, q)) return false;
+    const struct job *j = store_job(s->store, q->config->api->job);
+    return j->n_in[API_SCHEDULE_STATUS_PENDING] > j->n_extra;
+}
+
 /* What the task needs in order to take the room. */
 static enum fit_force force_against(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
     /* An instance that is down and finds no other agent comes before one that a drain has yet to stop. */
-    if (h->state == HOLD_PLANNED) return q->group && !is_for_extra(s, q) ? TAKES_CLAIMS : TAKES_ALL;
+    if (h->state == HOLD_PLANNED) return is_missing_instance(s, q) ? TAKES_CLAIMS : TAKES_ALL;
 
     /* A rollback may never come, so it delays no drain. */
     if (h->state == HOLD_RETAINED && is_for_drain(s, q)) return TAKES_CLAIMS;
@@ -510,7 +518,8 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     if (plans_drain(q)) return true;
     if (own && hold_is_promise(own)) return false;
 
-    /* A wait keeps what its own victims free. */
+    /* A wait keeps what its own victims free, also under an earlier leader: cleared_room.h. */
+    if (own && own->wait && own->wait->request.is_drain && own->wait->request.target.p) return false;
     if (q->wait && q->wait->has_preempted && str_eq(q->wait->hold->agent_id, agent->id)) return false;
 
     /* A task with a place there does not. If room has gone since, the places would otherwise block each other. */
@@ -527,6 +536,16 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     return unused <= 0;
 }
 
+/* Whether the wait is collecting room that the drain has planned for the task, although it can preempt instead. */
+static bool collects_planned_place(const struct sched *s, const struct hold *h, const struct fit_question *q,
+                                   const struct fit_agent *agent)
+{
+    if (h->state != HOLD_COLLECTING || !h->wait->request.is_drain || !planned_any(s) || !is_for_drain(s, q))
+        return false;
+    if (!is_more_important(h->config->api, &h->request, q->config->api, q->request)) return false;
+    return !respects_plans(s, h->host->holds, q, agent, NULL);
+}
+
 /* `own` is the task's best hold on the agent, or NULL. */
 static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
                   const struct fit_agent *agent, const struct hold *own)
@@ -539,7 +558,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
 
     if (h->task && h->task->group->secrets.error.p) return false;
     if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
-    if (h->wait && precedes_wait(s, h, q)) return false;
+    if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
 
     /* Another version of the job may be the repair. */
     if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;

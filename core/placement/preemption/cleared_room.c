@@ -7,7 +7,7 @@
 
 enum {
     RECENT_MS = 60 * 1000, /* since the end of a victim */
-    KEPT_MS = 15 * 1000,
+    KEPT_MS = 30 * 1000,
     MAX_KEPT = 100,
 };
 
