@@ -408,12 +408,12 @@ static bool is_for_extra(const struct sched *s, const struct fit_question *q)
     return is_extra(store_task(s->store, g->unbooked->id)) && is_extra(store_task(s->store, g->head->prev->id));
 }
 
-/* Whether the question is about a pending instance for which no extra stands in. */
+/* Whether the question is about a pending instance that an update waits for, or that has no stand-in. */
 static bool is_missing_instance(const struct sched *s, const struct fit_question *q)
 {
     if (!q->group || is_for_extra(s, q)) return false;
     const struct job *j = store_job(s->store, q->config->api->job);
-    return j->n_in[API_SCHEDULE_STATUS_PENDING] > j->n_extra;
+    return j->active_update || j->n_in[API_SCHEDULE_STATUS_PENDING] > j->n_extra;
 }
 
 /* What the task needs in order to take the room. */
@@ -514,7 +514,7 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
 {
     /* Only tasks that are moved on purpose do, and a cron run that would replace one that is running. */
     bool replaces_run = q->wait && !q->wait->request.pending_since && !q->config->api->is_service;
-    if (q->ignores_plans || (!q->target.p && !replaces_run && !is_for_drain(s, q))) return false;
+    if (!q->target.p && !replaces_run && !is_for_drain(s, q)) return false;
     if (plans_drain(q)) return true;
     if (own && hold_is_promise(own)) return false;
 
@@ -527,7 +527,7 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     for (const struct hold *h = first; h; h = h->next) {
         if (!is_of_job(h, q) || is_own(h, q) || (h->task && h->task->booking)) continue;
         if (h->state == HOLD_PLANNED)
-            unused++;
+            unused += !config_is_larger(q->config, h->config);
         else if (hold_states[h->state].keeps != KEEPS_NOTHING)
             unused--;
     }
@@ -557,6 +557,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     if (h->wait && h->wait->request.target.p && is_for_extra(s, q)) return true;
 
     if (h->task && h->task->group->secrets.error.p) return false;
+    if (h->state == HOLD_LAPSED && h->unwanted_ms) return false;
     if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
     if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
 

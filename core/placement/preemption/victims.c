@@ -200,30 +200,10 @@ static bool is_chosen(const struct task *t, void *victims)
     return false;
 }
 
-/* The planned places of others keep what is free, but no victim goes for them: their tasks may never come. */
-static void forgive_planned_places(struct sched *s, struct fit_question q, struct victims *all)
+/* Chooses victims for what all->spare lacks. Returns whether the task fits without them. */
+static bool choose_enough(struct sched *s, struct fit_question q, struct victims *all)
 {
-    struct fit_answer a;
-    q.ignores_plans = true;
-    (void)fit_on_agent(s, &q, all->agent, &a);
-    for (int k = 0; k < RES_KINDS; k++)
-        if (all->spare[k] < 0) all->spare[k] = a.spare[k] < 0 ? a.spare[k] : 0;
-}
-
-bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent agent, struct victims *all)
-{
-    *all = (struct victims){ .agent = agent };
-
-    /* What the step in progress launches cannot be killed yet. */
-    if (!agent.host || (agent.offer && agent.offer->n_launches) || !preemption_may_use(s, agent)) return false;
-
-    struct fit_answer a;
-    q.may_preempt = false;
-    if (fit_on_agent(s, &q, agent, &a) == FIT_YES || !fit_is_shortage(&a)) return false;
-
-    memcpy(all->spare, a.spare, sizeof(all->spare));
-    if (planned_any(s)) forgive_planned_places(s, q, all);
-    list_victims(s, &q, all);
+    all->n_chosen = 0;
     struct balance b = without_victims(all, q.request);
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
         b = with(s, b, &all->v[i], q.request, 1);
@@ -240,7 +220,33 @@ bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent
     q.leaves = is_chosen;
     q.has_victims = true;
     q.arg = all;
-    if (fit_on_agent(s, &q, agent, &a) != FIT_YES || a.port.is_unseen) return false;
+    struct fit_answer a;
+    return fit_on_agent(s, &q, all->agent, &a) == FIT_YES && !a.port.is_unseen;
+}
+
+bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent agent, struct victims *all)
+{
+    *all = (struct victims){ .agent = agent };
+
+    /* What the step in progress launches cannot be killed yet. */
+    if (!agent.host || (agent.offer && agent.offer->n_launches) || !preemption_may_use(s, agent)) return false;
+
+    struct fit_answer a;
+    q.may_preempt = false;
+    if (fit_on_agent(s, &q, agent, &a) == FIT_YES || !fit_is_shortage(&a)) return false;
+
+    list_victims(s, &q, all);
+
+    /* Holds that lack room themselves get no victims from this task, unless it could not start otherwise. */
+    bool has_deficit = false;
+    for (int k = 0; k < RES_KINDS; k++) {
+        has_deficit |= a.spare[k] < 0;
+        all->spare[k] = a.spare[k] < 0 ? 0 : a.spare[k];
+    }
+    if (!choose_enough(s, q, all)) {
+        memcpy(all->spare, a.spare, sizeof(all->spare));
+        if (!has_deficit || !choose_enough(s, q, all)) return false;
+    }
 
     for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
     bool leaves =
