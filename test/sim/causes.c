@@ -77,33 +77,46 @@ static void rare_coincidences_break_no_rule(void **state)
 {
     (void)state;
     static const uint64_t seeds[] = {
-        7301305, /* a secret goes while a restart is delayed */
-        7300033, /* a pending per-agent instance catches up beside a running one */
-        7300638, /* a new leader plans an update with surge */
-        8410069, /* a rollback fails while an instance that waits at the gate may still recover */
-        8410488, /* the launch of a restarted instance is lost during an update */
-        8400563, /* an instance is deferred for room just when its secret returns */
-        7300257, /* a power cut follows a drain that has found no room */
-        7300359, /* an instance grows while its launch is lost with the leader */
-        7300544, /* a lost instance is pending behind an extra */
-        7300062, /* the leader fails after a drain has preempted */
-        8120040, /* an instance takes its place back beside a task in doubt */
-        8110449, /* an instance grows where another one ran long ago */
-        9200005, /* a drain takes the room on which the plan of a surge has counted */
-        9200106, /* the agent of a stopping instance dies, and the extra has the only place */
-        9200528, /* an update is aborted while an instance counts on the place of its extra */
-        9200177, /* a drained task has lost its room, and a neighbor is replaced in place */
-        8120599, /* the leader fails after a cron run has preempted */
-        8400721, /* an instance that has lost its place is exported */
-        8410519, /* a version that fits nowhere is forced, and rolled back */
-        8420158, /* a drain has planned places that need a preemption */
-        9301151, /* an update begins while a stopped instance waits for its room */
+        7301305,  /* a secret goes while a restart is delayed */
+        7300033,  /* a pending per-agent instance catches up beside a running one */
+        7300638,  /* a new leader plans an update with surge */
+        8410069,  /* a rollback fails while an instance that waits at the gate may still recover */
+        8410488,  /* the launch of a restarted instance is lost during an update */
+        8400563,  /* an instance is deferred for room just when its secret returns */
+        7300257,  /* a power cut follows a drain that has found no room */
+        7300359,  /* an instance grows while its launch is lost with the leader */
+        7300544,  /* a lost instance is pending behind an extra */
+        7300062,  /* the leader fails after a drain has preempted */
+        8120040,  /* an instance takes its place back beside a task in doubt */
+        8110449,  /* an instance grows where another one ran long ago */
+        9200005,  /* a drain takes the room on which the plan of a surge has counted */
+        9200106,  /* the agent of a stopping instance dies, and the extra has the only place */
+        9200528,  /* an update is aborted while an instance counts on the place of its extra */
+        9200177,  /* a drained task has lost its room, and a neighbor is replaced in place */
+        8120599,  /* the leader fails after a cron run has preempted */
+        8400721,  /* an instance that has lost its place is exported */
+        8410519,  /* a version that fits nowhere is forced, and rolled back */
+        8420158,  /* a drain has planned places that need a preemption */
+        9301151,  /* an update begins while a stopped instance waits for its room */
+        9200692,  /* a drained instance is adrift on an agent that has rebooted */
+        9200472,  /* a cron run could move into the room of a planned update */
+        9200929,  /* the agent of an updated instance returns with lost tasks */
+        8430060,  /* an export of a stopped instance fails during an update */
+        9300604,  /* a deferred instance could preempt, but its turn never comes */
+        9301174,  /* a rollback fails while an unhealthy instance lacks room */
+        11000397, /* the port of a victim's agent is not offered yet */
+        11000647, /* a volume moves to an agent with an old claim */
+        11001304, /* a wait is ready in its turn, and not when it is asked */
+        11001853, /* a planned place and the wait of its task are on one agent */
+        12000053, /* an import begins while its instance restarts */
+        12001007, /* an extra gives way late, after a failover */
+        12003383, /* a larger cron run is due during a drain */
+        12006187, /* the leader fails after a drain's victims have terminated */
+        12006208, /* a drain fills the agent that it has planned for a fixed port */
+        13000704, /* a drained task that can preempt collects an extra's place */
+        13002938, /* a drain moves two sizes of one job */
     };
-    for (size_t i = 0; i < sizeof(seeds) / sizeof(*seeds); i++) {
-        char why[256] = "";
-        run_seed(seeds[i], why, &(struct totals){ 0 });
-        if (why[0]) fail_msg("seed %llu: %s", (unsigned long long)seeds[i], why);
-    }
+    seeds_run_list(run_seed, &(struct totals){ 0 }, seeds, sizeof(seeds) / sizeof(*seeds));
 }
 
 /* ---------------- scenarios ---------------- */

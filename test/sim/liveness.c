@@ -671,11 +671,25 @@ static void changes_complete_among_competitors(void **state)
     assert_true(totals.steps > 0 || seeds == 1);
 }
 
+static void rare_coincidences_stall_nothing(void **state)
+{
+    (void)state;
+    static const uint64_t seeds[] = {
+        9100765,  /* a rollback restores instances of different sizes */
+        11000997, /* a drain moves a deferred instance */
+        11005799, /* a batch task finishes before its drain moves it */
+        11005845, /* a successor fits into what is kept for a sibling */
+    };
+    seeds_run_list(run_seed, NULL, seeds, sizeof(seeds) / sizeof(*seeds));
+}
+
 int main(int argc, char **argv)
 {
     (void)argc;
     seeds_init(argv[0]);
     model_trace_scheduler();
-    const struct CMUnitTest tests[] = { cmocka_unit_test(changes_complete_among_competitors) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(changes_complete_among_competitors),
+                                        cmocka_unit_test(rare_coincidences_stall_nothing) };
+    if (getenv("SEED")) cmocka_set_test_filter(tests[0].name);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -557,7 +557,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     if (h->wait && h->wait->request.target.p && is_for_extra(s, q)) return true;
 
     if (h->task && h->task->group->secrets.error.p) return false;
-    if (h->state == HOLD_LAPSED && h->unwanted_ms) return false;
+
     if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
     if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
 

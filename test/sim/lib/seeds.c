@@ -120,3 +120,13 @@ uint64_t seeds_run(void (*run)(uint64_t seed, char why[256], void *arg), void *a
     is_tallying = false;
     return n;
 }
+
+void seeds_run_list(void (*run)(uint64_t seed, char why[256], void *arg), void *arg, const uint64_t *seeds, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        char why[256] = "";
+        current_seed = seeds[i];
+        run(current_seed, why, arg);
+        if (why[0]) fail_msg("seed %" PRIu64 ": %s", current_seed, why);
+    }
+}

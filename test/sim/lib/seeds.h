@@ -8,6 +8,7 @@
 #ifndef AURORA_SIM_SEEDS_H
 #define AURORA_SIM_SEEDS_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /* Must be called first in main(). */
@@ -16,6 +17,8 @@ void seeds_init(const char *program);
 uint64_t seeds_wanted(uint64_t *ret_first);
 /* run() puts a text into `why` if the run failed, which ends the test. Returns the number of runs. */
 uint64_t seeds_run(void (*run)(uint64_t seed, char why[256], void *arg), void *arg);
+/* The same for given seeds, whatever the environment says. */
+void seeds_run_list(void (*run)(uint64_t seed, char why[256], void *arg), void *arg, const uint64_t *seeds, size_t n);
 /* A rule of the present run is broken. `why` keeps the first one that ends the run. */
 void seeds_violate(char why[256], const char *rule, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
