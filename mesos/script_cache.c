@@ -8,9 +8,10 @@ enum { SIDECAR_STRIDE = CACHED_SCRIPTS / (LIMIT_TASK_SIDECARS + 1) };
 
 struct str script_cache_get(const struct process *p, struct arena *a)
 {
-    if (!p->scripts) return fitting_process_script(p->plan, p->planned, p->policy, a);
-
+    /* A config that is in no store has no serial. */
     uint64_t serial = p->task->config->serial;
+    if (!p->scripts || !serial) return fitting_process_script(p->plan, p->planned, p->policy, a);
+
     size_t process = (size_t)(p->planned - p->plan->processes);
     struct cached_script *entry = &p->scripts->v[(serial + process * SIDECAR_STRIDE) % CACHED_SCRIPTS];
     if (entry->config_serial == serial && entry->process == process) return entry->text;

@@ -164,11 +164,13 @@ static ProtobufCBinaryData assigned_task(const struct builder *b)
     struct api_scheduled_task st = { 0 };
     task_to_api(b->task, &st, b->a);
 
-    /* The config is left out, since it has that form already, and may be large. */
+    /* The executor's data is not copied: it has only one form, and may be large. */
+    struct api_task_config rest = *b->config;
+    rest.executor_config = NULL;
     struct api_assigned_task *at = st.assigned_task;
-    at->task = NULL;
+    at->task = thrift_clone(&api_task_config_desc, &rest, b->a);
     thrift_normalize(&api_assigned_task_desc, at, b->a);
-    at->task = (struct api_task_config *)b->config;
+    at->task->executor_config = b->config->executor_config;
 
     struct buf out = { 0 };
     (void)buf_reserve(&out, task_bytes(b->task));
