@@ -48,13 +48,14 @@ def cpu_s(root: Path, unit: str) -> float:
 
 
 def resident_mb(root: Path, unit: str) -> float:
-    """Shared libraries count again for each process."""
+    """Without tasks. Shared libraries count again for each process."""
     pids = (cgroup(root, unit) / "cgroup.procs").read_text().split()
     assert pids, f"{unit} does not run"
     pages = 0
     for pid in pids:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            pages += int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+            if b"AURORA_JOB_KEY=" not in Path(f"/proc/{pid}/environ").read_bytes():
+                pages += int(Path(f"/proc/{pid}/statm").read_text().split()[1])
     return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
 
 
@@ -69,8 +70,10 @@ def run(_build: str, rounds: int) -> None:
         time.sleep(seconds)
         shares = {unit: (cpu_s(root, unit) - before[unit]) / seconds for unit in UNITS}
         sizes = {unit: resident_mb(root, unit) for unit in UNITS}
+        has_task_cgroups = any(cgroup(root, "aurora-local").parent.glob("task-*"))
 
     row(f"an idle server with {JOBS} jobs: resident memory", f"{sum(sizes.values()):.0f} MB",
         "; ".join(f"{unit}: {mb:.0f}" for unit, mb in sizes.items()), aim="< 150 MB")
-    row("the same, CPU", f"{sum(shares.values()):.2%} of a core",
+    caveat = "" if has_task_cgroups else " (no controllers of cgroups v2: with the tasks, whose memory is polled)"
+    row(f"the same, CPU{caveat}", f"{sum(shares.values()):.2%} of a core",
         "; ".join(f"{unit}: {share:.2%}" for unit, share in shares.items()), aim="< 1%")
