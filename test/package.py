@@ -178,7 +178,7 @@ def try_mesos_deb(debian, deb):
     assert debian.has("/lib/systemd/system/aurora-mesos-agent.service")
     assert "aurora-mesos" not in debian.run("find", "/etc/systemd"), "a unit is enabled"
     debian.run("sh", "-c", "echo MASTER=10.0.0.1:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos")
-    assert "--server=/aurora/10.0.0.1#8600" in debian.run("/usr/share/aurora-mesos/start", "--print", "dns")
+    assert "--server=/aurora/127.0.0.1#860\n" in debian.run("/usr/share/aurora-mesos/start", "--print", "dns")
     debian.run("apt-get", "purge", "-y", "-q", "aurora-mesos")
     assert not debian.has("/etc/default/aurora-mesos")
     say("aurora-mesos: installed with no unit enabled, and purged")
