@@ -1,5 +1,6 @@
 #include "test/lib/random_value.h"
 
+#include "core/store/config_references.h"
 #include "core/thrift/value.h"
 
 #include <stdio.h>
@@ -140,4 +141,15 @@ uint64_t random_seed(const char *program)
     uint64_t seed = env ? strtoull(env, NULL, 10) : 20240229;
     printf("seed %llu; replay: SEED=%llu %s\n", (unsigned long long)seed, (unsigned long long)seed, program);
     return seed;
+}
+
+struct api_op *random_complete_op(struct rng *r, struct arena *a)
+{
+    struct api_op *op = random_value(r, &api_op_desc, a);
+    for (uint32_t i = 0; op->save_tasks && i < op->save_tasks->n_tasks; i++) {
+        struct api_assigned_task *t = op->save_tasks->tasks[i].assigned_task;
+        if (t) t->config_of = (struct str){ 0 };
+    }
+    if (op->remove_tasks) op->remove_tasks->version_config_of = (struct str){ 0 };
+    return op;
 }

@@ -103,7 +103,7 @@ static void a_transaction_is_the_generic_encoding(void **state)
         uint32_t n = (uint32_t)rng_below(&g, 5);
         entry_transaction_begin(&t);
         for (uint32_t i = 0; i < n; i++) {
-            ops[i] = *(struct api_op *)random_value(&g, &api_op_desc, &f->a);
+            ops[i] = *random_complete_op(&g, &f->a);
             assert_int_equal(entry_transaction_op(&t, &ops[i]), 0);
         }
         struct api_op nothing = { 0 }; /* is refused and leaves no trace */

@@ -201,7 +201,7 @@ static void random_transactions(void **state)
         uint32_t n = (uint32_t)rng_below(&g, 6);
         entry_transaction_begin(&t);
         for (uint32_t i = 0; i < n; i++) {
-            const struct api_op *op = random_value(&g, &api_op_desc, &a);
+            const struct api_op *op = random_complete_op(&g, &a);
             assert_int_equal(entry_transaction_op(&t, op), 0);
             if (!op->save_tasks || op->save_tasks->n_tasks) assert_int_equal(tbinary_write(&want, &api_op_desc, op), 0);
         }
