@@ -19,6 +19,7 @@
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
 #include "core/tasks/update_configs.h"
+#include "core/traffic/traffic.h"
 
 #include <assert.h>
 
@@ -26,6 +27,7 @@ enum {
     REVIEW_MS = 1000,
     PATIENCE_MS = 5 * 60 * 1000,   /* with an instance that has an agent, but does not become available */
     FULL_SIZE_MS = 15 * 60 * 1000, /* for which an update waits for room that it has lost since its plan */
+    DOUBT_MS = 2 * 60 * 1000,      /* by which failed requests extend the watch of an extra */
     TAKEOVER_MS = 15 * 1000,       /* after a registration, until drains have asked for their extras again */
 };
 
@@ -190,6 +192,13 @@ static bool is_excused(struct sched *s, const struct task *t, const struct surge
     return surge_gave_up_on(s, t);
 }
 
+/* On a quiet service, the watch may end before update.max_error_rate has enough requests to reject the extra. */
+static bool has_passed_watch(const struct sched *s, const struct task *extra, const struct surge_terms *terms)
+{
+    int64_t extension_ms = terms->watch_ms && error_rate_doubts(s, extra) ? DOUBT_MS : 0;
+    return task_age_ms(s, extra) >= terms->watch_ms + extension_ms;
+}
+
 /* `w` is the wish whose task must stop, or NULL. */
 static struct census take_census(struct sched *s, const struct job *j, const struct surge_terms *terms,
                                  const struct wish *w)
@@ -206,7 +215,7 @@ static struct census take_census(struct sched *s, const struct job *j, const str
         }
         if (t->is_extra) {
             c.own++;
-            c.covering += is_available && task_age_ms(s, t) >= terms->watch_ms;
+            c.covering += is_available && has_passed_watch(s, t, terms);
 
             /* An extra that waits for the same dependency as the task does is as good as the task. */
             c.covering += assumes_recovery && t->config == w->task->config && budget_expects_recovery(s, w, t);

@@ -15,6 +15,7 @@
 enum {
     ENOUGH_REQUESTS = 20,
     ENOUGH_ERRORS = 5,
+    DOUBTFUL_ERRORS = 2,
     TASK_REQUESTS = 200, /* about so many of a task's latest requests are kept */
     SHORTEST_WATCH_SECS = 5,
     MILLION = 1000 * 1000,
@@ -173,12 +174,25 @@ static bool fails_too_many(const struct comparison *c)
     return tally_rate(c->new_tasks) - tally_rate(old) > CLEAR_STANDARD_ERRORS * standard_error;
 }
 
-bool error_rate_rejects(const struct sched *s, const struct task *t)
+/* NULL unless the task has had requests, and runs the new version. */
+static const struct comparison *comparison_judging(const struct sched *s, const struct task *t)
 {
-    if (!s->error_rates->comparisons.first || !map_find(&s->error_rates->tasks, t->id)) return false;
+    if (!s->error_rates->comparisons.first || !map_find(&s->error_rates->tasks, t->id)) return NULL;
     const struct job *j = store_job_of(t);
     const struct comparison *c = find_comparison(s, j->text);
-    return c && is_current(c, j) && is_new_task(c, t) && fails_too_many(c);
+    return c && is_current(c, j) && is_new_task(c, t) ? c : NULL;
+}
+
+bool error_rate_rejects(const struct sched *s, const struct task *t)
+{
+    const struct comparison *c = comparison_judging(s, t);
+    return c && fails_too_many(c);
+}
+
+bool error_rate_doubts(const struct sched *s, const struct task *t)
+{
+    const struct comparison *c = comparison_judging(s, t);
+    return c && c->new_tasks.requests < ENOUGH_REQUESTS && c->new_tasks.errors >= DOUBTFUL_ERRORS && is_suspect(c);
 }
 
 struct str error_rate_explain(const struct sched *s, const struct task *t, struct arena *a)

@@ -47,5 +47,7 @@ void error_rate_count(struct sched *s, const struct api_task_traffic *entries, u
 bool error_rate_rejects(const struct sched *s, const struct task *t);
 /* For such a task: "the new version failed 20 of 40 requests ...". */
 struct str error_rate_explain(const struct sched *s, const struct task *t, struct arena *a);
+/* Whether the task's version looks as if it would be rejected, but has had too few requests for that. */
+bool error_rate_doubts(const struct sched *s, const struct task *t);
 
 #endif

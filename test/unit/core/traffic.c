@@ -152,6 +152,25 @@ static void a_failing_extra_ends_the_update_before_any_instance_stops(void **sta
                         "(100%; update.max_error_rate is 5%), and the old one 0 of 40.");
 }
 
+static void a_quiet_service_waits_a_while_for_the_verdict_on_its_extra(void **state)
+{
+    (void)state;
+    for (int has_visitors = 0; has_visitors <= 1; has_visitors++) {
+        BEGIN(1, 1, 0, 100);
+        const char *first = small_text(m, "%s", store_job_instance(job(), 0)->id.p);
+        deploy(1, 1, LIMIT SURGE);
+        serve(12);
+        small_run(m, MINUTE);
+        assert_string_equal(store_job_instance(job(), 0)->id.p, first);
+
+        if (has_visitors) serve(20);
+        small_run(m, 3 * MINUTE);
+        if (!has_visitors) EXPECT_UPDATE(ROLLED_FORWARD);
+        assert_int_equal(!strcmp(store_job_instance(job(), 0)->id.p, first), has_visitors);
+    }
+    EXPECT_UPDATE(ROLLED_BACK);
+}
+
 static void a_failing_extra_leaves_at_once_if_the_old_version_serves(void **state)
 {
     (void)state;
@@ -404,6 +423,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_version_fails_only_above_the_limit_and_the_old_rate),
         cmocka_unit_test(a_failing_extra_ends_the_update_before_any_instance_stops),
+        cmocka_unit_test(a_quiet_service_waits_a_while_for_the_verdict_on_its_extra),
         cmocka_unit_test(a_failing_extra_leaves_at_once_if_the_old_version_serves),
         cmocka_unit_test(nothing_fails_without_the_option_or_enough_requests),
         cmocka_unit_test(an_outage_of_both_versions_fails_nothing),
