@@ -2,6 +2,7 @@
 
 #include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_backup.h"
 #include "core/volumes/volumes.h"
 
 #define WARN(c, ...) command_warn(c, arena_strf((c)->a, __VA_ARGS__))
@@ -99,6 +100,20 @@ static bool warn_of_sizes(struct command *c, const struct api_task_config *task,
     return largest_mb > 0;
 }
 
+/* ---------------- off-site copies ---------------- */
+
+void data_warn_of_retention(struct command *c, const struct api_task_config *task)
+{
+    const struct api_backup_policy *before = task_backup_policy(volumes_last_config(c->s->store, task->job), c->a);
+    const struct api_backup_policy *after = task_backup_policy(task, c->a);
+    if (!before || !after) return;
+
+    if (after->keep_hours < before->keep_hours || after->keep_days < before->keep_days ||
+        after->keep_weeks < before->keep_weeks || after->keep_months < before->keep_months)
+        WARN(c, "\"data.backup.keep\" of %.*s becomes shorter, so its next backup may delete older off-site copies",
+             STR_ARG(task->job->name));
+}
+
 /* ---------------- a job that has been renamed ---------------- */
 
 /* The image without its tag, or else the command. */
@@ -161,6 +176,7 @@ void data_warn_of_changes(struct command *c, const struct launch_plan *after)
 
     const struct launch_plan *before = launch_plan_make(last, c->a);
     warn_of_host_paths(c, before, after);
+    data_warn_of_retention(c, after->task);
     if (!has_volume || !before->has_data) return;
 
     if (before->n_data_mounts)

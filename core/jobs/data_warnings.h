@@ -7,5 +7,7 @@
 #include "core/sched/command.h"
 
 void data_warn_of_changes(struct command *c, const struct launch_plan *after);
+/* One of those: the config keeps fewer off-site copies than the job does now. */
+void data_warn_of_retention(struct command *c, const struct api_task_config *task);
 
 #endif

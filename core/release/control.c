@@ -2,6 +2,7 @@
 #include "core/release/release_impl.h"
 
 #include "core/jobs/checks.h"
+#include "core/jobs/data_warnings.h"
 #include "core/record/record.h"
 
 #include <assert.h>
@@ -116,6 +117,7 @@ static void warn_of_data(struct command *c, const struct api_release *target)
         if (version_matches(&wanted, &present) || job_keeps_data(c->s, target->application, key)) continue;
         command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
                                    STR_ARG(key->name), target->number));
+        data_warn_of_retention(c, wanted.job->task_config);
     }
 }
 

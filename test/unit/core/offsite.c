@@ -722,6 +722,14 @@ static void an_empty_instance_or_cluster_pushes_nothing_out(void **state)
     assert_int_equal(w.copies[3].bytes, 1000);
 }
 
+static void shorter_retention_gets_a_warning(void **state)
+{
+    (void)state;
+    deploy("{'while':'running','keep':{'days':3}}", "");
+    assert_null(strstr(deploy("{'while':'running','keep':{'days':3,'months':6}}", ""), "data.backup.keep"));
+    assert_says(deploy("{'while':'running','keep':{'days':9}}", ""), "may delete older off-site copies");
+}
+
 static void a_cleanup_that_keeps_failing_is_a_problem(void **state)
 {
     (void)state;
@@ -833,6 +841,7 @@ int main(void)
         TEST(without_the_flag_or_read_only),
         TEST(nothing_goes_without_a_readable_success),
         TEST(an_empty_instance_or_cluster_pushes_nothing_out),
+        TEST(shorter_retention_gets_a_warning),
         TEST(a_cleanup_that_keeps_failing_is_a_problem),
         TEST(periods_follow_the_zone),
         TEST(the_longest_list_and_many_items),
