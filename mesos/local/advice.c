@@ -135,7 +135,10 @@ static void review_container(struct review *r)
 
     bool has_port = false;
     for (uint32_t i = 0; i < r->plan->task->n_resources; i++) has_port |= r->plan->task->resources[i].named_port.n > 0;
-    if (is_confined && container->docker && r->plan->task->is_service && !has_port && !r->lines.len)
+
+    /* On a server, a service without ports is usually a worker. */
+    bool may_need_port = !r->config->is_server && container->docker && r->plan->task->is_service;
+    if (is_confined && may_need_port && !has_port && !r->lines.len)
         buf_addf(&r->lines, "on the %s, nothing can connect to a \"docker\" job without \"ports\"\n", cluster_kind(r));
 
     if (r->has_multiline_secret && !variables_allow_multiline_secrets(is_confined)) {
