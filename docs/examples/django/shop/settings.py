@@ -14,7 +14,9 @@ SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = True
 
 # Print tracebacks. Without DEBUG, Django would only mail them.
 LOGGING = {"version": 1, "disable_existing_loggers": False,
-           "handlers": {"stderr": {"class": "logging.StreamHandler"}}, "root": {"handlers": ["stderr"]}}
+           "formatters": {"timed": {"format": "%(asctime)s %(message)s", "datefmt": "%Y-%m-%dT%H:%M:%S%z"}},
+           "handlers": {"stderr": {"class": "logging.StreamHandler", "formatter": "timed"}},
+           "root": {"handlers": ["stderr"]}}
 
 INSTALLED_APPS = ["django.contrib.staticfiles", "shop"]
 MIDDLEWARE = [
