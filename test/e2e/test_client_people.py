@@ -95,13 +95,15 @@ class OnACluster(unittest.TestCase):
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [web | {"command": "echo b$?d; exit 2"}]}, 4)
         wait_until(lambda: "update_failed" in self.aurora("status", layout="script"), pause=0.2)
         said = self.aurora("status")
-        self.assertEqual([said.count(text) for text in ("failed at job web", "| b0d", "update_failed")], [1, 1, 0], said)
+        counts = [said.count(text) for text in ("failed at job web", "| b0d", "update_failed")]
+        self.assertEqual(counts, [1, 1, 0], said)
 
     def test_a_good_deployment_is_quiet(self):
         self.start()
         web = SERVICE | {"job": "www/prod/web", "instances": 2, "update": {"watch": "0s", "surge": 1}}
         self.aurora("job run", web)
-        jobs = [SMALL | {"job": "www/prod/migrate", "command": "echo done", "service": False}, web | {"env": {"A": "b"}}]
+        jobs = [SMALL | {"job": "www/prod/migrate", "command": "echo done", "service": False},
+                web | {"env": {"A": "b"}}]
         self.assertIn("1 of 1 instance. That is in addition to those that run now.", self.aurora("job plan", jobs))
         said = self.aurora("job run", jobs)
         self.assertIn("| done", said)

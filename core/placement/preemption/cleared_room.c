@@ -19,15 +19,20 @@ struct cleared_room {
     struct sched_timer timer;
 };
 
-static void give_up(struct sched *s, struct sched_timer *t)
+static void give_up(struct sched *s, struct map *all, struct cleared_room *x)
 {
-    struct cleared_room *x = container_of(t, struct cleared_room, timer);
-    sched_timer_cancel(s, t);
+    sched_timer_cancel(s, &x->timer);
     room_wait_end(s, &x->room);
-    map_remove(x->all, &x->by_beneficiary);
+    map_remove(all, &x->by_beneficiary);
     task_unref(x->beneficiary);
     task_unref(x->victim);
     free(x);
+}
+
+static void on_expired(struct sched *s, struct sched_timer *t)
+{
+    struct cleared_room *x = container_of(t, struct cleared_room, timer);
+    give_up(s, x->all, x);
 }
 
 static void ignore_turn(struct sched *s, struct room_wait *w, bool has_new_status)
@@ -46,7 +51,7 @@ static void begin_wait(struct sched *s, struct sched_timer *t)
                                     .target = x->victim->slave_host,
                                     .on_turn = ignore_turn };
     (void)room_wait_ask(s, &x->room, &request);
-    sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, KEPT_MS, give_up);
+    sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, KEPT_MS, on_expired);
 }
 
 /* The running task of a draining host for which the victim has made room; NULL: none. `victim` may be NULL. */
@@ -81,10 +86,10 @@ void cleared_room_on_task_changed(struct sched *s, struct map *all, const struct
 
     /* From its stop on, the instance holds the room itself. */
     struct cleared_room *x = (struct cleared_room *)map_find(all, c->task->id);
-    if (x) give_up(s, &x->timer);
+    if (x) give_up(s, all, x);
 }
 
 void cleared_room_release(struct sched *s, struct map *all)
 {
-    while (all->first) give_up(s, &((struct cleared_room *)all->first)->timer);
+    while (all->first) give_up(s, all, (struct cleared_room *)all->first);
 }
