@@ -846,7 +846,7 @@ static void on_request_done(struct log_req *r, int err)
     r->data = r;
 }
 
-/* Leaves the log of a replica that has filled a hole with a tombstone: it begins with a reference to an unknown task. */
+/* Leaves the log of a replica that filled a hole with a tombstone: it begins with a reference to an unknown task. */
 static void truncate_a_source(struct process *p)
 {
     must_begin(p);
