@@ -223,7 +223,10 @@ static bool is_being_replaced(const struct sched *s, const struct hold *h)
 
     /* Its place is not lost while its agent offers nothing in spite of free resources, as during a restart. */
     struct fit_agent agent = hold_agent(s, h);
-    return agent.host && !agent.offer && host_is_in_service(agent.host) && !roster_seems_full(s, agent.host->host);
+    if (!agent.host || agent.offer || !host_is_in_service(agent.host)) return false;
+
+    /* A new leader cannot tell that from a full agent, since the master reports the tasks of both. */
+    return !roster_has_heard(s, agent.host->host) || !roster_seems_full(s, agent.host->host);
 }
 
 /* The caller keeps its own stops within the batch, so it waits only if those of others fill the rest. */

@@ -20,6 +20,7 @@
 #include "core/thrift/task_routes.h"
 #include "core/tasks/update_configs.h"
 #include "core/traffic/traffic.h"
+#include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
 
@@ -460,6 +461,15 @@ static bool may_count_on_extra(struct sched *s, const struct job *j, const struc
     return h && h->was_found && h->predecessor && task_killing_update(h->predecessor).p;
 }
 
+/* Whether the instance's agent was lost while an update was replacing it. */
+static bool has_just_lost_agent(struct sched *s, const struct job *j, const struct task *pending)
+{
+    const struct hold *h = hold_of(s, &j->key, pending->instance_id);
+    if (!h || !h->predecessor || !task_killing_update(h->predecessor).p) return false;
+    const struct api_host_attributes *host = hold_agent(s, h).host;
+    return host && roster_presence(s, host) == AGENT_GONE && task_age_ms(s, pending) < PATIENCE_MS;
+}
+
 /* Whether an extra that serves must give up the only place where the pending instance fits. */
 static bool must_give_way(struct sched *s, const struct job *j, const struct task *pending)
 {
@@ -474,6 +484,9 @@ static bool must_give_way(struct sched *s, const struct job *j, const struct tas
     bool has_consent = r && (r->wish.even_if_blocked || r->wish.cause == GATE_AURORA_UPDATE);
     if (!has_consent && !job_has_available(s, j, 2, -1)) return false;
     if (!has_consent && update_keeps_size(s, j)) return false;
+
+    /* No plan could foresee the loss of an agent, which may well return. */
+    if (!has_consent && has_just_lost_agent(s, j, pending)) return false;
 
     /* A replacement that has begun is completed, even if its update is over. */
     if (may_count_on_extra(s, j, pending)) return true;

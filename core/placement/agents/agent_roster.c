@@ -15,6 +15,7 @@ struct roster_entry {
     char *agent_id;  /* of the host's latest agent; NULL: another host has taken it */
     uint64_t heard;  /* the registration after which it last made an offer; 0: none */
     uint64_t filled; /* the registration during which it has seemed full since that offer; 0: none */
+    milli hidden_disk_mb;
     bool is_lost;
     int64_t joined_ms;                         /* monotonic; 0: it was there when this leader registered */
     int64_t lost_ms;                           /* see roster_lost_ms() */
@@ -101,10 +102,18 @@ bool roster_seems_full(const struct sched *s, struct str host)
     return e && !e->is_lost && s->connected && e->filled == s->roster->registrations;
 }
 
-void roster_on_filled(struct sched *s, struct str host)
+void roster_on_filled(struct sched *s, struct str host, milli disk_mb)
 {
     struct roster_entry *e = (struct roster_entry *)map_find(&s->roster->hosts, host);
-    if (e) e->filled = s->roster->registrations;
+    if (!e) return;
+    e->filled = s->roster->registrations;
+    e->hidden_disk_mb = disk_mb;
+}
+
+milli roster_hidden_disk(const struct sched *s, struct str host)
+{
+    const struct roster_entry *e = (const struct roster_entry *)map_find(&s->roster->hosts, host);
+    return is_heard(s->roster, e) && e->filled == e->heard ? e->hidden_disk_mb : 0;
 }
 
 int64_t roster_lost_ms(const struct sched *s, struct str host)

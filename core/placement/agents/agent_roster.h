@@ -21,8 +21,10 @@ bool roster_has_heard(const struct sched *s, struct str host);
 /* Whether there is a reason to believe that an agent without an offer is full, and not absent: a launch has used up
  * its last offer, or it has made none, although the present master reports a task there. */
 bool roster_seems_full(const struct sched *s, struct str host);
-/* A launch has taken the last CPUs or memory of the host's offer. */
-void roster_on_filled(struct sched *s, struct str host);
+/* A launch has taken the last CPUs or memory of the host's offer, and has left this much disk. */
+void roster_on_filled(struct sched *s, struct str host, milli disk_mb);
+/* That disk, which Mesos does not offer while the agent is full; 0 if it is unknown. */
+milli roster_hidden_disk(const struct sched *s, struct str host);
 /* When Mesos reported the loss of an agent that is gone, on the wall clock. 0: that was expected, because of announced
  * maintenance, or the agent lives on under another host name. */
 int64_t roster_lost_ms(const struct sched *s, struct str host);

@@ -3,6 +3,7 @@
 #include "core/base/map.h"
 #include "core/placement/fit/fit.h"
 #include "core/volumes/volumes.h"
+#include "core/base/limits.h"
 
 enum { MAX_NAMED = 5 };
 
@@ -28,6 +29,30 @@ static milli *growth_on(struct sched *s, struct map *all, struct str host)
     return g->amounts;
 }
 
+/* Whether the next run of a cron job on the agent is larger than its present one, and would take the instance's room. */
+static bool loses_to_cron_run(struct sched *s, const struct fit_question *q, const struct fit_answer *a,
+                              struct buf *out)
+{
+    if (a->fits_in_place) return false;
+    struct task_list tasks =
+        store_host_current_tasks(s->store, a->agent.host->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        const struct job *j = store_job_of(tasks.v[i]);
+        if (!j->cron) continue;
+
+        struct request now, next;
+        request_init(&now, tasks.v[i]->config->api, &s->config);
+        request_init(&next, j->cron->task_config, &s->config);
+        for (int k = 0; k < RES_KINDS; k++) {
+            milli more = next.total[k] - now.total[k];
+            if (!q->request->total[k] || more > a->spare[k] || more <= a->spare[k] - q->request->total[k]) continue;
+            buf_addf(out, "the next run of %.*s is larger, and may take the room", STR_ARG(j->text));
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Appends why a task with this config cannot start at the volume, after the instance's present task has stopped. If it
  * can, adds to the host's growth. */
 static void add_obstacle(struct sched *s, const struct config *config, const struct api_persistent_volume *v,
@@ -42,6 +67,8 @@ static void add_obstacle(struct sched *s, const struct config *config, const str
     q.siblings = siblings;
     (void)fit_home(s, config, v->instance, &home);
     if (fit_on_agent(s, &q, home, &a) == FIT_YES) {
+        if (loses_to_cron_run(s, &q, &a, out)) return;
+
         struct request used = { 0 };
         if (q.present && q.present->slave_id.p) request_init(&used, q.present->config->api, &s->config);
         for (int k = 0; k < RES_KINDS; k++) growth[k] += q.request->total[k] - used.total[k];

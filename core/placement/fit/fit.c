@@ -319,6 +319,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     } else {
         const milli *declined = declined_amounts(s, q, &a->agent);
         outlook_free(o, q->request, a->free);
+        if (!o) a->free[RES_DISK_MB] = roster_hidden_disk(s, a->agent.host->host);
         if (declined) memcpy(a->free, declined, sizeof(a->free));
         a->port =
             fixed_port_obstacle(s, q->config, o, a->agent.host->host, a->agent.id, frees_its_ports, &r, &a->looks);

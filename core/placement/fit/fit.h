@@ -194,8 +194,8 @@ bool fit_is_crowded_out(struct sched *s, const struct task *t);
 /* Suppose that the tasks of the job for which q->leaves holds were gone. Returns one of them that is not stopping yet,
  * and on whose agent the instance fits only then; NULL: none. In a large job it tries a random sample. */
 const struct task *fit_find_blocker(struct sched *s, const struct fit_question *q, struct fit_answer *ret);
-/* Whether a task of the job for which `is_candidate` holds could be replaced on its own agent by a successor like that
- * of the wait, now or by collecting. In a large job it tries a random sample. */
+/* Whether a task of the job for which `is_candidate` holds could be replaced on its own agent by its successor in the
+ * wait's update, now or by collecting. In a large job it tries a random sample. */
 bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_leaves_fn is_candidate, void *arg);
 
 #endif

@@ -10,6 +10,7 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 #include "core/volumes/volumes.h"
+#include "core/placement/fit/retained.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -35,7 +36,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
-    h->has_affinity = h->is_target = h->was_cleared = h->needs_removal = false;
+    h->has_affinity = h->is_target = h->was_stored = h->was_cleared = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
     h->inherited_ms = 0;
@@ -43,9 +44,12 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
     if (h->host) hold_changed(s, h);
 }
 
-void hold_lapse(struct sched *s, struct hold *h)
+void hold_follow_secrets(struct sched *s, struct hold *h)
 {
-    set_state(s, h, HOLD_LAPSED);
+    const struct group_secrets *read = &h->task->group->secrets;
+    if (!read->fresh_until_ms) return;
+    h->lacks_secret = read->error.p != NULL;
+    if (h->lacks_secret && h->state != HOLD_LAPSED) set_state(s, h, HOLD_LAPSED);
 }
 
 static void hold_end(struct sched *s, struct hold *h)
@@ -65,6 +69,11 @@ void hold_on_placed(struct sched *s, struct hold *h, struct fit_agent agent)
         hold_move(s, other, left.host->host, left.id);
         other->follows_host = true;
         break;
+    }
+
+    if (s->placement->n_retained && !str_eq(h->agent_id, agent.id)) {
+        set_state(s, h, HOLD_PLACE);
+        retained_on_place_unused(s, h->config, hold_agent(s, h));
     }
     hold_end(s, h);
 }
@@ -216,6 +225,18 @@ static struct fit_agent promised_agent(const struct sched *s, const struct task 
     return (struct fit_agent){ 0 };
 }
 
+/* Whether the task's stop tells where its successor has room. */
+static bool place_is_known(const struct task *stopped)
+{
+    /* An earlier release has stored no agent, whichever it has chosen. */
+    const struct api_planned_stop *stop = task_planned_stop(stopped);
+    for (uint32_t i = 0; i < stopped->n_events; i++)
+        if (task_event_facts(&stopped->events[i])->stop && stopped->events[i].has_derived_facts) return false;
+
+    /* Without an agent the successor stays, unless its task was drained. */
+    return stop && (stop->successor_host.p || stop->cause != API_STOP_CAUSE_DRAIN);
+}
+
 /* A new hold is where the predecessor's stop says, or else where the predecessor ran. */
 static void follow_predecessor(struct sched *s, struct hold *h, const struct task *before)
 {
@@ -228,6 +249,14 @@ static void follow_predecessor(struct sched *s, struct hold *h, const struct tas
     }
 }
 
+/* Whether an update has stopped the task for a larger one, and has stored no room for that: hold_plan_stop(). */
+static bool grows_without_room(const struct sched *s, const struct hold *h)
+{
+    const struct task *before = h->predecessor;
+    if (!task_was_stopped_for(before, API_STOP_CAUSE_UPDATE) || !place_is_known(before)) return false;
+    return config_is_larger(h->config, before->config) && !promised_agent(s, before).host;
+}
+
 /* Whether the stop of the predecessor has promised the room of a hold that no search has found. */
 static bool is_promised_by_stop(struct sched *s, const struct hold *h)
 {
@@ -237,9 +266,10 @@ static bool is_promised_by_stop(struct sched *s, const struct hold *h)
     /* A successor that has not started by now has lost that room, and others may be using it. */
     if (status_in(before->status, TASKS_TERMINAL) && task_age_ms(s, before) > PROMISE_MS) return false;
 
-    /* A stop that has not waited for room promises none that is missing. A new leader cannot tell yet. */
+    /* A stop that has not waited for room promises none that is missing. A new leader has only the stop to go by. */
     struct fit_answer a;
-    if (hold_is_covered(s, h, h->agent_id) || !fit_offers_are_in(s)) return true;
+    if (hold_is_covered(s, h, h->agent_id)) return true;
+    if (!fit_offers_are_in(s) && !hold_agent(s, h).offer) return !grows_without_room(s, h);
     return hold_fits(s, h, hold_agent(s, h), &a) <= FIT_UNKNOWN;
 }
 
@@ -286,6 +316,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 
     follow_penalty(h, t);
     hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
+    if (h->task) hold_follow_secrets(s, h);
 
     if (!t->slave_id.p) h->doubt_until_ms = 0;
     if (h->doubt_until_ms > s->mono_ms)
@@ -380,7 +411,7 @@ static struct hold *take(struct sched *s, const struct config *config, int32_t i
     if (!h) h = hold_new(s, config, instance, HOLD_PLACE);
     set_state(s, h, state);
     hold_move(s, h, agent.host->host, agent.id);
-    h->follows_host = false;
+    h->follows_host = h->lacks_secret = false;
     const struct job *j = store_job(s->store, config->api->job);
     set_size(s, h, config, j ? store_job_instance(j, instance) : NULL);
     return h;
@@ -414,7 +445,10 @@ struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, en
     if (!h || h->state != HOLD_COMMITTED) return stop;
 
     struct fit_agent agent = hold_agent(s, h);
-    if (!agent.host || str_eq(agent.id, t->slave_id)) return stop;
+    if (!agent.host) return stop;
+
+    /* The place of the task itself needs no record. */
+    if (str_eq(agent.id, t->slave_id) && !(h->was_found && config_is_larger(h->config, t->config))) return stop;
     stop.successor_agent_id = agent.id;
     stop.successor_host = agent.host->host;
     return stop;
@@ -461,6 +495,13 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
             job_key_text(job, &s->step.scratch).p, instance);
 }
 
+/* Whether the offer shows that the victims of a pinned task were too few: victims_choose_for(). */
+static bool lacks_only_disk(const struct hold *h, const struct fit_answer *a)
+{
+    if (!config_is_pinned(h->config) || !a->agent.offer || !a->agent.offer->is_held) return false;
+    return a->vetoes.n == 1 && veto_resource(&a->vetoes.v[0]) == RES_DISK_MB;
+}
+
 void hold_check(struct sched *s, struct hold *h)
 {
     assert(h->task);
@@ -484,7 +525,7 @@ void hold_check(struct sched *s, struct hold *h)
     if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;
 
     /* A late offer is no reason to preempt a second time. */
-    bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
+    bool may_be_late = (fit_is_shortage(&a) && !lacks_only_disk(h, &a)) || a.obstacle == OBSTACLE_ABSENT;
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
     set_state(s, h, HOLD_PLACE);
@@ -492,18 +533,6 @@ void hold_check(struct sched *s, struct hold *h)
 }
 
 /* ---------------- events ---------------- */
-
-/* Whether the task's stop tells where its successor has room. */
-static bool place_is_known(const struct task *stopped)
-{
-    /* An earlier release has stored no agent, whichever it has chosen. */
-    const struct api_planned_stop *stop = task_planned_stop(stopped);
-    for (uint32_t i = 0; i < stopped->n_events; i++)
-        if (task_event_facts(&stopped->events[i])->stop && stopped->events[i].has_derived_facts) return false;
-
-    /* Without an agent the successor stays, unless its task was drained. */
-    return stop && (stop->successor_host.p || stop->cause != API_STOP_CAUSE_DRAIN);
-}
 
 /* The host of the lost task may return with another agent before the next tasks of its neighbors exist. */
 static void follow_host_through_reboot(struct sched *s, const struct task *lost)
@@ -531,6 +560,7 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     if (!h || h->state != HOLD_COMMITTED || !h->predecessor) return;
     h->inherited_ms = task_last_event_ms(h->predecessor);
     h->was_found = true;
+    h->was_stored = promised_agent(s, h->predecessor).host != NULL;
     h->is_target = task_was_stopped_for(h->predecessor, API_STOP_CAUSE_REBALANCE);
     if (!h->prev_adrift && !config_is_pinned(h->config) && !place_is_known(h->predecessor))
         DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
@@ -579,8 +609,27 @@ static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer 
     return true;
 }
 
+/* A lost instance that still waits for its victims takes its own place again. They may be on an agent that is down. */
+static void recall_preemptors(struct sched *s, struct fit_agent returned)
+{
+    const struct map_link *l = s->placement->pending.groups.first;
+    for (; l && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; l = l->next, s->step.sla_looks++) {
+        struct hold *h = container_of(l, struct group, by_key)->preemption;
+        if (!h || !h->predecessor || h->task->booking || h->predecessor->status != API_SCHEDULE_STATUS_LOST) continue;
+        if (!str_eq(h->predecessor->slave_host, returned.host->host) || h->config != h->predecessor->config) continue;
+        set_state(s, h, HOLD_PLACE);
+        hold_move(s, h, returned.host->host, returned.id);
+        hold_review(s, h->config->api->job, h->instance);
+    }
+}
+
 void holds_on_offer(struct sched *s, struct held_offer *o)
 {
+    struct fit_agent agent = offer_agent(s, o);
+    if (s->placement->holds.by_instance.first && host_is_in_service(agent.host) &&
+        roster_presence(s, agent.host) == AGENT_GONE)
+        recall_preemptors(s, agent);
+
     for (uint32_t i = 0; i < o->offer.n_volumes; i++) {
         const struct api_persistent_volume *v = store_volume(s->store, o->offer.volumes[i].id);
         if (v) hold_review(s, v->job, v->instance);

@@ -176,6 +176,7 @@ static bool is_of_instance(const struct hold *h)
 void hold_set_config(struct hold *h, const struct config *config)
 {
     if (h->config == config) return;
+    h->lacks_secret = false;
     config_unref(h->config);
     h->config = config_ref((struct config *)config);
 }
@@ -298,6 +299,9 @@ bool hold_host_has_returned(const struct sched *s, const struct hold *h)
 bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks)
 {
     if (config_launch_problem(s, h->config, &s->step.scratch)) return false;
+
+    /* The outlook has deducted its booking, so that room would seem to be missing. */
+    if (h->task && h->task->booking && h->task->booking->offer == agent.offer) return true;
 
     static const struct request nothing;
     struct fit_question q = { .config = h->config, .horizon = FIT_SETTLED, .force = TAKES_ALL, .request = &h->request };
@@ -468,8 +472,10 @@ static bool was_promised_despite(const struct hold *promise, const struct hold *
     if (promise->state != HOLD_COMMITTED || !status_in(place->predecessor->status, TASKS_TERMINAL)) return false;
     if (!promise->was_found && !task_was_stopped_for(promise->predecessor, API_STOP_CAUSE_TRANSFER)) return false;
 
-    /* A new leader cannot tell whether the stop has waited for room, so it assumes that only of an old place. */
     int64_t lost_ms = task_last_event_ms(place->predecessor);
+    if (promise->was_stored && lost_ms < stopped_ms(promise->predecessor)) return true;
+
+    /* Otherwise a new leader cannot tell whether the stop has waited for room. It assumes that only of an old place. */
     if (!place->is_claim && lost_ms + HEAD_START_MS < task_last_event_ms(promise->predecessor)) return true;
     return !promise->inherited_ms && place->state == HOLD_PLACE && lost_ms < stopped_ms(promise->predecessor);
 }
@@ -486,6 +492,11 @@ static bool returns_before(const struct hold *place, const struct hold *other)
     /* Beside an instance that was stopped on purpose, so is a launch that was lost. */
     if (other->state == HOLD_COMMITTED && place->was_found && place->state == HOLD_COMMITTED && other->predecessor)
         is_newcomer |= !stopped_ms(other->predecessor);
+
+    /* So is an inherited promise whose task had gone before that stop. It may have lost its own room since. */
+    if (other->inherited_ms && place->state == HOLD_COMMITTED && other->predecessor && place->predecessor)
+        is_newcomer |= status_in(other->predecessor->status, TASKS_TERMINAL) &&
+                       task_last_event_ms(other->predecessor) < stopped_ms(place->predecessor);
 
     bool is_place = place->state == HOLD_PLACE || (place->state == HOLD_COMMITTED && other->state == HOLD_COMMITTED);
     if (!is_newcomer || !is_place || !is_on_old_host(place) || has_grown(place)) return false;
@@ -536,13 +547,22 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     return unused <= 0;
 }
 
-/* Whether the wait is collecting room that the drain has planned for the task, although it can preempt instead. */
+static bool job_has_planned_place(const struct hold *h)
+{
+    for (const struct hold *place = h->host->holds; place; place = place->next)
+        if (place->state == HOLD_PLANNED && job_key_eq(place->config->api->job, h->config->api->job)) return true;
+    return false;
+}
+
+/* Whether the wait is collecting room that the drain has planned for the task, although it may not use that room, or
+ * can preempt instead. */
 static bool collects_planned_place(const struct sched *s, const struct hold *h, const struct fit_question *q,
                                    const struct fit_agent *agent)
 {
     if (h->state != HOLD_COLLECTING || !h->wait->request.is_drain || !planned_any(s) || !is_for_drain(s, q))
         return false;
-    if (!is_more_important(h->config->api, &h->request, q->config->api, q->request)) return false;
+    if (!is_more_important(h->config->api, &h->request, q->config->api, q->request) && job_has_planned_place(h))
+        return false;
     return !respects_plans(s, h->host->holds, q, agent, NULL);
 }
 
@@ -556,7 +576,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     /* An extra must not take the target of the instance that it stands in for. */
     if (h->wait && h->wait->request.target.p && is_for_extra(s, q)) return true;
 
-    if (h->task && h->task->group->secrets.error.p) return false;
+    if (h->lacks_secret) return false;
 
     if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
     if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
@@ -606,7 +626,7 @@ milli holds_leave_to_transfer(const struct sched *s, struct fit_agent agent, con
     milli left = host && host->is_awaited ? 0 : offered, own = 0, unpromised = offered;
     bool has_promise = false;
     for (const struct hold *h = holds_on(s, agent.host->host); h; h = h->next) {
-        if (!hold_is_on(h, &agent) || (h->task && h->task->group->secrets.error.p)) continue;
+        if (!hold_is_on(h, &agent) || h->lacks_secret) continue;
         milli kept = h->request.total[kind] - h->occupied.total[kind] - hold_lent_to_transfer(s, h, kind);
         if (kept <= 0) continue;
 

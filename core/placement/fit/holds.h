@@ -37,6 +37,8 @@ struct hold {
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool was_found;              /* by a search, so the instance was stopped only because the room was there */
+    bool was_stored;             /* the stop under an earlier leader names the room, so a search has found it */
+    bool lacks_secret;           /* at the last read for its config, perhaps for an earlier task */
     bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
     bool needs_removal;          /* of a task of its job: hold_make_room() */
     bool is_target;              /* the instance was stopped in order to move it there */
@@ -72,7 +74,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
  * job. Does nothing if the instance has a hold. */
 void hold_inherit(struct sched *s, const struct task *stopped, const struct config *successor);
 /* What to store with the stop of the task: the cause, and the agent of the room that its instance has been promised, if
- * that is another one. Call it after hold_take() or room_wait_commit(), and stop the task next. */
+ * that is not just the task's place. Call it after hold_take() or room_wait_commit(), and stop the task next. */
 struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, enum api_stop_cause cause);
 
 /* For a pending task that fits only in the place of tasks of its job for which `leaves` holds. Holds that place, and
@@ -143,8 +145,9 @@ void hold_review(struct sched *s, const struct api_job_key *job, int32_t instanc
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent);
 /* Its task has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
 void hold_check(struct sched *s, struct hold *h);
-/* It yields to the other places on its agent from now on, as when a secret of its task is missing. */
-void hold_lapse(struct sched *s, struct hold *h);
+/* Takes over what the group of its task has read. A hold keeps nothing while a secret is missing, and yields to the
+ * other places on its agent afterwards. */
+void hold_follow_secrets(struct sched *s, struct hold *h);
 /* Ends the hold of a task that has been assigned to the agent. */
 void hold_on_placed(struct sched *s, struct hold *h, struct fit_agent agent);
 /* Whether the pending task replaces one that a drain has stopped, or is an extra that a drain may be waiting for. */

@@ -109,6 +109,12 @@ static void resize(struct sched *s, const struct retention *r, const struct job 
     hold_changed(s, first);
 }
 
+void retained_on_place_unused(struct sched *s, const struct config *config, struct fit_agent agent)
+{
+    const struct retention *r = retention_of(s, config);
+    if (r) resize(s, r, store_job(s->store, config->api->job), agent);
+}
+
 /* ---------------- where ---------------- */
 
 /* A rollback cannot return to an agent that is drained or gone. Once the instance runs elsewhere, its hold moves to an

@@ -5,7 +5,7 @@
 #ifndef AURORA_CORE_PLACEMENT_FIT_RETAINED_H
 #define AURORA_CORE_PLACEMENT_FIT_RETAINED_H
 
-#include "core/sched/sched_impl.h"
+#include "core/placement/fit/fit.h"
 
 /* For the job's active update. If an earlier leader has begun it, the holds follow from the stored tasks. */
 void retained_begin(struct sched *s, const struct job *j);
@@ -18,6 +18,8 @@ void retained_end(struct sched *s, struct str job);
 const struct hold *retained_place(const struct sched *s, const struct config *config, int32_t instance);
 bool retained_for_siblings(const struct sched *s, const struct config *config, int32_t instance);
 void retained_on_task_changed(struct sched *s, const struct task_changed *c);
+/* A task with this config has started elsewhere than on the agent that was promised to it. */
+void retained_on_place_unused(struct sched *s, const struct config *config, struct fit_agent agent);
 /* Its maintenance mode has changed. */
 void retained_on_host_changed(struct sched *s, struct str host);
 void retained_release(struct sched *s);

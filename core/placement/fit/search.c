@@ -5,6 +5,7 @@
 #include "core/placement/preemption/victims.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
+#include "core/tasks/update_configs.h"
 
 /* In tasks examined: what one call may spend on agents, and what one run of the filter costs. */
 enum { SEARCH_LOOKS = 1500, FILTER_LOOKS = 10 };
@@ -286,13 +287,19 @@ bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_l
         const struct task *t = tasks.v[(first + i) % tasks.n];
         if (!t->slave_id.p || !is_candidate(t, arg)) continue;
 
-        struct fit_question q = fit_question_for(s, config, t->instance_id);
+        /* A rollback returns each instance to its own version. */
+        const struct api_job_update_details *d = store_job_of(t)->active_update;
+        const struct api_task_config *old = d && update_turned_back(d) ? update_config_before(d, t->instance_id) : NULL;
+        struct config *next = old ? hold_intern_config(s, w->hold, old) : config_ref(w->request.config);
+
+        struct fit_question q = fit_question_for(s, next, t->instance_id);
         struct aggregate siblings = { 0 };
         struct fit_answer a;
         q.wait = w;
-        if (!config_same_constraints(t->config->api, config->api)) (void)fit_count_siblings(s, &q, &siblings);
+        if (!config_same_constraints(t->config->api, next->api)) (void)fit_count_siblings(s, &q, &siblings);
         (void)ask(s, &q, fit_agent_of_task(s, t), &a);
         aggregate_release(&siblings);
+        config_unref(next);
 
         /* While the wait itself collects, a second hold would only keep more room idle. */
         bool may_collect = a.can_collect || (a.port.is_unseen && store_batch_tasks_on_agents(s->store));

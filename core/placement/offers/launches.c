@@ -51,7 +51,7 @@ void offer_accept(struct sched *s, struct held_offer *o, const struct volume_ope
     e->launch.refuse_ms = 0;
     for (uint32_t i = 0; i < o->n_launches; i++) (void)step_pin(&s->step, o->launches[i].task);
     if (bag_total(&o->bag, RES_CPUS) <= 0 || bag_total(&o->bag, RES_RAM_MB) <= 0)
-        roster_on_filled(s, o->offer.hostname);
+        roster_on_filled(s, o->offer.hostname, bag_total(&o->bag, RES_DISK_MB));
     arena_join(&s->step.update->arena, &o->arena); /* the effect points into it */
     if (o->n_launches) forget(s, o);
     offer_on_returned(s, o);

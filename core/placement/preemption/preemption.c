@@ -397,6 +397,10 @@ static void preempt_at_held_agent(struct sched *s, const struct hold *h, bool is
 void preemption_try(struct sched *s, struct group *g)
 {
     if (!s->config.enable_preemptor || g->preemption || !g->unbooked) return;
+
+    /* A secret may have gone while the group was waiting for something else. The next evaluation reads them again. */
+    if (g->secrets.list.n && s->mono_ms >= g->secrets.fresh_until_ms) return;
+
     const struct preemption *p = s->preemption;
     bool has_offers = sched_timer_is_set(&p->search) && s->mono_ms - p->registered_ms >= s->config.max_offer_wait;
     bool is_pinned = g->data.is_pinned || g->pinned_host.p;

@@ -248,6 +248,12 @@ bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent
         if (!has_deficit || !choose_enough(s, q, all)) return false;
     }
 
+    /* A full agent hides its free disk. A pinned task sees it in the next offer, and can then preempt once more. */
+    if (q.group && config_is_pinned(q.config) && fit_is_hidden(&a, RES_DISK_MB)) {
+        all->spare[RES_DISK_MB] = q.request->total[RES_DISK_MB];
+        spare(s, all, q.request);
+    }
+
     for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
     bool leaves =
         agent.host->mode != API_MAINTENANCE_MODE_NONE || (agent.offer && agent.offer->offer.unavailable_from_ms >= 0);

@@ -190,8 +190,11 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
     if (planned_any(s) && !t->is_extra) g->known_upto = g->vetoed_upto = 0;
 
     struct hold *h = hold_of(s, task_job(t), t->instance_id);
-    if (h) hold_set_task(h, p);
-    if (h) hold_changed(s, h);
+    if (h) {
+        hold_set_task(h, p);
+        hold_follow_secrets(s, h);
+        hold_changed(s, h);
+    }
     g->n_tasks++;
     usage_add(&g->turn.role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));

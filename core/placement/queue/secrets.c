@@ -107,8 +107,7 @@ static void keep_result(struct sched *s, struct secret_request *r, const struct 
     struct group *g = container_of(r, struct group, secrets.request);
     struct group_secrets *own = &g->secrets;
 
-    /* The holds of its tasks keep nothing from now on. */
-    for (struct hold *h = g->holds; h && result->error.p && !own->error.p; h = h->next_of_group) hold_lapse(s, h);
+    bool is_news = !own->fresh_until_ms || !result->error.p != !own->error.p;
     if (result->error.p) pending_wait_end(s, g);
 
     struct arena old = own->arena;
@@ -119,6 +118,7 @@ static void keep_result(struct sched *s, struct secret_request *r, const struct 
     if (!result->error.p) own->stamp = r->stamp;
     own->fresh_until_ms = s->mono_ms + FRESH_MS;
     arena_release(&old);
+    for (struct hold *h = g->holds; h && is_news; h = h->next_of_group) hold_follow_secrets(s, h);
     pending_try_after(s, g, result->error.p ? SECRETS_RETRY_MS : 0);
 }
 

@@ -110,7 +110,11 @@ static bool agent_suits(struct sched *s, const struct copy_search *search, struc
     if (instance_runs_on(s, w, o)) q.horizon = FIT_DUE;
 
     struct fit_answer answer;
-    if (fit_on_agent(s, &q, offer_agent(s, o), &answer) == FIT_YES) return true;
+    bool fits = fit_on_agent(s, &q, offer_agent(s, o), &answer) == FIT_YES;
+
+    /* Pending tasks may have booked a part of the offer. */
+    q.horizon = FIT_DUE;
+    if (fits && (!o->bookings || fit_on_agent(s, &q, offer_agent(s, o), &answer) == FIT_YES)) return true;
     fit_write_obstacle(s, &answer, why);
     if (w->host.p && !filter_host(offer_host(s, o), w->config->api))
         buf_adds(why, "; deploy a \"where\" that allows this host, and move while the update waits");
