@@ -47,6 +47,8 @@ struct runner {
     struct run *runs;
     struct group *groups;
     uv_timer_t *stopper; /* NULL until runner_stop_tasks() */
+    struct memory_census census;
+    uint64_t census_period; /* of MEMORY_POLL_MS on the loop's clock, in which it was taken */
     bool closing;
     void (*cb)(void *arg);
     void *arg;
@@ -60,6 +62,7 @@ static void runner_maybe_closed(struct runner *r)
     void (*cb)(void *) = r->cb;
     void *arg = r->arg;
     engine_release(&r->engine);
+    free(r->census.processes);
     free(r->work_dir);
     free(r);
     if (cb) cb(arg);
@@ -333,7 +336,11 @@ static void on_memory_poll(uv_timer_t *timer)
 {
     struct run *run = timer->data;
     assert(run->running);
-    uint64_t used = session_memory_bytes(run_session(run));
+    uint64_t period = uv_now(timer->loop) / MEMORY_POLL_MS;
+    if (run->r->census_period != period) memory_census_take(&run->r->census);
+    run->r->census_period = period;
+
+    uint64_t used = session_memory_bytes(&run->r->census, run_session(run));
     if (used <= run->limits.memory_bytes) return;
     set_out_of_memory(run, used);
     uv_timer_stop(timer);

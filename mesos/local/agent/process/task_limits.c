@@ -69,18 +69,28 @@ bool launch_argument_too_long(const Mesos__CommandInfo *command, char *const *en
     return too_long;
 }
 
-static void add_session_memory(const struct session_process *p, void *total)
+static void add_process(const struct session_process *p, void *census)
 {
-    struct session_process *sum = total;
-    if (p->session == sum->session || p->outer_session == sum->session) sum->memory_bytes += p->memory_bytes;
+    struct memory_census *c = census;
+    ARRAY_GROW(c->processes, c->n + 1, c->cap);
+    c->processes[c->n++] = *p;
 }
 
-uint64_t session_memory_bytes(int session)
+void memory_census_take(struct memory_census *c)
+{
+    c->n = 0;
+    session_each_process(add_process, c);
+}
+
+uint64_t session_memory_bytes(const struct memory_census *c, int session)
 {
     assert(session > 1);
-    struct session_process sum = { .session = session };
-    session_each_process(add_session_memory, &sum);
-    return sum.memory_bytes;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < c->n; i++) {
+        const struct session_process *p = &c->processes[i];
+        if (p->session == session || p->outer_session == session) bytes += p->memory_bytes;
+    }
+    return bytes;
 }
 
 void memory_limit_text(uint64_t limit_bytes, uint64_t used_bytes, struct buf *message)

@@ -17,7 +17,14 @@ struct task_limits {
 
 /* Those of the task's cgroup: its limits or else its request, and what its executor adds. */
 struct task_limits task_limits_of(const struct task *t, const Mesos__TaskInfo *info);
-uint64_t session_memory_bytes(int session);
+
+/* All processes of the machine at one moment, so that the tasks share one pass through /proc. */
+struct memory_census {
+    struct session_process *processes; /* malloc'ed */
+    uint32_t n, cap;
+};
+void memory_census_take(struct memory_census *c);
+uint64_t session_memory_bytes(const struct memory_census *c, int session);
 /* Appends the message of the isolator cgroups/mem. */
 void memory_limit_text(uint64_t limit_bytes, uint64_t used_bytes, struct buf *message);
 
