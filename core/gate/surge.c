@@ -467,7 +467,8 @@ static bool has_just_lost_agent(struct sched *s, const struct job *j, const stru
     const struct hold *h = hold_of(s, &j->key, pending->instance_id);
     if (!h || !h->predecessor || !task_killing_update(h->predecessor).p) return false;
     const struct api_host_attributes *host = hold_agent(s, h).host;
-    return host && roster_presence(s, host) == AGENT_GONE && task_age_ms(s, pending) < PATIENCE_MS;
+    if (!host || task_age_ms(s, pending) >= PATIENCE_MS) return false;
+    return roster_presence(s, host) == AGENT_GONE || hold_host_has_returned(s, h);
 }
 
 /* Whether an extra that serves must give up the only place where the pending instance fits. */

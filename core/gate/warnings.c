@@ -3,6 +3,7 @@
 
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
+#include "core/tasks/availability.h"
 
 enum { SAMPLES = 20 };
 
@@ -77,15 +78,28 @@ static void release(struct sched *s, struct long_command *l)
     free(x);
 }
 
+/* A pending instance without which the job's limits allow no stop, so that no sibling can make room for it; or NULL. */
+static const struct task *find_awaited(struct sched *s, struct task_list tasks, int32_t size)
+{
+    const struct task *pending = NULL, *running = NULL;
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        if (tasks.v[i]->status == API_SCHEDULE_STATUS_PENDING && tasks.v[i]->instance_id < size) pending = tasks.v[i];
+        if (task_runs_healthy(tasks.v[i])) running = tasks.v[i];
+    }
+    return pending && running && budget_is_spent(s, running) ? pending : NULL;
+}
+
 void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size)
 {
     static const struct long_command_kind kind = { check_next, finish, release };
     struct warner *x = xcalloc(1, sizeof(*x));
     x->size = size;
+    const struct task *awaited = successor ? find_awaited(c->s, tasks, size) : NULL;
+    if (awaited) x->samples[x->n++] = (struct sample){ .config = config_ref(successor), awaited->instance_id };
     for (uint32_t i = 0; i < tasks.n && x->n < SAMPLES; i++) {
         struct config *config = successor ? successor : tasks.v[i]->config;
         bool is_new = tasks.v[i]->slave_id.p != NULL;
-        for (uint32_t k = 0; k < x->n; k++) is_new &= x->samples[k].config != config;
+        for (uint32_t k = awaited ? 1 : 0; k < x->n; k++) is_new &= x->samples[k].config != config;
         if (is_new) x->samples[x->n++] = (struct sample){ .config = config_ref(config), tasks.v[i]->instance_id };
     }
 

@@ -127,6 +127,13 @@ bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, st
     return group_fits(s, g, o, FIT_OFFERED, ret) && (!g->data.size || data_fits_offer(s, g, o, ret));
 }
 
+/* An offer that is enough for the bookings, and enough for the holds, may not be enough for both. */
+static bool fits_beside_bookings(struct assignment *as, struct held_offer *o)
+{
+    struct vetoes v;
+    return !o->bookings || !holds_on(as->s, o->offer.hostname) || group_fits(as->s, as->group, o, FIT_DUE, &v);
+}
+
 /* Whether the next task can be launched on the offer without taking what others have booked. Records why not. */
 static bool fits(struct assignment *as, struct held_offer *o)
 {
@@ -134,7 +141,8 @@ static bool fits(struct assignment *as, struct held_offer *o)
     if (!(o->traits.takes & TAKES_LAUNCHES)) return false;
     as->looks += as->group->filter_cost;
     stat_add(as->s->placement->count.veto_evaluated, 1);
-    if (group_fits_offer(as->s, as->group, o, &v)) return !o->bookings || traits_may_fit(&o->traits, &as->group->need);
+    if (group_fits_offer(as->s, as->group, o, &v))
+        return !o->bookings || (traits_may_fit(&o->traits, &as->group->need) && fits_beside_bookings(as, o));
     record_vetoes(as, &v);
     return false;
 }
@@ -146,7 +154,8 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
     if (!traits_may_fit_soon(&o->traits, &as->group->need)) return FITS_NOT;
     as->looks += as->group->filter_cost;
     struct group *g = as->group;
-    if ((o->traits.takes & TAKES_LAUNCHES) && group_fits_offer(as->s, g, o, &v)) return FITS_NOW;
+    if ((o->traits.takes & TAKES_LAUNCHES) && group_fits_offer(as->s, g, o, &v) && fits_beside_bookings(as, o))
+        return FITS_NOW;
     if (!as->may_book || !(o->traits.takes & TAKES_BOOKINGS) || !group_fits(as->s, g, o, FIT_DUE, &v)) return FITS_NOT;
     if (g->data.size && !g->data.is_pinned && !sibling_volumes_allow(as->s, g, o, &v)) return FITS_NOT;
     return FITS_SOON;

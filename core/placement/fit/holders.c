@@ -16,10 +16,11 @@
 #include <utlist.h>
 
 enum {
-    PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
-    EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
-    REMOVAL_MS = 10 * 1000, /* for a task of the job to begin giving way */
-    PROMISE_MS = 30 * 1000, /* after the end of a stopped task, within which a new hold is still a promise */
+    PREDECESSOR_LOOKS = 64,    /* terminal tasks of a job among which one is looked for */
+    EXTENSION_MS = 1000,       /* of a hold that waits for other tasks to stop */
+    REMOVAL_MS = 10 * 1000,    /* for a task of the job to begin giving way */
+    LATE_OFFER_MS = 10 * 1000, /* by which the room of a victim may follow its end */
+    PROMISE_MS = 30 * 1000,    /* after the end of a stopped task, within which a new hold is still a promise */
 };
 #define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
 
@@ -39,7 +40,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
     h->has_affinity = h->is_target = h->was_stored = h->was_cleared = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
-    h->inherited_ms = 0;
+    h->inherited_ms = h->short_since_ms = 0;
     if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
 }
@@ -495,11 +496,12 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
             job_key_text(job, &s->step.scratch).p, instance);
 }
 
-/* Whether the offer shows that the victims of a pinned task were too few: victims_choose_for(). */
-static bool lacks_only_disk(const struct hold *h, const struct fit_answer *a)
+/* Whether the agent's offers have been too small for so long that no victim's room can still be on its way. */
+static bool stays_short(const struct sched *s, struct hold *h, struct fit_agent agent)
 {
-    if (!config_is_pinned(h->config) || !a->agent.offer || !a->agent.offer->is_held) return false;
-    return a->vetoes.n == 1 && veto_resource(&a->vetoes.v[0]) == RES_DISK_MB;
+    if (!agent.offer || !agent.offer->is_held) return false;
+    if (!h->short_since_ms) h->short_since_ms = s->mono_ms;
+    return s->mono_ms - h->short_since_ms >= LATE_OFFER_MS;
 }
 
 void hold_check(struct sched *s, struct hold *h)
@@ -525,7 +527,7 @@ void hold_check(struct sched *s, struct hold *h)
     if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;
 
     /* A late offer is no reason to preempt a second time. */
-    bool may_be_late = (fit_is_shortage(&a) && !lacks_only_disk(h, &a)) || a.obstacle == OBSTACLE_ABSENT;
+    bool may_be_late = (fit_is_shortage(&a) && !stays_short(s, h, agent)) || a.obstacle == OBSTACLE_ABSENT;
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
     set_state(s, h, HOLD_PLACE);

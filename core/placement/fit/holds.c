@@ -9,6 +9,8 @@
 #include "core/tasks/launch_notices.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
+#include "core/base/limits.h"
+#include "core/thrift/task_data.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -420,14 +422,28 @@ static bool is_missing_instance(const struct sched *s, const struct fit_question
     return j->active_update || j->n_in[API_SCHEDULE_STATUS_PENDING] > j->n_extra;
 }
 
+/* Whether the drain of the asking task's host has yet to move a task of the job that has this hold. */
+static bool job_must_leave_too(const struct sched *s, const struct hold *h, const struct fit_question *q)
+{
+    if (!q->present || !q->present->slave_host.p || config_is_pinned(h->config)) return false;
+
+    struct arena a = { 0 };
+    struct task_list l = store_host_current_tasks(s->store, q->present->slave_host, LIMIT_HOST_VICTIMS, &a);
+    bool has_task = false;
+    for (uint32_t i = 0; i < l.n && !has_task; i++)
+        has_task = l.v[i]->status == API_SCHEDULE_STATUS_RUNNING && job_key_eq(task_job(l.v[i]), h->config->api->job);
+    arena_release(&a);
+    return has_task;
+}
+
 /* What the task needs in order to take the room. */
 static enum fit_force force_against(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
     /* An instance that is down and finds no other agent comes before one that a drain has yet to stop. */
     if (h->state == HOLD_PLANNED) return is_missing_instance(s, q) ? TAKES_CLAIMS : TAKES_ALL;
 
-    /* A rollback may never come, so it delays no drain. */
-    if (h->state == HOLD_RETAINED && is_for_drain(s, q)) return TAKES_CLAIMS;
+    /* A rollback may never come, so it delays no drain. The update itself may count on the room, though. */
+    if (h->state == HOLD_RETAINED && is_for_drain(s, q) && !job_must_leave_too(s, h, q)) return TAKES_CLAIMS;
 
     if (!is_more_important(q->config->api, q->request, h->config->api, &h->request)) return TAKES_ALL;
     if (h->is_claim && !hold_is_promise(h)) return TAKES_CLAIMS;
@@ -472,6 +488,10 @@ static bool was_promised_despite(const struct hold *promise, const struct hold *
     if (promise->state != HOLD_COMMITTED || !status_in(place->predecessor->status, TASKS_TERMINAL)) return false;
     if (!promise->was_found && !task_was_stopped_for(promise->predecessor, API_STOP_CAUSE_TRANSFER)) return false;
 
+    /* The receiver of a move has kept that room until the switch. */
+    if (!promise->inherited_ms && !is_on_old_host(promise) && promise->is_claim && task_data_mb(promise->config->api))
+        return true;
+
     int64_t lost_ms = task_last_event_ms(place->predecessor);
     if (promise->was_stored && lost_ms < stopped_ms(promise->predecessor)) return true;
 
@@ -493,8 +513,8 @@ static bool returns_before(const struct hold *place, const struct hold *other)
     if (other->state == HOLD_COMMITTED && place->was_found && place->state == HOLD_COMMITTED && other->predecessor)
         is_newcomer |= !stopped_ms(other->predecessor);
 
-    /* So is an inherited promise whose task had gone before that stop. It may have lost its own room since. */
-    if (other->inherited_ms && place->state == HOLD_COMMITTED && other->predecessor && place->predecessor)
+    /* So is a promise whose task had gone before that stop. It may have lost its own room since. */
+    if (other->state == HOLD_COMMITTED && place->state == HOLD_COMMITTED && other->predecessor && place->predecessor)
         is_newcomer |= status_in(other->predecessor->status, TASKS_TERMINAL) &&
                        task_last_event_ms(other->predecessor) < stopped_ms(place->predecessor);
 

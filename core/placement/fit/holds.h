@@ -46,6 +46,7 @@ struct hold {
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first ends a preemption, affinity or wait */
+    int64_t short_since_ms;              /* when an offer was first too small after a preemption; 0: never */
     int64_t unwanted_ms;                 /* since when the instance has had no next task; 0: it has one */
     struct sched_timer timer;
     struct hold *prev, *next; /* of the host, or the bookings of the offer */

@@ -228,6 +228,10 @@ bool fit_is_crowded_out(struct sched *s, const struct task *t)
     struct group *g = p->group;
     if (!g->has_waited || g->secrets.error.p || g->data.obstacle.len || g->preemption) return false;
 
+    /* Tasks in doubt count twice, so its place may only seem to be taken. */
+    const struct api_host_attributes *own = p->hold ? hold_agent(s, p->hold).host : NULL;
+    if (own && holds_have_doubts(s, own->host)) return false;
+
     struct fit_question q = fit_question_for(s, t->config, t->instance_id);
     struct fit_answer best = { .verdict = FIT_NEVER };
     q.siblings = group_aggregate(s, g);

@@ -82,6 +82,21 @@ static bool exceeds_budget(struct sched *s, const struct victims *all, const str
     return left <= 0;
 }
 
+/* Whether the task has been preempted for the successor of a running task, which the asking one may not displace. */
+static bool is_victim_of_wait(const struct sched *s, const struct fit_question *q, const struct task *t)
+{
+    if (!task_was_stopped_for(t, API_STOP_CAUSE_PREEMPTION)) return false;
+    const struct task *beneficiary = store_task(s->store, task_planned_stop(t)->beneficiary_task_id);
+    if (!beneficiary || beneficiary->status != API_SCHEDULE_STATUS_RUNNING) return false;
+
+    struct request used;
+    request_init(&used, beneficiary->config->api, &s->config);
+    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
+        if (h->wait && h->wait->has_preempted && job_key_eq(h->config->api->job, task_job(beneficiary)))
+            return !may_displace(q, beneficiary, &used);
+    return false;
+}
+
 /* The tasks that the asking one may preempt, in scratch memory. */
 static void list_victims(struct sched *s, const struct fit_question *q, struct victims *all)
 {
@@ -94,7 +109,7 @@ static void list_victims(struct sched *s, const struct fit_question *q, struct v
         struct victim v = { .task = tasks.v[i] };
         if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
-        if (!may_displace(q, v.task, &v.request)) continue;
+        if (!may_displace(q, v.task, &v.request) || is_victim_of_wait(s, q, v.task)) continue;
 
         /* Its room counts as free already. */
         if (q->horizon == FIT_SETTLED && v.task->status == API_SCHEDULE_STATUS_PREEMPTING) continue;
