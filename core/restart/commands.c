@@ -55,6 +55,9 @@ static bool select_instances(struct command *c, const struct api_restart_job_arg
 {
     struct task_list l = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
     for (uint32_t i = 0; i < l.n; i++) {
+        /* An extra is about to go, and its number may pass to the extra of this restart. */
+        if (l.v[i]->is_extra && !args->n_instances) continue;
+
         int32_t id = l.v[i]->instance_id;
         bool is_repeated = i > 0 && id == l.v[i - 1]->instance_id;
         if (id >= 0 && !is_repeated) ranges_add(ret, id, id, c->a);
