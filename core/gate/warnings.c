@@ -4,6 +4,7 @@
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
 #include "core/tasks/availability.h"
+#include "core/placement/fit/holds.h"
 
 enum { SAMPLES = 20 };
 
@@ -89,6 +90,20 @@ static const struct task *find_awaited(struct sched *s, struct task_list tasks, 
     return pending && running && budget_is_spent(s, running) ? pending : NULL;
 }
 
+/* Tasks that grow may count on each other's places. An older wait on one of their hosts would get those first. */
+static void warn_of_older_wait(struct command *c, struct task_list tasks, const struct config *successor)
+{
+    for (uint32_t i = 0; tasks.n > 1 && i < tasks.n && i < SAMPLES; i++) {
+        if (!tasks.v[i]->slave_host.p || !config_is_larger(successor, tasks.v[i]->config)) continue;
+        const struct hold *h = holds_waiting_on(c->s, tasks.v[i]);
+        if (!h) continue;
+        command_warn(c, arena_strf(c->a, "%s/%d is waiting for room on %.*s, and gets what becomes free there first",
+                                   job_key_text(h->config->api->job, c->a).p, h->instance,
+                                   STR_ARG(tasks.v[i]->slave_host)));
+        return;
+    }
+}
+
 void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size)
 {
     static const struct long_command_kind kind = { check_next, finish, release };
@@ -108,6 +123,7 @@ void gate_warn(struct command *c, struct task_list tasks, struct config *success
         release(c->s, &x->command);
         return;
     }
+    if (successor && !fit_home(c->s, successor, 0, &(struct fit_agent){ 0 })) warn_of_older_wait(c, tasks, successor);
     command_fix_revision(c);
     long_command_start(c, &x->command, &kind);
 }

@@ -238,8 +238,8 @@ static bool grows_in_place(const struct sched *s, const struct hold *h)
 static bool continues_cron_run(const struct hold *h)
 {
     const struct task *before = h->predecessor;
-    if (h->state != HOLD_COMMITTED || !before || before->config != h->config) return false;
-    return task_was_stopped_for(before, API_STOP_CAUSE_CRON);
+    if (h->state != HOLD_COMMITTED || !before || !task_was_stopped_for(before, API_STOP_CAUSE_CRON)) return false;
+    return before->config == h->config || placement_same_preferences(before->config->api, h->config->api);
 }
 
 /* NULL: the instance prefers no agent. */

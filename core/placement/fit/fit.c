@@ -271,6 +271,9 @@ static void judge_collecting(const struct room *r)
     if (own->state == HOLD_EXPIRED && str_eq(own->agent_id, a->agent.id)) return;
     if (r->held.port || (a->port.port && !(a->port.holder && will_leave(q, a->port.holder)))) return;
 
+    /* A wait that only lets planned tasks go first, and can preempt afterwards, would keep room idle for nothing. */
+    if (a->hold && a->hold->state == HOLD_PLANNED && r->victims[RES_CPUS] >= q->request->total[RES_CPUS]) return;
+
     a->collected = 1000;
     for (int k = 0; k < RES_KINDS; k++) {
         milli needed = q->request->total[k];

@@ -49,8 +49,8 @@ void hold_follow_secrets(struct sched *s, struct hold *h)
 {
     const struct group_secrets *read = &h->task->group->secrets;
     if (!read->fresh_until_ms) return;
+    if (read->error.p && (!h->lacks_secret || h->state != HOLD_LAPSED)) set_state(s, h, HOLD_LAPSED);
     h->lacks_secret = read->error.p != NULL;
-    if (h->lacks_secret && h->state != HOLD_LAPSED) set_state(s, h, HOLD_LAPSED);
 }
 
 static void hold_end(struct sched *s, struct hold *h)

@@ -119,6 +119,15 @@ bool holds_have_doubts(const struct sched *s, struct str name)
     return false;
 }
 
+const struct hold *holds_waiting_on(const struct sched *s, const struct task *t)
+{
+    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
+        if (h->wait && h->wait->has_home && h->wait->status == ROOM_MISSING &&
+            !job_key_eq(h->config->api->job, task_job(t)))
+            return h;
+    return NULL;
+}
+
 int64_t holds_unoffered_since(const struct sched *s, struct str name)
 {
     const struct held_host *host = find_host(s, name);
@@ -397,7 +406,10 @@ static bool is_own(const struct hold *h, const struct fit_question *q)
 static bool is_for_drain(const struct sched *s, const struct fit_question *q)
 {
     if (q->is_drain) return true;
-    if (q->group) return pending_serves_drain(s, q->group->unbooked);
+
+    /* A task that has run before gets the group's next agent. */
+    const struct group *g = q->group;
+    if (g) return pending_serves_drain(s, g->holds && g->unbooked && !g->unbooked->hold ? g->holds->task : g->unbooked);
     return q->present && pending_serves_drain(s, pending_find(s, q->present->id));
 }
 

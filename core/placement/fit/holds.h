@@ -82,6 +82,9 @@ struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, en
  * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is unknown. */
 const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
+/* That of a successor of another job that can run only on the task's host, and lacks room there; NULL: none. */
+const struct hold *holds_waiting_on(const struct sched *s, const struct task *t);
+
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
 

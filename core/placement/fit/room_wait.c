@@ -29,6 +29,9 @@ static struct fit_question question_of(struct sched *s, const struct room_reques
 
     if (r->pending_since) q.may_preempt = false;
     if (r->target.p) fit_aim_at(&q, r->target);
+
+    /* The victims of a drain have no claim to the room that they have freed: cleared_room.h. */
+    if (r->is_drain) q.force = TAKES_CLAIMS;
     return q;
 }
 

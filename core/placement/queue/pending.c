@@ -186,8 +186,9 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
         pending_wake_group(s, g);
     }
 
-    /* The task may take a planned place that was kept from the extras before it. */
-    if (planned_any(s) && !t->is_extra) g->known_upto = g->vetoed_upto = 0;
+    /* The task may take a planned or retained place that was kept from those before it. */
+    if ((planned_any(s) && !t->is_extra) || (s->placement->n_retained && t->ancestor_id.p))
+        g->known_upto = g->vetoed_upto = 0;
 
     struct hold *h = hold_of(s, task_job(t), t->instance_id);
     if (h) {
