@@ -456,8 +456,10 @@ bool surge_may_never_end(const struct config *config)
 /* Whether an update has stopped the instance after a plan that did not promise the full size. */
 static bool may_count_on_extra(struct sched *s, const struct job *j, const struct task *pending)
 {
-    if (j->record && j->record->update_keeps_size) return false;
     const struct hold *h = hold_of(s, &j->key, pending->instance_id);
+
+    /* The promise does not extend to a rollback. */
+    if (j->record && j->record->update_keeps_size && !(h && h->needs_removal)) return false;
     return h && h->was_found && h->predecessor && task_killing_update(h->predecessor).p;
 }
 

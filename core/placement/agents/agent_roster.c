@@ -12,9 +12,10 @@
 struct roster_entry {
     struct map_link by_host; /* first member */
     struct map_link by_id;
-    char *agent_id;  /* of the host's latest agent; NULL: another host has taken it */
-    uint64_t heard;  /* the registration after which it last made an offer; 0: none */
-    uint64_t filled; /* the registration during which it has seemed full since that offer; 0: none */
+    char *agent_id;    /* of the host's latest agent; NULL: another host has taken it */
+    uint64_t heard;    /* the registration after which it last made an offer; 0: none */
+    uint64_t filled;   /* the registration during which it has seemed full since that offer; 0: none */
+    int64_t filled_ms; /* on the wall clock */
     milli hidden_disk_mb;
     bool is_lost;
     int64_t joined_ms;                         /* monotonic; 0: it was there when this leader registered */
@@ -107,6 +108,7 @@ void roster_on_filled(struct sched *s, struct str host, milli disk_mb)
     struct roster_entry *e = (struct roster_entry *)map_find(&s->roster->hosts, host);
     if (!e) return;
     e->filled = s->roster->registrations;
+    e->filled_ms = s->wall_ms;
     e->hidden_disk_mb = disk_mb;
 }
 
@@ -257,9 +259,21 @@ static void on_reconciled(struct sched *s, const struct status_update *u)
     if (e && !is_heard(s->roster, e)) e->filled = s->roster->registrations;
 }
 
-/* A full agent that returns from a partition makes no offer, but its tasks run again. */
+/* From then on, Mesos may have offered the room of the terminal task. */
+static int64_t stop_began_ms(const struct task *t)
+{
+    return t->n_events > 1 ? t->events[t->n_events - 2].timestamp_ms : 0;
+}
+
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    /* An agent that does not offer what a stop has freed is away, and not full. */
+    if (c->task->status == API_SCHEDULE_STATUS_KILLED && !c->deleted && c->task->slave_id.p) {
+        struct roster_entry *freed = entry_with_id(s->roster, c->task->slave_id);
+        if (freed && freed->filled && freed->filled_ms < stop_began_ms(c->task)) freed->filled = 0;
+    }
+
+    /* A full agent that returns from a partition makes no offer, but its tasks run again. */
     if (c->from != API_SCHEDULE_STATUS_PARTITIONED || c->task->status != API_SCHEDULE_STATUS_RUNNING) return;
     struct roster_entry *e = entry_with_id(s->roster, c->task->slave_id);
     if (!e || !e->is_lost) return;

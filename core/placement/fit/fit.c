@@ -174,6 +174,9 @@ static void count_task(struct room *r, const struct task *t)
     if (!str_eq(t->slave_id, r->answer->agent.id)) return;
     struct request used;
     enum fate fate = fate_of(r, t, &used);
+
+    /* A wait has no promise, so the instances that are down get the room of its victims first. */
+    bool is_own = fate == GIVES_WAY && (t == r->q->present || !r->q->wait || !r->q->has_victims);
     for (int k = 0; k < RES_KINDS; k++) {
         if (!used.total[k]) continue;
         milli amount = victim_frees(r->s, &used, k, r->q->request->revocable);
@@ -181,7 +184,7 @@ static void count_task(struct room *r, const struct task *t)
         if (fate == STAYS && will_leave(r->q, t)) r->batch[k] += amount;
         if (fate == STOPS_ANYWAY) r->stopping[k] += amount;
         if (fate == GIVES_WAY) r->answer->free[k] += amount;
-        if (fate == GIVES_WAY) r->own[k] += amount;
+        if (is_own) r->own[k] += amount;
         if (fate == CAN_BE_PREEMPTED) r->victims[k] += amount;
     }
     if (fate == STOPS_ANYWAY && job_key_eq(task_job(t), r->q->config->api->job))

@@ -429,13 +429,24 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
 }
 
+static void mark_inherited(const struct sched *s, struct hold *h, const struct task *stopped)
+{
+    h->inherited_ms = task_last_event_ms(stopped);
+    h->was_found = true;
+    h->was_stored = promised_agent(s, stopped).host != NULL;
+
+    /* The host may have been rebooted under the earlier leader. */
+    const struct api_host_attributes *host = hold_agent(s, h).host;
+    if (host && !str_eq(host->slave_id, h->agent_id) && !task_data_mb(h->config->api)) h->follows_host = true;
+}
+
 void hold_inherit(struct sched *s, const struct task *stopped, const struct config *successor)
 {
     struct fit_answer place = { .verdict = FIT_YES, .agent = promised_agent(s, stopped) };
     if (!place.agent.host) place.agent = fit_agent_of_task(s, stopped);
     if (!place.agent.host || hold_of(s, task_job(stopped), stopped->instance_id)) return;
     hold_take(s, successor, stopped->instance_id, &place);
-    hold_of(s, task_job(stopped), stopped->instance_id)->inherited_ms = task_last_event_ms(stopped);
+    mark_inherited(s, hold_of(s, task_job(stopped), stopped->instance_id), stopped);
 }
 
 struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, enum api_stop_cause cause)
@@ -504,6 +515,16 @@ static bool stays_short(const struct sched *s, struct hold *h, struct fit_agent 
     return s->mono_ms - h->short_since_ms >= LATE_OFFER_MS;
 }
 
+/* An instance that has lost the room for which it has just left an agent may still find its place there. */
+static void return_to_old_place(struct sched *s, struct hold *h)
+{
+    const struct task *before = h->predecessor;
+    if (!before || !has_been_in(before, PLANNED_STOPS) || task_age_ms(s, before) > PROMISE_MS) return;
+    struct fit_agent old = fit_agent_of_task(s, before);
+    if (!old.host || !host_is_in_service(old.host) || config_is_pinned(h->config)) return;
+    if (hold_is_covered(s, h, old.id) && filter_host(old.host, h->config->api)) hold_move(s, h, old.host->host, old.id);
+}
+
 void hold_check(struct sched *s, struct hold *h)
 {
     assert(h->task);
@@ -531,6 +552,7 @@ void hold_check(struct sched *s, struct hold *h)
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
     set_state(s, h, HOLD_PLACE);
+    return_to_old_place(s, h);
     hold_review(s, h->task->group->config->api->job, h->instance);
 }
 
@@ -560,9 +582,7 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     /* A new leader inherits the promises of the stored stops. */
     struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
     if (!h || h->state != HOLD_COMMITTED || !h->predecessor) return;
-    h->inherited_ms = task_last_event_ms(h->predecessor);
-    h->was_found = true;
-    h->was_stored = promised_agent(s, h->predecessor).host != NULL;
+    mark_inherited(s, h, h->predecessor);
     h->is_target = task_was_stopped_for(h->predecessor, API_STOP_CAUSE_REBALANCE);
     if (!h->prev_adrift && !config_is_pinned(h->config) && !place_is_known(h->predecessor))
         DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);

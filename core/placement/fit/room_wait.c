@@ -88,10 +88,17 @@ static bool job_is_under_way(const struct sched *s, const struct api_job_key *ke
     return task_age_ms(s, latest) < version_watch_ms(v) + QUIET_MS;
 }
 
+/* Whether the room has cost victims, and will be needed as soon as an instance of the job is healthy again. */
+static bool would_preempt_again(const struct sched *s, const struct hold *h)
+{
+    const struct job *j = store_job(s->store, h->config->api->job);
+    return h->wait->has_preempted && j && j->n_unhealthy;
+}
+
 static void on_expiry(struct sched *s, struct sched_timer *t)
 {
     struct hold *h = container_of(t, struct hold, timer);
-    if (s->mono_ms < h->deadline_ms && job_is_under_way(s, h->config->api->job)) {
+    if (s->mono_ms < h->deadline_ms && (job_is_under_way(s, h->config->api->job) || would_preempt_again(s, h))) {
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, QUIET_MS, on_expiry);
         return;
     }
