@@ -634,11 +634,18 @@ static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer 
 /* A lost instance that still waits for its victims takes its own place again. They may be on an agent that is down. */
 static void recall_preemptors(struct sched *s, struct fit_agent returned)
 {
+    /* A new leader cannot tell which agents have returned. */
+    if (roster_has_heard(s, returned.host->host) && roster_presence(s, returned.host) != AGENT_GONE) return;
+
     const struct map_link *l = s->placement->pending.groups.first;
     for (; l && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; l = l->next, s->step.sla_looks++) {
         struct hold *h = container_of(l, struct group, by_key)->preemption;
         if (!h || !h->predecessor || h->task->booking || h->predecessor->status != API_SCHEDULE_STATUS_LOST) continue;
         if (!str_eq(h->predecessor->slave_host, returned.host->host) || h->config != h->predecessor->config) continue;
+
+        struct fit_answer a;
+        if (str_eq(h->agent_id, returned.id)) continue;
+        if (hold_fits(s, h, returned, &a) != FIT_YES && !fit_is_withheld(&a)) continue;
         set_state(s, h, HOLD_PLACE);
         hold_move(s, h, returned.host->host, returned.id);
         hold_review(s, h->config->api->job, h->instance);
@@ -647,10 +654,7 @@ static void recall_preemptors(struct sched *s, struct fit_agent returned)
 
 void holds_on_offer(struct sched *s, struct held_offer *o)
 {
-    struct fit_agent agent = offer_agent(s, o);
-    if (s->placement->holds.by_instance.first && host_is_in_service(agent.host) &&
-        roster_presence(s, agent.host) == AGENT_GONE)
-        recall_preemptors(s, agent);
+    if (stat_get(s->placement->holds.preemptions.size)) recall_preemptors(s, offer_agent(s, o));
 
     for (uint32_t i = 0; i < o->offer.n_volumes; i++) {
         const struct api_persistent_volume *v = store_volume(s->store, o->offer.volumes[i].id);

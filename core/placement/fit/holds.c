@@ -500,6 +500,9 @@ static bool was_promised_despite(const struct hold *promise, const struct hold *
     if (promise->state != HOLD_COMMITTED || !status_in(place->predecessor->status, TASKS_TERMINAL)) return false;
     if (!promise->was_found && !task_was_stopped_for(promise->predecessor, API_STOP_CAUSE_TRANSFER)) return false;
 
+    /* Its room is still that of a task which will give way. */
+    if (promise->needs_removal && !promise->task && !is_on_old_host(promise)) return false;
+
     /* The receiver of a move has kept that room until the switch. */
     if (!promise->inherited_ms && !is_on_old_host(promise) && promise->is_claim && task_data_mb(promise->config->api))
         return true;
