@@ -90,7 +90,9 @@ static bool needs_place(struct sched *s, const struct task *t)
     /* A move of its volume has found the instance a place already. */
     if (transfer_is_moving(s, task_job(t), t->instance_id)) return false;
 
-    return task_moves_if_drained(t) && !has_place_elsewhere(s, t);
+    /* A cron run that is being killed for the next one leaves its need of a place to that one. */
+    bool moves = task_moves_if_drained(t) || task_was_stopped_for(t, API_STOP_CAUSE_CRON);
+    return moves && !has_place_elsewhere(s, t);
 }
 
 static struct leaving_group *group_of_task(struct drain_plan *plan, const struct task *t)

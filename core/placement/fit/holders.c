@@ -415,6 +415,10 @@ static struct hold *take(struct sched *s, const struct config *config, int32_t i
     h->follows_host = h->lacks_secret = false;
     const struct job *j = store_job(s->store, config->api->job);
     set_size(s, h, config, j ? store_job_instance(j, instance) : NULL);
+
+    /* A cron job may get its earlier size back before the next run has its tasks. */
+    for (int k = 0; j && j->cron && k < RES_KINDS; k++)
+        if (h->request.total[k] < h->occupied.total[k]) h->request.total[k] = h->occupied.total[k];
     return h;
 }
 

@@ -702,6 +702,7 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
         is_in_the_way |= amount > 0;
     }
     if (!sum->port && is_in_the_way) a->hold = h;
+    sum->has_planned |= h->state == HOLD_PLANNED;
     sum->yields_to_force |= force_against(s, h, q) != TAKES_ALL;
 
     if (!q->config->ports) return;
@@ -791,7 +792,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     }
 
     /* No CPU of an awaited host is free for placement. Plans and the gate do not see that short pause. */
-    if (q->group && host->is_awaited && !(own && own->is_claim)) sum->promised[RES_CPUS] += INT32_MAX;
+    if (q->group && host->is_awaited && !(own && own->config->is_per_agent)) sum->promised[RES_CPUS] += INT32_MAX;
 }
 
 void holds_note_rejection(struct sched *s, const struct fit_answer *a)

@@ -88,7 +88,7 @@ const struct hold *holds_waiting_on(const struct sched *s, const struct task *t)
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
 
-/* Tasks without a claim stay off the host from the first call to the second. core/per_agent uses the time to create
+/* Only per-agent tasks start on the host from the first call to the second. core/per_agent uses the time to create
  * the instances that the host lacks. */
 void holds_await(struct sched *s, struct str host);
 void holds_settle(struct sched *s, struct str host);
@@ -102,6 +102,7 @@ struct held {
     milli occupied[RES_KINDS];                     /* promised too, but stopping tasks still use it */
     const struct fixed_port *port;                 /* one of the task's; NULL: none */
     bool yields_to_force;
+    bool has_planned;           /* a drain has planned a part of it */
     bool has_seen_ports;        /* of the task's own hold */
     const struct hold *sibling; /* for a wait: that of another wait of its job; NULL: none */
 };
