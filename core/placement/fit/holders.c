@@ -425,7 +425,9 @@ static struct hold *take(struct sched *s, const struct config *config, int32_t i
 void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found)
 {
     assert(found->verdict == FIT_YES);
-    struct hold *h = take(s, config, instance, found->agent, HOLD_COMMITTED);
+
+    /* Room that still needs a preemption cannot be promised. */
+    struct hold *h = take(s, config, instance, found->agent, found->needs_preemption ? HOLD_PLACE : HOLD_COMMITTED);
     h->has_seen_ports = !found->port.is_unseen;
     h->was_found = true;
 
@@ -547,6 +549,11 @@ void hold_check(struct sched *s, struct hold *h)
     /* The room may only seem to be missing: tasks in doubt count twice, and that of a transfer is about to end. */
     if (fit_is_withheld(&a) && holds_have_doubts(s, agent.host->host)) return;
     if (hold_lent_to_transfer(s, h, RES_CPUS)) return;
+
+    /* An agent that is restarting offers nothing, but still has the room. */
+    bool has_moved = h->predecessor && !str_eq(h->predecessor->slave_id, h->agent_id);
+    if (h->state == HOLD_COMMITTED && has_moved && fit_is_silence(s, &a) && task_age_ms(s, h->predecessor) < PROMISE_MS)
+        return;
 
     /* The task that must give way is told so only now that this one is pending. */
     if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;

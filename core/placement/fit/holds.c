@@ -466,7 +466,9 @@ static enum fit_force force_against(const struct sched *s, const struct hold *h,
 static bool precedes_wait(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
     /* An instance that is down comes before a sibling that still runs, unless it has victims of its own. */
-    if (!q->wait && is_of_job(h, q) && !(q->group && q->group->preemption)) return true;
+    const struct group *g = q->group;
+    bool has_victims = g && (g->preemption || (g->n_tasks == 1 && g->holds && g->holds->was_cleared));
+    if (!q->wait && is_of_job(h, q) && !has_victims) return true;
 
     /* A pending task keeps its place in the queue however much it has collected. */
     const struct room_request *waiting = &h->wait->request;

@@ -380,7 +380,7 @@ struct PlannedStop {
   1: StopCause cause
   /** With UPDATE. */
   2: optional string updateId
-  /** Where room was held for the instance's next task, if that was on another agent. */
+  /** Where room was held for the instance's next task, if that was on another agent or larger. */
   3: optional string successorAgentId
   4: optional string successorHost
   /** With PREEMPTION: the pending task that gets the room, or the running one whose successor does. */
