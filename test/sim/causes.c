@@ -115,6 +115,45 @@ static void rare_coincidences_break_no_rule(void **state)
         12006208, /* a drain fills the agent that it has planned for a fixed port */
         13000704, /* a drained task that can preempt collects an extra's place */
         13002938, /* a drain moves two sizes of one job */
+        12007104, /* a full agent hides its disk from a pinned task that preempts */
+        13002746, /* a cron run that lacks its secret is replaced just before a plan */
+        13002957, /* a lost instance has preempted on a stopped agent when its own returns */
+        13002978, /* the next run of a cron job is larger, beside a volume */
+        13003460, /* a move looks at an offer that lost instances have booked */
+        30000821, /* an instance grows into a lapsed place, and the leader fails */
+        30001251, /* a forced update enlarges a drained instance under a new leader */
+        30001616, /* an instance with a stand-in collects a planned place */
+        30003062, /* a new leader cannot tell a stopped agent from a full one */
+        30003243, /* a new leader inherits a promise whose room is long gone */
+        30004043, /* a rollback loses an agent while an extra stands in */
+        30004646, /* a task joins a group that already lacks its secret */
+        30004785, /* a new leader inherits a forced stop for a larger version */
+        30004863, /* a secret goes while its task waits for its volume */
+        30100033, /* a drain and an update that shrinks need the same room */
+        30100198, /* a pending task counts on the victims of a wait */
+        30101235, /* a pending instance fits only after its siblings have shrunk */
+        30101484, /* a new leader resumes a preemption whose room is gone */
+        30102453, /* a task in doubt seems to have the place of a restarted instance */
+        30102523, /* a neighbor crashes on the target of a move */
+        30102984, /* the sender of a failed move uses a drained task's room */
+        30103159, /* an offer is enough for a booking or a claim, but not for both */
+        30103369, /* a cron run has lost its room, and a neighbor is replaced in place */
+        30200786, /* a victim with a fixed port claims the room of a drain */
+        30201039, /* an older wait takes what an update frees */
+        30203332, /* drained tasks are behind new ones in their group */
+        30204426, /* a restart begins while an extra is being removed */
+        30400128, /* a rollback ends while its instance counts on the extra's place */
+        30401432, /* a dependency is away after a drain has preempted */
+        30401526, /* a cron job shrinks and grows between two runs */
+        30401984, /* a host is rebooted between two cron runs, and the leader fails */
+        30402082, /* a restarted instance loses its new room to a preemptor */
+        30403660, /* an agent stops before it offers what a stop has freed */
+        30504121, /* a successor counts on an extra beside a returning volume */
+        30600513, /* an old claim comes before the per-agent instance of a returned host */
+        30604329, /* a drain is planned while a cron run is being replaced */
+        30700483, /* the leader fails between two victims of a drain */
+        30701112, /* the agent with a drained task's room restarts */
+        30703225, /* a forced drain counts on room that needs a preemption */
     };
     seeds_run_list(run_seed, &(struct totals){ 0 }, seeds, sizeof(seeds) / sizeof(*seeds));
 }

@@ -685,6 +685,8 @@ static void rare_coincidences_stall_nothing(void **state)
         11000997, /* a drain moves a deferred instance */
         11005799, /* a batch task finishes before its drain moves it */
         11005845, /* a successor fits into what is kept for a sibling */
+        21000044, /* a rollback must shrink one instance before another can grow */
+        21002401, /* a successor starts elsewhere than where it was promised room */
     };
     seeds_run_list(run_seed, NULL, seeds, sizeof(seeds) / sizeof(*seeds));
 }
