@@ -175,7 +175,8 @@ static void count_task(struct room *r, const struct task *t)
     struct request used;
     enum fate fate = fate_of(r, t, &used);
 
-    /* A wait has no promise, so the instances that are down get the room of its victims first. Those with planned places preempt for themselves. */
+    /* A wait has no promise, so the instances that are down get the room of its victims first. Those with planned
+     * places preempt for themselves. */
     bool is_own = fate == GIVES_WAY && (t == r->q->present || !r->q->wait || !r->q->has_victims || r->held.has_planned);
     for (int k = 0; k < RES_KINDS; k++) {
         if (!used.total[k]) continue;

@@ -4,13 +4,13 @@
 #include "core/base/stats.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/job_hosts.h"
+#include "core/placement/fit/retained.h"
 #include "core/placement/placement_impl.h"
 #include "core/tasks/reconcile.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 #include "core/volumes/volumes.h"
-#include "core/placement/fit/retained.h"
 
 #include <assert.h>
 #include <utlist.h>

@@ -1,24 +1,21 @@
 /* The holds of each host, and what they keep from a task. holders.c decides who has one. */
 #include "core/placement/fit/holds.h"
 
+#include "core/base/limits.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/job_hosts.h"
+#include "core/placement/fit/hold_order.h"
 #include "core/placement/fit/planned.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
 #include "core/tasks/launch_notices.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
-#include "core/base/limits.h"
-#include "core/thrift/task_data.h"
 
 #include <assert.h>
 #include <utlist.h>
 
-enum {
-    HEAD_START_MS = 30 * 1000, /* of a claim: recency_ms() */
-    PROSPECT_LOOKS = 150,      /* after which a wait judges no further prospect on an agent */
-};
+enum { PROSPECT_LOOKS = 150 }; /* after which a wait judges no further prospect on an agent */
 
 /* ---------------- hosts ---------------- */
 
@@ -291,6 +288,11 @@ static bool hold_is_on(const struct hold *h, const struct fit_agent *agent)
     return str_eq(h->agent_id, agent->id) || (h->follows_host && str_eq(agent->host->slave_id, agent->id));
 }
 
+bool hold_is_on_old_host(const struct hold *h)
+{
+    return h->predecessor && str_eq(h->predecessor->slave_host, h->host->by_name.key);
+}
+
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id)
 {
     if (!h->predecessor || !str_eq(h->predecessor->slave_id, agent_id)) return false;
@@ -340,49 +342,6 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
 
     if (a.port.port && task_has_fixed_port(h->predecessor, h->config)) return true;
     return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
-}
-
-static bool is_on_old_host(const struct hold *h)
-{
-    return h->predecessor && str_eq(h->predecessor->slave_host, h->host->by_name.key);
-}
-
-/* Whether the instance wants more than the place that it had. */
-static bool has_grown(const struct hold *h)
-{
-    return h->predecessor && config_is_larger(h->config, h->predecessor->config);
-}
-
-/* Of two places on an agent, the one that was in use later comes first: the other one may have been taken long ago. A
- * claim has a head start, so that it comes first among those that were lost together. */
-static int64_t recency_ms(const struct hold *h)
-{
-    if (!h->predecessor) return 0;
-
-    /* A task that is not known to have terminated has used its place until now. */
-    int64_t ms = INT64_MAX / 2;
-    if (status_in(h->predecessor->status, TASKS_TERMINAL)) ms = task_last_event_ms(h->predecessor);
-    return h->is_claim ? ms + HEAD_START_MS : ms;
-}
-
-/* A total order, so that holds which do not fit together never wait for each other. */
-static bool comes_before(const struct hold *a, const struct hold *b)
-{
-    int rank = hold_states[a->state].rank;
-    if (rank != hold_states[b->state].rank) return rank < hold_states[b->state].rank;
-
-    /* A promise respects those before it. If two inherited ones conflict, the earlier one had been withdrawn. */
-    if (a->inherited_ms != b->inherited_ms) return a->inherited_ms > b->inherited_ms;
-    if (rank != hold_states[HOLD_PLACE].rank) return a->seq < b->seq;
-    if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
-
-    /* Instances that have run there keep their places. */
-    if (!a->predecessor != !b->predecessor) return !b->predecessor;
-    if ((a->state == HOLD_LAPSED) != (b->state == HOLD_LAPSED)) return b->state == HOLD_LAPSED;
-    if (has_grown(a) != has_grown(b)) return has_grown(b);
-    if (is_on_old_host(a) != is_on_old_host(b)) return is_on_old_host(a);
-    if (recency_ms(a) != recency_ms(b)) return recency_ms(a) > recency_ms(b);
-    return a->seq < b->seq;
 }
 
 static bool is_of_job(const struct hold *h, const struct fit_question *q)
@@ -488,65 +447,6 @@ static bool precedes_wait(const struct sched *s, const struct hold *h, const str
     return q->group && q->group->turn.arrival < h->wait->turn.arrival;
 }
 
-/* When the task was told to stop, on the wall clock; 0: it was not. */
-static int64_t stopped_ms(const struct task *t)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, TASKS_STOPPING)) return t->events[i].timestamp_ms;
-    return 0;
-}
-
-/* Whether the room of the promise was found beside the place, which was already without its task then. */
-static bool was_promised_despite(const struct hold *promise, const struct hold *place)
-{
-    if (promise->state != HOLD_COMMITTED || !status_in(place->predecessor->status, TASKS_TERMINAL)) return false;
-    if (!promise->was_found && !task_was_stopped_for(promise->predecessor, API_STOP_CAUSE_TRANSFER)) return false;
-
-    /* Its room is still that of a task which will give way. */
-    if (promise->needs_removal && !promise->task && !is_on_old_host(promise)) return false;
-
-    /* The receiver of a move has kept that room until the switch. */
-    if (!promise->inherited_ms && !is_on_old_host(promise) && promise->is_claim && task_data_mb(promise->config->api))
-        return true;
-
-    int64_t lost_ms = task_last_event_ms(place->predecessor);
-    if (promise->was_stored && lost_ms < stopped_ms(promise->predecessor)) return true;
-
-    /* Otherwise a new leader cannot tell whether the stop has waited for room. It assumes that only of an old place. */
-    if (!place->is_claim && lost_ms + HEAD_START_MS < task_last_event_ms(promise->predecessor)) return true;
-    return !promise->inherited_ms && place->state == HOLD_PLACE && lost_ms < stopped_ms(promise->predecessor);
-}
-
-/* Whether the first hold is that of an instance that returns to its place, and the second that of a newcomer which
- * could not preempt it: a wait, a rollback, or a successor that is larger or from another host. If the newcomer lacks a
- * part of its room, it must not make up for that there. */
-static bool returns_before(const struct hold *place, const struct hold *other)
-{
-    bool is_newcomer = other->wait || other->state == HOLD_RETAINED;
-    if (other->state == HOLD_COMMITTED)
-        is_newcomer = other->predecessor && (!is_on_old_host(other) || has_grown(other));
-
-    /* Beside an instance that was stopped on purpose, so is a launch that was lost. */
-    if (other->state == HOLD_COMMITTED && place->was_found && place->state == HOLD_COMMITTED && other->predecessor)
-        is_newcomer |= !stopped_ms(other->predecessor);
-
-    /* So is a promise whose task had gone before that stop. It may have lost its own room since. */
-    if (other->state == HOLD_COMMITTED && place->state == HOLD_COMMITTED && other->predecessor && place->predecessor)
-        is_newcomer |= status_in(other->predecessor->status, TASKS_TERMINAL) &&
-                       task_last_event_ms(other->predecessor) < stopped_ms(place->predecessor);
-
-    bool is_place = place->state == HOLD_PLACE || (place->state == HOLD_COMMITTED && other->state == HOLD_COMMITTED);
-    if (!is_newcomer || !is_place || !is_on_old_host(place) || has_grown(place)) return false;
-
-    /* A place that was lost before the stop has no right to the room that the stop frees. */
-    if (was_promised_despite(other, place)) return false;
-
-    /* Its task may well be running, and the offer be that of the wait's victims. After a failover it may well not. */
-    if (place->doubt_until_ms && !other->inherited_ms) return false;
-
-    return !is_more_important(other->config->api, &other->request, place->config->api, &place->request);
-}
-
 /* Whether the hold is for a task that the plan of a drain places itself. */
 static bool is_planned_anew(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
@@ -625,14 +525,14 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;
 
-    if (own && returns_before(own, h)) return false;
-    if (own && returns_before(h, own)) return true;
+    if (own && hold_returns_before(own, h)) return false;
+    if (own && hold_returns_before(h, own)) return true;
 
     /* A more important wait will take the room, however much of it this one has collected. */
     if (q->wait && h->wait && is_more_important(h->config->api, &h->request, q->config->api, q->request)) return true;
 
     /* A task that has a hold here yields neither to later ones nor to less important claims. */
-    if (own && (comes_before(own, h) || force_against(s, h, q) <= TAKES_CLAIMS)) return false;
+    if (own && (hold_comes_before(own, h) || force_against(s, h, q) <= TAKES_CLAIMS)) return false;
     return q->force < force_against(s, h, q);
 }
 
@@ -716,28 +616,19 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
     if (sum->port) a->hold = h;
 }
 
-/* In a group, too, a newcomer leaves an instance its place. That one would otherwise take the place of a third. */
-static bool is_used_before(const struct hold *a, const struct hold *b)
-{
-    /* A pending task keeps the rights of its place while its wait holds the same room. */
-    bool are_of_pending_tasks = (a->task || b->task) && (a->task || a->wait) && (b->task || b->wait);
-    if (!are_of_pending_tasks) return comes_before(a, b);
-    return returns_before(a, b) || (comes_before(a, b) && !returns_before(b, a));
-}
-
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent)
 {
     const struct hold *own = NULL;
     for (const struct hold *h = first; h; h = h->next) {
         if (h->config != q->config || !is_own(h, q) || (h->task && h->task->booking)) continue;
-        if ((!own || is_used_before(h, own)) && hold_is_on(h, agent)) own = h;
+        if ((!own || hold_is_used_before(h, own)) && hold_is_on(h, agent)) own = h;
     }
     return own;
 }
 
 static bool has_run_on_host(const struct hold *h)
 {
-    return is_on_old_host(h) && h->predecessor->config == h->config;
+    return hold_is_on_old_host(h) && h->predecessor->config == h->config;
 }
 
 static bool is_for_drained_task(const struct hold *h)

@@ -118,6 +118,8 @@ struct hold *holds_on(const struct sched *s, struct str name);
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
 /* A group or a wait has been rejected. The agent is shown to it again when a hold there ends or shrinks. */
 void holds_note_rejection(struct sched *s, const struct fit_answer *a);
+/* Whether the predecessor ran on its host. */
+bool hold_is_on_old_host(const struct hold *h);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
 /* Whether keeping room there can help the task. */

@@ -3,9 +3,9 @@
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
-#include "core/tasks/update_configs.h"
 
 /* In tasks examined: what one call may spend on agents, and what one run of the filter costs. */
 enum { SEARCH_LOOKS = 1500, FILTER_LOOKS = 10 };
