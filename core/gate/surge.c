@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/gate/gate_impl.h"
+#include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
@@ -14,13 +15,12 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
 #include "core/tasks/tasks.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
-#include "core/tasks/update_configs.h"
 #include "core/traffic/traffic.h"
-#include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
 

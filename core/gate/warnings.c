@@ -1,10 +1,10 @@
 /* The gate's answer about successors, as warnings in the response to a call. */
 #include "core/gate/gate_impl.h"
 
-#include "core/sched/long_command.h"
-#include "core/thrift/job_key.h"
-#include "core/tasks/availability.h"
 #include "core/placement/fit/holds.h"
+#include "core/sched/long_command.h"
+#include "core/tasks/availability.h"
+#include "core/thrift/job_key.h"
 
 enum { SAMPLES = 20 };
 

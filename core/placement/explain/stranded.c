@@ -1,9 +1,9 @@
 #include "core/placement/explain/stranded.h"
 
+#include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/placement/fit/fit.h"
 #include "core/volumes/volumes.h"
-#include "core/base/limits.h"
 
 enum { MAX_NAMED = 5 };
 
@@ -29,11 +29,12 @@ static milli *growth_on(struct sched *s, struct map *all, struct str host)
     return g->amounts;
 }
 
-/* Whether the next run of a cron job on the agent is larger than its present one, and would take the instance's room. */
-static bool loses_to_cron_run(struct sched *s, const struct fit_question *q, const struct fit_answer *a,
-                              struct buf *out)
+/* The next run of a cron job on the agent may be larger than its present one. Large jobs get a sample. */
+static void warn_of_cron_run(struct command *c, const struct fit_question *q, const struct fit_answer *a)
 {
-    if (a->fits_in_place) return false;
+    struct sched *s = c->s;
+    if (a->fits_in_place || q->instance >= MAX_NAMED) return;
+
     struct task_list tasks =
         store_host_current_tasks(s->store, a->agent.host->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     for (uint32_t i = 0; i < tasks.n; i++) {
@@ -46,18 +47,19 @@ static bool loses_to_cron_run(struct sched *s, const struct fit_question *q, con
         for (int k = 0; k < RES_KINDS; k++) {
             milli more = next.total[k] - now.total[k];
             if (!q->request->total[k] || more > a->spare[k] || more <= a->spare[k] - q->request->total[k]) continue;
-            buf_addf(out, "the next run of %.*s is larger, and may take the room", STR_ARG(j->text));
-            return true;
+            command_warn(c, arena_strf(c->a, "the next run of %.*s is larger, and may take the room of instance %d",
+                                       STR_ARG(j->text), q->instance));
+            return;
         }
     }
-    return false;
 }
 
 /* Appends why a task with this config cannot start at the volume, after the instance's present task has stopped. If it
  * can, adds to the host's growth. */
-static void add_obstacle(struct sched *s, const struct config *config, const struct api_persistent_volume *v,
+static void add_obstacle(struct command *c, const struct config *config, const struct api_persistent_volume *v,
                          const struct aggregate *siblings, milli growth[RES_KINDS], struct buf *out)
 {
+    struct sched *s = c->s;
     struct fit_question q = fit_question_for(s, config, v->instance);
     struct fit_agent home = { 0 };
     struct fit_answer a;
@@ -67,7 +69,7 @@ static void add_obstacle(struct sched *s, const struct config *config, const str
     q.siblings = siblings;
     (void)fit_home(s, config, v->instance, &home);
     if (fit_on_agent(s, &q, home, &a) == FIT_YES) {
-        if (loses_to_cron_run(s, &q, &a, out)) return;
+        warn_of_cron_run(c, &q, &a);
 
         struct request used = { 0 };
         if (q.present && q.present->slave_id.p) request_init(&used, q.present->config->api, &s->config);
@@ -105,7 +107,7 @@ struct pinned_starts stranded_check(struct command *c, const struct config *conf
                         : NULL;
         if (!stays || !(*stays)->slave_host.p) {
             buf_reset(&why);
-            add_obstacle(s, config, v, &siblings, growth_on(s, &growths, v->host), &why);
+            add_obstacle(c, config, v, &siblings, growth_on(s, &growths, v->host), &why);
             starts.needed++;
             starts.placeable += !why.len;
             if (why.len && starts.needed - starts.placeable <= MAX_NAMED)
