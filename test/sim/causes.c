@@ -154,6 +154,7 @@ static void rare_coincidences_break_no_rule(void **state)
         30700483, /* the leader fails between two victims of a drain */
         30701112, /* the agent with a drained task's room restarts */
         30703225, /* a forced drain counts on room that needs a preemption */
+        40004559, /* an import begins on a rebooted host before its instance has returned */
     };
     seeds_run_list(run_seed, &(struct totals){ 0 }, seeds, sizeof(seeds) / sizeof(*seeds));
 }

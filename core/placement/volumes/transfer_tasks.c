@@ -272,7 +272,7 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
 
     /* The receiver keeps room for the instance, unless that has its room there and may need it during the copy. */
     const struct hold *h = hold_of(s, v->job, v->instance);
-    bool has_room = instance_runs_on(s, w, o) || (h && hold_is_promise(h) && str_eq(h->agent_id, o->offer.agent_id));
+    bool has_room = instance_runs_on(s, w, o) || (h && str_eq(h->agent_id, o->offer.agent_id));
     launch(s, op, o, creation, task, v, has_room ? NULL : w->config);
 }
 
