@@ -169,6 +169,14 @@ static bool moves_under_limit(const struct room *r)
     return config_has_limit_constraint(q->config->api);
 }
 
+/* What the resources of the task add to; NULL: only to the agent's size. */
+static milli *sum_for(struct room *r, const struct task *t, enum fate fate)
+{
+    if (fate == STAYS) return will_leave(r->q, t) ? r->batch : NULL;
+    if (fate == STOPS_ANYWAY) return r->stopping;
+    return fate == GIVES_WAY ? r->answer->free : r->victims;
+}
+
 static void count_task(struct room *r, const struct task *t)
 {
     if (!str_eq(t->slave_id, r->answer->agent.id)) return;
@@ -178,15 +186,14 @@ static void count_task(struct room *r, const struct task *t)
     /* A wait has no promise, so the instances that are down get the room of its victims first. Those with planned
      * places preempt for themselves. */
     bool is_own = fate == GIVES_WAY && (t == r->q->present || !r->q->wait || !r->q->has_victims || r->held.has_planned);
+    milli *sum = sum_for(r, t, fate);
     for (int k = 0; k < RES_KINDS; k++) {
         if (!used.total[k]) continue;
         milli amount = victim_frees(r->s, &used, k, r->q->request->revocable);
         r->answer->size[k] += amount;
-        if (fate == STAYS && will_leave(r->q, t)) r->batch[k] += amount;
-        if (fate == STOPS_ANYWAY) r->stopping[k] += amount;
-        if (fate == GIVES_WAY) r->answer->free[k] += amount;
+        if (!sum) continue;
+        sum[k] += amount;
         if (is_own) r->own[k] += amount;
-        if (fate == CAN_BE_PREEMPTED) r->victims[k] += amount;
     }
     if (fate == STOPS_ANYWAY && job_key_eq(task_job(t), r->q->config->api->job))
         r->answer->needs_stops |= moves_under_limit(r);
