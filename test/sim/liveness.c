@@ -245,7 +245,7 @@ static bool sibling_has_its_place(const struct service *j, int instance)
 static bool drain_has_its_place(const struct run *r, int job, int instance)
 {
     int agent = r->services[job].before[instance]->agent;
-    return agent == r->drained || r->has_drained_task[agent] || r->services[job].lost_room[instance];
+    return agent == r->drained || r->has_drained_task[agent];
 }
 
 static void check_successor(struct run *r, int job, int instance)
@@ -306,12 +306,6 @@ static void check_idle_cpus(struct run *r)
 {
     for (int job = 0; job < SERVICES; job++)
         if (count_unfinished(r, job) && next_version(r, job, 0).cpus <= AGENT_CPUS) r->changing_ms = NOW(r);
-
-    /* A drain moves an instance with the version that it has, even if that of its update fits nowhere. */
-    EACH_INSTANCE(job, i)
-    {
-        if (must_move(r, job, i)) r->changing_ms = NOW(r);
-    }
 
     for (int agent = 0; agent < AGENTS; agent++) {
         int used = model_used_cpus(r->m, agent);
