@@ -27,6 +27,7 @@ TABLE = {
     "admin_peers": [CI],
     "admin_peers_quorum": [CI],
     "admin_streams": [CI],
+    "core_launch_signals": [FULL],
     "core_sched_random": [CI],
     "core_update_requests": [CI],
     # Deploying and updating.

@@ -1,6 +1,7 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2006
 # How the first process of a task starts the command's shell, and ends after it. Mesos then kills whatever is left.
 # Names without a prefix are safe only once the command has its variables.
+# Where a trap may be set, use backquotes: bash 5.2 loses a signal that arrives while it parses `$(...)`.
 
 # Prints the id of this subshell, which becomes the shell of the command $1, with the output 3 and 4. Without a terminal,
 # only setsid(1) can make it the leader of a process group.
@@ -47,7 +48,7 @@ aurora_search() {
     done </proc/self/cgroup
 
     # Under Docker these are only the container's. A shell reads a byte at a time, so grep selects them if it can.
-    pids=$(cd /proc && { command -p grep -lE " ($its|$shell) " [0-9]*/stat || [ $? != 127 ] || echo [0-9]*; })
+    pids=`cd /proc && { command -p grep -lE " ($its|$shell) " [0-9]*/stat || [ $? != 127 ] || echo [0-9]*; }`
 }
 
 # Tells whether $1 of pids belongs to the command, and sets pid. In a task group, our parent may be in its session.

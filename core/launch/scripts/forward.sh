@@ -1,4 +1,4 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2006 # ending.sh gives the reason
 # Runs a command where only the first process gets the stop signal, and passes signals on. Needs ending.sh.
 #
 # A shell runs no trap while it waits for a command in the foreground, and a command in the background ignores SIGINT
@@ -22,13 +22,13 @@ aurora_trap_all() {
 
 # Opens a pipe, with 5 for reading and 6 for writing. Only a pipeline can create one, so it is borrowed from there.
 aurora_open_pipe() {
-    aurora_holder=$(: | {
+    aurora_holder=`: | {
         {
             exec >&-
             while :; do :; done
         } &
         echo $!
-    } 5<&0)
+    } 5<&0`
     # shellcheck disable=SC2094 # the two ends
     exec 5<"/proc/$aurora_holder/fd/5" 6>"/proc/$aurora_holder/fd/5"
     kill -KILL "$aurora_holder"
@@ -78,7 +78,7 @@ aurora_run() {
     exec 6>&-
 
     # Traps run between commands, so a signal is forwarded either by its trap or here.
-    early=$aurora_signal aurora_shell=$(read -r line <&5 && echo "$line")
+    early=$aurora_signal aurora_shell=`read -r line <&5 && echo "$line"`
     [ -z "$early" ] || aurora_forward "$early"
 
     # Unlike `read`, `wait` reaps the orphans that the first process of a container inherits.
@@ -88,7 +88,7 @@ aurora_run() {
     } &
     while kill -0 $!; do wait $!; done
     shell=$aurora_shell aurora_shell=
-    report=$(while read -r line; do echo "$line"; done <&5)
+    report=`while read -r line; do echo "$line"; done <&5`
 
     if [ -n "$aurora_signal" ]; then
         aurora_signal_rest "$aurora_signal"

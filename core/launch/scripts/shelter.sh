@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2016,SC2034,SC2154 # it shares its variables with ending.sh and forward.sh
+# shellcheck shell=sh disable=SC2006,SC2016,SC2034,SC2154 # it shares its variables with ending.sh and forward.sh
 # Follows stop_signal.sh where Mesos sends SIGTERM to our descendants and their sessions. The runner, which is an orphan,
 # gets a session of its own, so Mesos finds neither it nor the command.
 #
@@ -31,5 +31,5 @@ aurora_start_runner() {
         )
         :
     )
-    aurora_runner=$(read -r line <&5 && echo "$line")
+    aurora_runner=`read -r line <&5 && echo "$line"`
 }
