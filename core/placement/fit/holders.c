@@ -37,7 +37,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
-    h->has_affinity = h->is_target = h->was_stored = h->was_cleared = h->needs_removal = false;
+    h->has_affinity = h->is_target = h->was_stored = h->was_cleared = h->was_resumed = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
     h->inherited_ms = h->short_since_ms = 0;
@@ -516,6 +516,10 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
 /* Whether the agent's offers have been too small for so long that no victim's room can still be on its way. */
 static bool stays_short(const struct sched *s, struct hold *h, struct fit_agent agent)
 {
+    /* -offer_reservation_duration holds for room that this leader has cleared, since another framework may have it for
+     * a while. A pinned task keeps its claim anyway, and may need more victims there. */
+    if (!h->was_resumed && !config_is_pinned(h->config)) return false;
+
     if (!agent.offer || !agent.offer->is_held) return false;
     if (!h->short_since_ms) h->short_since_ms = s->mono_ms;
     return s->mono_ms - h->short_since_ms >= LATE_OFFER_MS;

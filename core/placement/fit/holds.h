@@ -40,6 +40,7 @@ struct hold {
     bool was_stored;             /* the stop under an earlier leader names the room, so a search has found it */
     bool lacks_secret;           /* at the last read for its config, perhaps for an earlier task */
     bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
+    bool was_resumed;            /* the preemption was that of an earlier leader, whose holds are not known */
     bool needs_removal;          /* of a task of its job: hold_make_room() */
     bool is_target;              /* the instance was stopped in order to move it there */
     bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */

@@ -453,7 +453,11 @@ static void resume_preemption(struct sched *s, const struct task *victim)
     struct fit_agent agent = fit_agent_of_task(s, victim);
     struct str for_id = task_planned_stop(victim)->beneficiary_task_id;
     const struct task *t = agent.host && for_id.p ? store_task(s->store, for_id) : NULL;
-    if (t && t->status == API_SCHEDULE_STATUS_PENDING && preemption_may_use(s, agent)) hold_for_preemptor(s, t, agent);
+    if (!t || t->status != API_SCHEDULE_STATUS_PENDING || !preemption_may_use(s, agent)) return;
+
+    hold_for_preemptor(s, t, agent);
+    struct hold *h = hold_of(s, task_job(t), t->instance_id);
+    if (h) h->was_resumed = true;
 }
 
 /* ---------------- the feature ---------------- */

@@ -381,6 +381,22 @@ static void the_reservation_ends(void **state)
     assert_int_equal(r->launched, 2);
 }
 
+/* Another framework may have a part of the victim's room for a while. */
+static void small_offers_do_not_shorten_the_reservation(void **state)
+{
+    struct rig *r = *state;
+    occupy(r, "a", 1, "victim", ",\"maxTaskFailures\":1");
+    rig_create(r, "j", 1, PREFERRED);
+    for (int i = 0; i < 300 && !stat(r, "reservation_cache_size"); i++) rig_run(r, SECOND);
+    rig_status(r, "t0", RIG_KILLED);
+    rig_offer(r, "a", 0.5, 1000, 1000, NULL);
+
+    rig_run(r, 3 * MINUTE - 2 * SECOND);
+    assert_int_equal(stat(r, "reservation_cache_size"), 1);
+    rig_run(r, MINUTE);
+    assert_int_equal(stat(r, "reservation_cache_size"), 0);
+}
+
 /* ---------------- fail-over ---------------- */
 
 static void not_before_the_offers_are_in(void **state)
@@ -497,6 +513,7 @@ int main(void)
         PREEMPTION_TEST(one_agent_at_a_time_is_reserved_for_a_group),
         cmocka_unit_test(jobs_take_turns_in_the_search),
         PREEMPTION_TEST(the_reservation_ends),
+        PREEMPTION_TEST(small_offers_do_not_shorten_the_reservation),
         PREEMPTION_TEST(not_before_the_offers_are_in),
         PREEMPTION_TEST(new_settings_of_tiers_apply_at_once),
         PREEMPTION_TEST(new_settings_of_tiers_apply_to_held_offers),
