@@ -36,6 +36,7 @@ TABLE = {
     "test_daily_work": [CI, "DailyWorkTest.test_canary_and_revert", "DailyWorkTest.test_cron"],
     "test_endpoints": [CI],
     "test_lifecycle": [CI],
+    "test_replacements": [CI, "Replacements.test_two_drains_share_one_budget"],
     "test_several_jobs": [CI, "SeveralJobs.test_each_job_begins_after_the_one_before"],
     "test_surge": [CI],
     # Job files.
@@ -198,7 +199,7 @@ ON_MESOS = [*ON_CGROUPS_V2, "test_availability", "test_client_follow", "test_com
             "test_full_cluster", "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since",
             "test_shared_transfers", "test_offsite",
-            "test_volume_owners",
+            "test_volume_owners", "test_replacements",
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes", "test_traffic",
             "test_health_headers", "test_token_tasks"]
