@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).with_name("lib")))
+from guest_cpu import on_one_cpu
 from session_copies import discarded_session_copies
 
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
@@ -54,7 +55,7 @@ def run_in_guest(command: list[str]) -> int:
         os.makedirs(directory, exist_ok=True)
 
     # The guest mounts its own /tmp and /run, so its first program is not kept there.
-    with tempfile.TemporaryDirectory(dir="/var/cache") as shared, discarded_session_copies():
+    with tempfile.TemporaryDirectory(dir="/var/cache") as shared, discarded_session_copies(), on_one_cpu() as taskset:
         init, output, status = Path(shared, "init"), Path(shared, "output"), Path(shared, "status")
         variables = [f"{name}={os.environ[name]}" for name in PASSED_ON if name in os.environ]
         init.write_text(INIT.format(shared=shared, modules=MODULES, directory=shlex.quote(os.getcwd()),
@@ -65,7 +66,7 @@ def run_in_guest(command: list[str]) -> int:
         argv = ["unshare", "--net", "--mount", KERNEL, f"mem={MEMORY}", "root=/dev/root", "rootfstype=hostfs", "ro",
                 f"init={init}", f"uml_dir={shared}", "con=null", "con0=null,fd:1"]
         with open(Path(shared, "console"), "w") as console:
-            guest = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=console, stderr=console,
+            guest = subprocess.Popen(taskset + argv, stdin=subprocess.DEVNULL, stdout=console, stderr=console,
                                      env=dict(os.environ, TMPDIR="/dev/shm"))
         follower = subprocess.Popen(["tail", "--follow", "--lines=+1", f"--pid={guest.pid}", output])
         try:

@@ -2,6 +2,7 @@
 
 It is a guest of Debian's user-mode-linux, which takes its commands from files in a shared directory. It is slow.
 """
+import contextlib
 import itertools
 import os
 import shlex
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import die_with_parent, wait_until
+from guest_cpu import on_one_cpu
 from machines import ENVIRONMENT, Machine, Machines, lasting_boot
 
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
@@ -70,8 +72,8 @@ class Guest(Machine):
         subprocess.run(["mkfs.ext4", "-q", f"{self.dir}/disk", DISK], check=True, capture_output=True)
 
         plug = f'ip tuntap add {name} mode tap vnet_hdr; ip link set {name} master br0 up && "$@"'
-        # The guest's processes take turns at each system call, which is faster on one CPU.
-        self.argv = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), "nsenter", f"--target={switch}",
+        self.claims = contextlib.ExitStack()
+        self.argv = [*self.claims.enter_context(on_one_cpu()), "nsenter", f"--target={switch}",
                      "--net", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", plug, "sh",
                      KERNEL, f"mem={MEMORY}", "root=/dev/root", "rootfstype=hostfs", "ro", f"ubda={self.dir}/disk",
                      f"init={init}", f"uml_dir={self.dir}", f"vec0:transport=tap,ifname={name}", "con=null",
@@ -113,6 +115,7 @@ class Guest(Machine):
     def close(self) -> None:
         self.popen.kill()  # and with it the first process of its namespace, and so all others
         self.popen.wait()
+        self.claims.close()
         shutil.rmtree(self.dir)
         os.unlink(f"{self.dir}.log")
 
