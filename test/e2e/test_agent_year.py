@@ -41,6 +41,7 @@ class AgentYearTest(test_first_cluster.OnRealMesos):
         self.add_image()
         for name, fields in LAUNCHES.items():
             self.run_job(name, command=LOUD, **SMALL, **fields)
+            self.addCleanup(self.aurora, f"job killall www-data/prod/{name}")
         before = self.running()
         self.assertLessEqual(LAUNCHES.keys(), before.keys())
 
@@ -57,8 +58,6 @@ class AgentYearTest(test_first_cluster.OnRealMesos):
         self.assertEqual(len(kept), STREAMS)
         self.assertLess(max(map(int, kept)) * 1024, DEFAULT_DISK)
         self.assertLess(int(self.node.run("du -sm /var/lib/docker/containers").stdout.split()[0]), 5)
-        for name in LAUNCHES:
-            self.aurora(f"job killall www-data/prod/{name}")
 
     def test_2_a_kill_for_disk_names_the_file(self):
         self.run_job("hoarder", command="sleep 5; head -c 20M /dev/zero >cache.bin; sleep 9999", disk="16 MB")
