@@ -343,6 +343,11 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
 
 /* ---------------- other scripts ---------------- */
 
+struct str script_with_terminal_size(struct str script, uint16_t rows, uint16_t columns, struct arena *a)
+{
+    return arena_strf(a, "command -p stty rows %u cols %u 2>/dev/null; %.*s", rows, columns, STR_ARG(script));
+}
+
 struct str script_with_mark(struct str script, const char *mark, struct arena *a)
 {
     return arena_strf(a, "export AURORA_SESSION=\"${AURORA_SESSION}[%s]\"; %.*s", mark, STR_ARG(script));

@@ -37,6 +37,8 @@ struct str script_of_http_check(struct str url, struct arena *a);
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a);
 
+/* The script for a terminal of that size. Mesos ignores the size in a launch. */
+struct str script_with_terminal_size(struct str script, uint16_t rows, uint16_t columns, struct arena *a);
 /* The script with a mark that its programs inherit. It keeps the marks that it has inherited itself, since mesos-local
  * marks a session, too. A mark consists of letters, digits and dashes. */
 struct str script_with_mark(struct str script, const char *mark, struct arena *a);

@@ -264,6 +264,24 @@ class CommandTest(ExecTest):
                              [{"stdout": "YQ=="}, {"exit": 0}])
         self.exec("true")
 
+    def output_of(self, response):
+        *lines, last = map(json.loads, response)
+        self.assertEqual(last, {"exit": 0})
+        return b"".join(base64.b64decode(line.get("stdout", "")) for line in lines)
+
+    def test_a_terminal_has_its_size_from_the_start(self):
+        body = {"task": self.task, "command": ["stty", "size"], "terminal": {"rows": 31, "columns": 97}}
+        self.assertEqual(self.output_of(self.open_session(body)), b"31 97\r\n")
+
+    def test_a_terminal_is_resized_while_its_command_starts(self):
+        script = 'echo up; until [ "$(stty size)" = "200 80" ]; do sleep 0.1; done'
+        for _ in range(3):
+            response = self.open_session({"task": self.task, "command": ["sh", "-c", script], "terminal": {}})
+            path = f"/api/v1/exec/input?session={json.loads(response.readline())['session']}"
+            for rows in range(150, 201):
+                self.c.scheduler.request("POST", f"{path}&rows={rows}&columns=80", b"")
+            self.assertEqual(self.output_of(response), b"up\r\n")
+
     def test_bad_requests(self):
         task = self.task
         for status, body in [(400, []), (400, {}), (400, {"task": task, "user": "root"}), (404, {"task": "none"}),

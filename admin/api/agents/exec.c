@@ -19,6 +19,8 @@ enum {
     /* Proxies close silent connections, so output has a line this often, and input waits no longer. */
     HEARTBEAT_MS = 5000,
     CLEANUP_MS = 30000,
+    /* After this time, a command that prints nothing is taken to have started. */
+    SILENT_START_MS = 5000,
     /* As long as a user may leave a pager open. */
     CLIENT_PAUSE_MS = 60 * 60 * 1000,
 };
@@ -147,7 +149,7 @@ static void on_launched(struct session *s)
                                                   { STR("X-Accel-Buffering"), STR("no") },
                                                   { STR("X-Content-Type-Options"), STR("nosniff") } };
     s->has_launched = true;
-    s->heartbeat_ms = uv_now(s->e->c.loop);
+    s->launched_ms = s->heartbeat_ms = uv_now(s->e->c.loop);
     if (s->request) {
         struct buf line = { 0 };
         json_begin_object(&line);
@@ -181,6 +183,7 @@ static void on_output(struct http_call *c, struct str part)
         if (!err) err = agent_convert_output(record, &s->notice, &lines);
     }
     buf_consume(&s->records, s->records.len - rest.n);
+    s->has_printed |= lines.len > 0;
 
     s->flow.burst_bytes += part.n;
     s->flow.moved_ms = uv_now(s->e->c.loop);
@@ -219,6 +222,26 @@ static void on_input_written(struct http_call *c, int err)
     if (s->next_input) forward_input(s);
 }
 
+/* Until the command has started, Mesos's launcher exits at any signal, also at the SIGWINCH of a new size. */
+static bool resize_is_due(const struct session *s)
+{
+    if (!s->unsent_size.rows) return false;
+    return s->has_printed || uv_now(s->e->c.loop) - s->launched_ms >= SILENT_START_MS;
+}
+
+static void write_input(struct session *s, struct str data, bool eof)
+{
+    struct window_size size = { 0 };
+    if (resize_is_due(s)) {
+        size = s->unsent_size;
+        s->unsent_size.rows = 0;
+    }
+    if (!size.rows && !data.n && !eof) return;
+
+    agent_write_input(&s->calls[CALL_INPUT].body, buf_cstr(&s->container), size, data, eof);
+    call_agent(s, CALL_INPUT, on_input_written, NULL);
+}
+
 static void forward_input(struct session *s)
 {
     struct http_request *r = s->next_input;
@@ -232,15 +255,13 @@ static void forward_input(struct session *s)
     struct buf data = { 0 };
     buf_add_str(&data, r->body);
     if (eof && has_terminal) buf_adds(&data, "\004\004");
-    agent_write_input(&s->calls[CALL_INPUT].body, buf_cstr(&s->container),
-                      has_terminal ? s->next_options.resize : (struct window_size){ 0 },
-                      (struct str){ buf_cstr(&data), (uint32_t)data.len }, eof && !has_terminal);
-    buf_release(&data);
+    if (has_terminal && s->next_options.resize.rows) s->unsent_size = s->next_options.resize;
 
     s->input_closed = eof && !has_terminal;
     s->next_input = NULL;
     http_respond(r, 200, TYPE_JSON, NULL, 0, "{}", 2);
-    call_agent(s, CALL_INPUT, on_input_written, NULL);
+    write_input(s, (struct str){ buf_cstr(&data), (uint32_t)data.len }, eof && !has_terminal);
+    buf_release(&data);
 }
 
 void execs_input(struct execs *e, struct http_request *r, const struct exec_input *input)
@@ -289,6 +310,8 @@ static void start_in_container(struct session *s, struct str tasks)
     }
 
     buf_add_str(&s->container, agent_nested_id(s->name, s->parent, &s->arena));
+    struct window_size size = s->q.terminal;
+    if (size.rows) s->q.script = script_with_terminal_size(s->q.script, size.rows, size.columns, &s->arena);
     s->q.script = script_with_mark(s->q.script, s->name, &s->arena);
 
     /* Docker does not kill a command whose connection is lost, so the reaper must be there before it. */
@@ -412,6 +435,8 @@ static void watch_session(struct session *s, uint64_t now)
     }
 
     if (now - s->heartbeat_ms >= HEARTBEAT_MS) send_heartbeat(s, now);
+    bool takes_input = !s->input_closed && !s->has_waited && !s->calls[CALL_INPUT].in_flight;
+    if (takes_input && resize_is_due(s)) write_input(s, STR(""), false);
     reaper_control_flow(s, now);
 }
 

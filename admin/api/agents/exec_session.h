@@ -69,11 +69,12 @@ struct session {
     struct notice_filter notice;
     struct output_flow flow;
     struct reaper reaper;
-    bool has_launched, output_complete, has_waited, input_closed;
+    bool has_launched, has_printed, output_complete, has_waited, input_closed;
     int wait_status;
     struct http_request *next_input; /* waits for CALL_INPUT; NULL: none */
     struct exec_input next_options;
-    uint64_t heartbeat_ms, ended_ms; /* on the loop's clock */
+    struct window_size unsent_size;               /* of the terminal; 0 rows: none */
+    uint64_t launched_ms, heartbeat_ms, ended_ms; /* on the loop's clock */
     struct session *prev, *next;
 };
 
