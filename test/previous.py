@@ -30,7 +30,7 @@ WHOLE_MODULE = "module"  # in place of a test: the program failed without naming
 def link_entries(source, target):
     """Gives the directory `target` a link to each entry of `source` that it lacks."""
     for entry in Path(source).iterdir():
-        if not (target / entry.name).exists():
+        if not os.path.lexists(target / entry.name):
             (target / entry.name).symlink_to(entry)
 
 
