@@ -74,6 +74,9 @@ static bool was_promised_despite(const struct hold *promise, const struct hold *
 
 bool hold_returns_before(const struct hold *place, const struct hold *other)
 {
+    /* An instance that has never run has no place to return to. */
+    if (!place->predecessor) return false;
+
     bool is_newcomer = other->wait || other->state == HOLD_RETAINED;
     if (other->state == HOLD_COMMITTED)
         is_newcomer = other->predecessor && (!hold_is_on_old_host(other) || has_grown(other));
@@ -83,7 +86,7 @@ bool hold_returns_before(const struct hold *place, const struct hold *other)
         is_newcomer |= !stopped_ms(other->predecessor);
 
     /* So is a promise whose task had gone before that stop. It may have lost its own room since. */
-    if (other->state == HOLD_COMMITTED && place->state == HOLD_COMMITTED && other->predecessor && place->predecessor)
+    if (other->state == HOLD_COMMITTED && place->state == HOLD_COMMITTED && other->predecessor)
         is_newcomer |= status_in(other->predecessor->status, TASKS_TERMINAL) &&
                        task_last_event_ms(other->predecessor) < stopped_ms(place->predecessor);
 
