@@ -417,12 +417,12 @@ static bool target_is_worthless(struct operation *op, const struct api_persisten
 }
 
 /* It takes disk and quota until a user deletes it. */
-static void mention_partial_copy(const struct sched *s, struct operation *op)
+static void mention_partial_copy(struct sched *s, struct operation *op)
 {
     const struct api_persistent_volume *target = store_volume(s->store, op->record.transfer->id);
     if (!target || !volume_is_kept(target) || !target->incomplete || target_is_worthless(op, target)) return;
-    buf_addf(&op->message, "; an incomplete copy stays on %.*s until 'aurora volume delete --id %.*s'",
-             STR_ARG(target->host), STR_ARG(target->id));
+    buf_addf(&op->message, "; an incomplete copy stays on %.*s until 'aurora volume delete --id %.*s %s'",
+             STR_ARG(target->host), STR_ARG(target->id), job_key_text(target->job, &s->step.scratch).p);
 }
 
 static void report(struct sched *s, struct operation *op)

@@ -516,7 +516,7 @@ static void a_new_leader_ends_a_copy_and_kills_its_tasks(void **state)
     (void)ask(w, "endMaintenance", "{'hosts':{'hostNames':['a']}}");
     expect_end(w, "FAILED", "RUNNING on a");
     assert_true(store_volume(sched_store(w->rig.s), w->id)->incomplete);
-    assert_says(progress(w), TEXT(w, "stays on b until 'aurora volume delete --id %s'", w->id.p));
+    assert_says(progress(w), TEXT(w, "stays on b until 'aurora volume delete --id %s role/prod/db'", w->id.p));
 }
 
 static void interrupt_switch(struct world *w, int64_t pause_ms)
