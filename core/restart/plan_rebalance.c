@@ -26,7 +26,7 @@ static struct str summarize(const struct planner *x, struct arena *a)
     if (x->n_moves == LIMIT_PLANNED_MOVES) return STR("Further instances may move after these.");
     struct str why = balance_explain_end(x->balance, a);
     if (!x->n_moves) return arena_strf(a, "No instance moves, because %.*s.", STR_ARG(why));
-    return arena_strf(a, "Instances afterwards: %s. No more move, because %.*s.", balance_describe(x->balance, a).p,
+    return arena_strf(a, "Instances afterwards: %s. No others move, because %.*s.", balance_describe(x->balance, a).p,
                       STR_ARG(why));
 }
 

@@ -91,7 +91,7 @@ static void it_moves_one_at_a_time_and_only_for_a_gain(void **state)
     (void)state;
     struct small_cluster *m = WEB(CLUSTER(4, 4, 4), 4);
     assert_string_equal(plan(m), "3>a1 2>a2 Instances afterwards: 2 on host-a0, 1 on host-a1, 1 on host-a2. "
-                                 "No more move, because no other agent would be better.");
+                                 "No others move, because no other agent would be better.");
     begin(m);
     expect_end(m, API_RESTART_STATE_COMPLETED, 2, "2 1 1");
     assert_int_equal(least_available, 3);
