@@ -275,12 +275,12 @@ class CommandTest(ExecTest):
 
     def test_a_terminal_is_resized_while_its_command_starts(self):
         script = 'echo up; until [ "$(stty size)" = "200 80" ]; do sleep 0.1; done'
-        for _ in range(3):
+        for typed in b"", b"", b"x":
             response = self.open_session({"task": self.task, "command": ["sh", "-c", script], "terminal": {}})
             path = f"/api/v1/exec/input?session={json.loads(response.readline())['session']}"
             for rows in range(150, 201):
-                self.c.scheduler.request("POST", f"{path}&rows={rows}&columns=80", b"")
-            self.assertEqual(self.output_of(response), b"up\r\n")
+                self.c.scheduler.request("POST", f"{path}&rows={rows}&columns=80", typed)
+            self.assertEqual(self.output_of(response).replace(b"x", b""), b"up\r\n")
 
     def test_bad_requests(self):
         task = self.task

@@ -183,7 +183,9 @@ static void on_output(struct http_call *c, struct str part)
         if (!err) err = agent_convert_output(record, &s->notice, &lines);
     }
     buf_consume(&s->records, s->records.len - rest.n);
-    s->has_printed |= lines.len > 0;
+
+    /* The terminal echoes input even before the command has started. */
+    if (lines.len && !s->has_sent_input) s->has_printed = true;
 
     s->flow.burst_bytes += part.n;
     s->flow.moved_ms = uv_now(s->e->c.loop);
@@ -238,6 +240,7 @@ static void write_input(struct session *s, struct str data, bool eof)
     }
     if (!size.rows && !data.n && !eof) return;
 
+    s->has_sent_input = true;
     agent_write_input(&s->calls[CALL_INPUT].body, buf_cstr(&s->container), size, data, eof);
     call_agent(s, CALL_INPUT, on_input_written, NULL);
 }

@@ -69,7 +69,7 @@ struct session {
     struct notice_filter notice;
     struct output_flow flow;
     struct reaper reaper;
-    bool has_launched, has_printed, output_complete, has_waited, input_closed;
+    bool has_launched, has_printed, has_sent_input, output_complete, has_waited, input_closed;
     int wait_status;
     struct http_request *next_input; /* waits for CALL_INPUT; NULL: none */
     struct exec_input next_options;
