@@ -63,7 +63,8 @@ class Replacements(unittest.TestCase):
         self.aurora("agent drain node2")
         self.deploy(1, update={"watch": "4s"}, max_unavailable=1)
         self.aurora("agent activate node2")
-        time.sleep(4)
+        last_start = max(span(t, {"RUNNING"})[0] for t in self.c.tasks())
+        wait_until(lambda: time.time() - last_start >= 4, DEADLINE_S, what="both have run for a whole watch")
         self.aurora("agent drain node1")
         self.assertEqual(self.fewest_running(for_s=3.9), 1)
 
@@ -135,12 +136,16 @@ class Replacements(unittest.TestCase):
         """d2iq-archive/marathon#2688"""
         self.start(1)
         self.deploy(1)
-        ready = Path(self.c.scheduler.dir, "ready")
-        self.deploy(2, "--detach", health={"command": f"test -e {ready}", "every": "1s", "grace": "1h"})
+        ready, checks = Path(self.c.scheduler.dir, "ready"), Path(self.c.scheduler.dir, "checks")
+        checks.touch()
+        checks.chmod(0o666)
+        check = f"echo >>{checks}; test -e {ready}"
+        self.deploy(2, "--detach", health={"command": check, "every": "1s", "grace": "1h"})
         wait_until(lambda: self.c.tasks(statuses=["STARTING"]), DEADLINE_S)
         self.c.scheduler.kill9()
         self.c.scheduler.start()
-        time.sleep(3)
+        before = checks.stat().st_size
+        wait_until(lambda: checks.stat().st_size >= before + 4, DEADLINE_S, what="four checks under the new leader")
         self.assertEqual(self.running("version"), [1])
 
         ready.touch()
