@@ -198,9 +198,7 @@ class LockedClusterTest(Attempts):
         events = [two for task in tasks for two in itertools.pairwise(task["taskEvents"])]
         steps = [(new["timestamp"], 1) for _, new in events if new["status"] == "RUNNING"]
         steps += [(new["timestamp"], -1) for old, new in events if old["status"] == "RUNNING"]
-        # A drain may stop the next instance within the millisecond in which the last one has started.
-        steps.sort(key=lambda step: (step[0], -step[1]))
-        self.assertEqual(min(itertools.accumulate(step for _, step in steps)), 1, steps)
+        self.assertEqual(min(itertools.accumulate(step for _, step in sorted(steps))), 1, sorted(steps))
 
     def test_1_an_open_cluster_allows_each_attempt(self):
         self.first.run("systemctl start zookeeper")
