@@ -194,11 +194,14 @@ class LockedClusterTest(Attempts):
         pair = json.loads(self.aurora("job status www-data/prod/pair --json"))[0]
         self.assertEqual([task["status"] for task in pair["active"]], ["RUNNING"] * 2)
         self.assertEqual({task["status"] for task in pair["inactive"]}, {"KILLED"})
-        tasks = pair["active"] + pair["inactive"]
-        events = [two for task in tasks for two in itertools.pairwise(task["taskEvents"])]
-        steps = [(new["timestamp"], 1) for _, new in events if new["status"] == "RUNNING"]
-        steps += [(new["timestamp"], -1) for old, new in events if old["status"] == "RUNNING"]
-        self.assertEqual(min(itertools.accumulate(step for _, step in sorted(steps))), 1, sorted(steps))
+
+        # A start and a stop can have the same timestamp. The scheduler's output has them in their order.
+        lines = self.first.run("journalctl -o cat -u aurora-scheduler | grep -F task=www-data-prod-pair-").stdout
+        changes = re.findall(r"task-transition \S+ from=(\S+) to=(\S+)", lines)
+        steps = [1 if new == "RUNNING" else -1 for old, new in changes if "RUNNING" in (old, new)]
+        stopped = sum(event["status"] == "RUNNING" for task in pair["inactive"] for event in task["taskEvents"])
+        self.assertEqual((steps.count(1), steps.count(-1)), (stopped + 2, stopped), lines)
+        self.assertEqual(min(itertools.accumulate(steps)), 1, lines)
 
     def test_1_an_open_cluster_allows_each_attempt(self):
         self.first.run("systemctl start zookeeper")
