@@ -61,7 +61,7 @@ class Requests:
     def __init__(self, key, update_id="none", task_id="none", backup="none", volume_id="none"):
         self.key = key
         self.strings = {"taskId": task_id, "backupId": backup, "role": key["role"], "ownerRole": key["role"],
-                        "volumeId": volume_id, "updateId": update_id}
+                        "volumeId": volume_id, "updateId": update_id, "method": "killTasks"}
         first = {**key, "name": key["name"] + "-first"}
         self.structs = {
             "JobKey": lambda i: {**key, "name": f"job{i}"} if i else key,

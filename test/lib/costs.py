@@ -82,7 +82,7 @@ class MeteredCluster(Cluster):
         self.connection.request("POST", f"/api/v1/{method}", json.dumps(args).encode())
         return self.connection.getresponse().read()
 
-    def rpc(self, method, **args):
+    def rpc(self, method, /, **args):
         return json.loads(self.send(method, args))
 
     def call_all(self, calls):
