@@ -116,7 +116,8 @@ class OnACluster(unittest.TestCase):
     def test_a_deployment_that_is_stuck_or_fails_says_why(self):
         self.start()
         self.aurora("job run @web", SERVICE)
-        huge = SERVICE | {"ram": "500 GB", "update": {"watch": "0s", "progress_deadline": "8s"}}
+        # A new leader awaits offers for 5 s, and the client reports trouble 3 s later. It reports any wait after 20 s.
+        huge = SERVICE | {"ram": "500 GB", "update": {"watch": "0s", "progress_deadline": "15s"}}
         self.assertRegex(self.aurora("job run @web", huge, 4), r"(?s)Waiting for the update.*RAM.*did not succeed")
 
     def test_an_idle_cron_job(self):
