@@ -98,8 +98,9 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
     # Later changes of these settings are the operator's, and stay.
     name = features.name_step(machine)
     yield replace(name, is_done=lambda: is_server(machine) or name.is_done())
-    if not NEW_LOG_FLAGS.keys() & {name.removeprefix("no_") for name in settings.flags(machine)}:
-        yield replace(settings.flags_step(machine, NEW_LOG_FLAGS), is_done=lambda: is_server(machine))
+    log_flags = settings.flags_step(machine, NEW_LOG_FLAGS)
+    if log_flags.is_done() or not NEW_LOG_FLAGS.keys() & {name.removeprefix("no_") for name in settings.flags(machine)}:
+        yield replace(log_flags, is_done=lambda: is_server(machine) or log_flags.is_done())
     yield replace(settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS), is_done=lambda: is_server(machine))
 
 
