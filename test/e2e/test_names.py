@@ -117,6 +117,9 @@ class Case(TaskClientTest):
         self.assertEqual(RESULTS, self.output("from-sidecar", "--sidecar", "s")[-len(RESULTS):])
 
     def check_without_scheduler(self, pid, *, asks_before):
+        # Earlier tests have left their containers running.
+        for task in self.c.tasks(role=self.ROLE):
+            self.c.rpc("killTasks", job=task["assignedTask"]["task"]["job"])
         wait_until(lambda: all("gateway" in name for name in self.running_containers()), DEADLINE_S)
         self.start_servers()
         [db] = [name for name in self.running_containers() if "gateway" not in name]
@@ -186,7 +189,7 @@ class Echo(socketserver.BaseRequestHandler):
     def handle(self):
         self.request[1].sendto(self.request[0].upper(), self.client_address)
 threading.Thread(target=socketserver.UDPServer(("", 7002), Echo).serve_forever).start()
-socketserver.TCPServer(("", 7002), Sum).serve_forever()"""
+socketserver.ThreadingTCPServer(("", 7002), Sum).serve_forever()"""
         self.deploy("sum", f"exec /usr/bin/python3 -c '{server}'", health={"port": "p", "every": "1s"},
                     ports={"p": {"host": 7002}}, **self.on_agent(2))
         self.deploy("caller", docker={"image": IMAGE})
@@ -199,6 +202,7 @@ socketserver.TCPServer(("", 7002), Sum).serve_forever()"""
         for transport in ("+notcp", "+tcp"):
             self.assertEqual(100, len(dig(53, "many.corp.example", transport, server=gateway).data))
             reply = dig(53, "_p._tcp.sum.prod.www-data.aurora", "SRV", transport, server=gateway)
+            self.assertTrue(reply.additional, reply.text)
             self.assertRegex(reply.additional[0][3], r"^172\.17\.")
         with socket.socket(type=socket.SOCK_DGRAM) as s:
             s.settimeout(DEADLINE_S)
