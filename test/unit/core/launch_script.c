@@ -4,16 +4,20 @@
 #include "core/launch/script.h"
 #include "core/thrift/job_options.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/ptrace.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 #include <cmocka.h>
 
 /* The child says "up": just after fork(), it still has the trap and would lose the signal. */
 #define SERVER "sh -c 'trap \"sleep 0.3; echo drained; exit 0\" TERM; (echo up; exec sleep 60) & wait'"
+#define AFTER_SIGINT(rest) "sh -c 'trap \"echo got; n=1\" INT; echo up; until [ $n ]; do :; done; " rest "'; :"
 #define PARENT "exec sh -c 'echo $PPID'"
 
 struct started {
@@ -77,27 +81,78 @@ static int run_in_docker(const char *shell, const char *command, bool stop, char
     return status;
 }
 
+/* Returns when the command has got its stop signal, which is SIGINT. */
+static struct started start_and_stop(const char *shell, const char *command)
+{
+    struct api_metadata options[] = { { STR(OPTION_PROCESS_GROUP), STR("0") },
+                                      { STR(OPTION_STOP_SIGNAL), STR("SIGINT") } };
+    struct started first = start_in_docker(shell, command, options, 2);
+    char output[4];
+    assert_int_equal(read(first.output, output, 3), 3);
+    kill(first.pid, SIGTERM);
+    assert_int_equal(read(first.output, output, 4), 4);
+    assert_memory_equal(output, "got\n", 4);
+    return first;
+}
+
 /* In a task group, the launcher of Mesos shares the script's process group, and passes the script's signal back. */
 static void a_repeated_stop_arrives_once(void **state)
 {
     (void)state;
     enum { ROUNDS = 12, PAUSE_US = 100 };
-    struct api_metadata options[] = { { STR(OPTION_PROCESS_GROUP), STR("0") },
-                                      { STR(OPTION_STOP_SIGNAL), STR("SIGINT") } };
-    const char *command = "sh -c 'trap \"echo got; n=1\" INT; echo up; until [ $n ]; do :; done; sleep 0.1'; :";
     for (int i = 0; i < ROUNDS; i++) {
         char output[100];
-        struct started first = start_in_docker(i % 3 ? "/bin/sh" : "/bin/bash", command, options, 2);
-        assert_int_equal(read(first.output, output, 3), 3);
-        kill(first.pid, SIGTERM);
-        assert_int_equal(read(first.output, output, 4), 4);
-        assert_memory_equal(output, "got\n", 4);
-
+        struct started first = start_and_stop(i % 3 ? "/bin/sh" : "/bin/bash", AFTER_SIGINT("sleep 0.1"));
         while (waitpid(first.pid, NULL, WNOHANG) == 0) {
             kill(first.pid, i % 2 ? SIGINT : SIGTERM);
             usleep(PAUSE_US);
         }
         collect_output(first, output);
+        assert_string_equal(output, "");
+    }
+}
+
+static bool is_leaving_call(pid_t pid)
+{
+    struct __ptrace_syscall_info call = { 0 };
+    assert_true(ptrace(PTRACE_GET_SYSCALL_INFO, pid, sizeof(call), &call) > 0);
+    return call.op == PTRACE_SYSCALL_INFO_EXIT;
+}
+
+/* Sends SIGINT after each system call, and returns the last wait status. Closes `gate` once the script is traced. */
+static int interrupt_each_call(pid_t pid, int gate)
+{
+    enum { PATIENCE_SECS = 30, CALL_STOP = SIGTRAP | 0x80 };
+    assert_int_equal(ptrace(PTRACE_SEIZE, pid, NULL, (long)PTRACE_O_TRACESYSGOOD), 0);
+    assert_int_equal(ptrace(PTRACE_INTERRUPT, pid, NULL, NULL), 0);
+    close(gate);
+
+    int status = 0;
+    time_t deadline = time(NULL) + PATIENCE_SECS;
+    while (waitpid(pid, &status, 0) == pid && WIFSTOPPED(status) && time(NULL) < deadline) {
+        long pending = WSTOPSIG(status) == SIGTRAP || WSTOPSIG(status) == CALL_STOP ? 0 : WSTOPSIG(status);
+        if (WSTOPSIG(status) == CALL_STOP && is_leaving_call(pid)) kill(pid, SIGINT);
+        assert_int_equal(ptrace(PTRACE_SYSCALL, pid, NULL, pending), 0);
+    }
+    return status;
+}
+
+static void a_repeated_stop_never_hangs_the_script(void **state)
+{
+    (void)state;
+    const char *shells[] = { "/bin/sh", "/bin/bash" };
+    for (size_t i = 0; i < 2; i++) {
+        /* The command ends at the end of its input. */
+        int gate[2];
+        assert_int_equal(pipe2(gate, O_CLOEXEC), 0);
+        dup2(gate[0], STDIN_FILENO);
+        close(gate[0]);
+
+        char output[100];
+        struct started first = start_and_stop(shells[i], AFTER_SIGINT("read _"));
+        int status = interrupt_each_call(first.pid, gate[1]);
+        collect_output(first, output);
+        assert_false(WIFSTOPPED(status));
         assert_string_equal(output, "");
     }
 }
@@ -199,9 +254,13 @@ static void interrupts_are_not_ignored(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_signal_is_forwarded),           cmocka_unit_test(the_exit_status_is_kept),
-        cmocka_unit_test(a_final_exec_is_the_first_process), cmocka_unit_test(no_short_text_is_taken_for_an_exec),
-        cmocka_unit_test(interrupts_are_not_ignored),        cmocka_unit_test(a_repeated_stop_arrives_once),
+        cmocka_unit_test(the_signal_is_forwarded),
+        cmocka_unit_test(the_exit_status_is_kept),
+        cmocka_unit_test(a_final_exec_is_the_first_process),
+        cmocka_unit_test(no_short_text_is_taken_for_an_exec),
+        cmocka_unit_test(interrupts_are_not_ignored),
+        cmocka_unit_test(a_repeated_stop_arrives_once),
+        cmocka_unit_test(a_repeated_stop_never_hangs_the_script),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
