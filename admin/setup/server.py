@@ -99,7 +99,8 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
     name = features.name_step(machine)
     yield replace(name, is_done=lambda: is_server(machine) or name.is_done())
     log_flags = settings.flags_step(machine, NEW_LOG_FLAGS)
-    if log_flags.is_done() or not NEW_LOG_FLAGS.keys() & {name.removeprefix("no_") for name in settings.flags(machine)}:
+    is_chosen = any(flag.removeprefix("no_") in NEW_LOG_FLAGS for flag in settings.flags(machine))
+    if log_flags.is_done() or not is_chosen:
         yield replace(log_flags, is_done=lambda: is_server(machine) or log_flags.is_done())
     yield replace(settings.step(machine, paths.SCHEDULER_SETTINGS, SETTINGS), is_done=lambda: is_server(machine))
 
