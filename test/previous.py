@@ -44,8 +44,12 @@ def make_tree(release, pairing, tree):
     # The trial and the demos come with the scheduler, whose flags they set.
     source = Path(build_release(release)).parent if "aurora-scheduler" in PAIRINGS[pairing] else ROOT
     for path in Path(source, "docs/examples").glob("*.py"):
-        (tree / "docs/examples" / path.name).unlink(missing_ok=True)  # it may be a link into the sources
-        shutil.copy(path, tree / "docs/examples", follow_symlinks=False)
+        example = tree / "docs/examples" / path.name
+        example.unlink(missing_ok=True)  # it may be a link into the sources
+        if path.is_symlink():
+            example.symlink_to(path.resolve())  # a relative link would always lead to today's sources
+        else:
+            shutil.copy(path, example)
     link_entries(Path(ROOT, "docs/examples"), tree / "docs/examples")  # `make install` needs today's
 
     # Tests that search the sources follow no links. The copies keep their times, so make rebuilds nothing.
