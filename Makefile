@@ -314,7 +314,7 @@ slow-checks:
 test-older: releases ## run the tests that need the programs of releases before the last: make test-older [ONLY=test_restore]
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier older --match "$(ONLY)"
-test-previous: $(if $(filter --quick,$(TEST_OPTIONS)),last-release,releases) ## run the last release's end-to-end tests on today's programs: make test-previous [ONLY=test_api] [PREVIOUS=COMMIT]
+test-previous: $(if $(filter --quick,$(TEST_OPTIONS)),last-release,releases) build/syslog-ng/installed ## run the last release's end-to-end tests on today's programs: make test-previous [ONLY=test_api] [PREVIOUS=COMMIT]
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
