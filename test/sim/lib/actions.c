@@ -209,12 +209,15 @@ static void crash(struct run *r, int job)
     const struct model_transfer *t = newest_transfer(r);
     struct model_process *p = stops_process(&r->judge, &r->judge.jobs[job], draw(r, STOPS_INSTANCES));
     if (t && draw(r, 2)) p = t->tasks[draw(r, TRANSFER_SIDES)];
-    if (p && p->is_alive) model_exit(r->m, p, RIG_FAILED);
+    if (!p || !p->is_alive) return;
+    stops_before_fault(&r->judge);
+    model_exit(r->m, p, RIG_FAILED);
 }
 
 static void reboot(struct run *r, int agent)
 {
     if (r->m->agents[agent].is_down) return;
+    stops_before_fault(&r->judge);
     stops_before_reboot(&r->judge, agent);
     if (draw(r, 2)) {
         model_cut_power(r->m, agent);
@@ -229,12 +232,14 @@ static void reboot(struct run *r, int agent)
 static void stop_agent(struct run *r, int agent)
 {
     if (r->m->agents[agent].is_down) return;
+    stops_before_fault(&r->judge);
     model_stop_agent(r->m, agent);
     r->m->agents[agent].back_ms = r->m->rig.now_ms + (draw(r, 3) ? 11 + draw(r, 20) : 100) * SECOND;
 }
 
 static void take_dependency_away(struct run *r)
 {
+    stops_before_fault(&r->judge);
     r->m->dependency_back_ms = r->m->rig.now_ms + (1 + draw(r, 40)) * SECOND;
     model_trace(r->m, "the dependency is away until %lld", (long long)r->m->dependency_back_ms);
 }
@@ -274,10 +279,12 @@ static void act_as_fate(struct run *r, int job)
 {
     int dice = draw(r, 100);
     if (dice < 19) {
+        stops_before_fault(&r->judge);
         toggle_secret(r, job);
     } else if (dice < 31) {
         crash(r, job);
     } else if (dice < 40) {
+        stops_before_fault(&r->judge);
         r->broken = draw(r, AGENTS);
         model_trace(r->m, "a%d breaks", r->broken);
     } else if (dice < 55) {

@@ -171,6 +171,7 @@ static void probe_absent_agent(struct run *r)
 {
     if (!is_undisturbed(r, DATABASE)) return;
     const struct model_process *p = stops_process(&r->judge, &r->judge.jobs[DATABASE], draw(r, STOPS_INSTANCES));
+    stops_before_fault(&r->judge);
     model_stop_agent(r->m, p->agent);
     pass_time(r, 60 * SECOND);
     check_explanation(r, p->agent);
@@ -183,6 +184,7 @@ static void probe_absent_agent(struct run *r)
 
     model_return_agent(r->m, p->agent, false);
     come_to_rest(r);
+    stops_at_rest(&r->judge);
     if (!model_serves(p) && !p->was_preempted) VIOLATE(r, "away", "%s is killed when its agent returns", p->name.p);
 }
 

@@ -2,7 +2,10 @@
  *
  *   agree    explain finds no agent for a task that stays pending
  *   holds    room stays unused only for an instance that could use it; every wait has a true reason, and ends with it
- *   consent  with even_if_blocked, nothing waits for a successor or an extra */
+ *   consent  with even_if_blocked, nothing waits for a successor or an extra
+ *   waiting  after any number of faults, the status of its job reports each pending instance, and no agent has room
+ *            for it */
+#include "core/store/config_ports.h"
 #include "test/sim/lib/seeds.h"
 #include "test/sim/lib/workload.h"
 
@@ -119,6 +122,58 @@ static void check_unused_room(struct run *r)
     }
 }
 
+/* ---------------- pending instances ---------------- */
+
+/* Whether the agent has the CPUs and the port for the pending task, beside what is kept for other instances. */
+static bool has_room_for(struct run *r, int job, const struct task *pending, int agent)
+{
+    const struct judged_job *j = &r->judge.jobs[job];
+    const struct model_process *last = j->latest[pending->instance_id];
+    if (r->judge.is_closed[agent] || (stops_is_bound(j) && agent != stops_home(&r->judge, last))) return false;
+    EACH_PRESENT(r->m, p)
+    {
+        if (p->agent == agent && p->is_alive && p->resources.has_port && config_fixed_ports(pending->config))
+            return false;
+    }
+
+    int cpus = AGENT_CPUS - model_used_cpus(r->m, agent);
+
+    /* Beside a cron run, an older wait may have collected all but one of the CPUs that it needs. */
+    const struct model_process *run = stops_process(&r->judge, &r->judge.jobs[CRON], 0);
+    if (run && run->agent == agent) cpus -= r->queue_cpus > 2 ? r->queue_cpus - 1 : 1;
+
+    for (int other = 0; other <= CRON; other++)
+        for (int i = 0; i < r->judge.jobs[other].instances; i++)
+            if (other != job || i != pending->instance_id) cpus -= count_kept_cpus(r, other, i, agent);
+    return cpus * INT64_C(1000) >= pending->config->usage.cpus;
+}
+
+static void check_pending_instances(struct run *r, int job, const struct api_job_status_result *status)
+{
+    const struct judged_job *j = &r->judge.jobs[job];
+    for (uint32_t i = 0; i < status->n_instances; i++) {
+        const struct api_instance_status *shown = &status->instances[i];
+        if (shown->status != API_SCHEDULE_STATUS_PENDING || shown->instance_id >= j->instances) continue;
+        if (!shown->problem.n && !status->pending_task_id.p)
+            VIOLATE(r, "waiting", "the status of %s/%d gives no reason", j->name, shown->instance_id);
+
+        /* reference/placement.md, "Drains": an instance whose extra serves leaves the drain's other places alone. */
+        if (has_drain(r) && stops_count_serving(&r->judge, j, j->instances, 0)) continue;
+
+        /* The only constraint in this cluster matches no agent. */
+        const struct task *t = store_task(sched_store(r->m->rig.s), shown->task_id);
+        if (!t || t->slave_id.p || j->secret_gone_ms || t->config->api->n_constraints) continue;
+        for (int agent = 0; agent < AGENTS; agent++)
+            if (has_room_for(r, job, t, agent))
+                VIOLATE(r, "waiting", "at %lld, %s/%d is pending although a%d has room", (long long)r->m->rig.now_ms,
+                        j->name, shown->instance_id, agent);
+    }
+
+    /* No instance is simply absent, except a per-agent one of a drained agent. */
+    if (!j->is_per_agent && status->active < j->instances)
+        VIOLATE(r, "waiting", "%s has tasks for only %d instances", j->name, status->active);
+}
+
 /* ---------------- all of it ---------------- */
 
 /* A job whose instances all have the first size again needs no allowance for others. */
@@ -137,9 +192,10 @@ static void note_uniform_job(struct run *r, int job)
 
 void check_cluster_at_rest(struct run *r)
 {
-    stops_check_victims_at_rest(&r->judge);
+    stops_at_rest(&r->judge);
     for (int job = 0; job <= SPARE; job++) {
         const struct api_job_status_result *status = status_of(r, job);
+        if (job < SERVICES) check_pending_instances(r, job, status);
         check_reasons(r, job, status);
         check_forced_change(r, job, status);
         note_uniform_job(r, job);

@@ -66,7 +66,7 @@ static bool must_give_way(struct stops *x, const struct judged_job *j)
     for (int i = 0; i < j->instances; i++) {
         const struct model_process *p = j->replaced[i];
         bool is_pending = p && j->latest[i] == p && (!p->is_alive || p->is_written_off);
-        has_lost_room |= is_pending && j->lost_room[i];
+        has_lost_room |= is_pending && (j->lost_room[i] || stops_had_several_faults(x));
     }
     if (!has_lost_room || !(j->is_updating || j->is_restarting)) return false;
     return j->consents[BY_RESTART] || stops_count_serving(x, j, 0, 0) > 0;

@@ -25,6 +25,8 @@ static const char *const excuse_names[EXCUSES] = {
     [EXCUSE_VERSION] = "an instance that was down got a larger version",
     /* availability.md, "Blocked successors": a command with --even-if-blocked stops the instance anyway. */
     [EXCUSE_CONSENT] = "the user consented",
+    /* placement.md, "What is promised": after several faults at once, any instance may get scarce room. */
+    [EXCUSE_FAULTS] = "several faults came at once",
 };
 
 static const char *const kind_names[STOP_KINDS] = { [BY_UPDATE] = "updated",
@@ -133,6 +135,20 @@ void stops_excuse_victims(struct stops *x)
     if (x->n_victims <= x->production_cpus_launched) return;
     x->counts->n_excused_victims += x->n_victims - x->production_cpus_launched;
     x->n_victims = x->production_cpus_launched;
+}
+
+void stops_before_fault(struct stops *x)
+{
+    x->n_faults++;
+}
+
+/* placement.md, "What is promised": room that was cleared before the instance's stop is not stored. */
+static void notice_failover(struct stops *x)
+{
+    if (x->failover_ms == x->m->failover_ms) return;
+    x->failover_ms = x->m->failover_ms;
+    x->n_faults++;
+    if (x->has_victims_of_wait) stops_excuse_victims(x);
 }
 
 void stops_before_drain(struct stops *x, int agent)
@@ -272,6 +288,7 @@ static void check_debt(struct stops *x, const struct judged_job *j, struct stop_
     }
     if (x->m->rig.now_ms - DEBT_MS < payable_since_ms(x, d)) return;
 
+    if (stops_had_several_faults(x) && !has_stand_in(x, j, d->stopped)) excuse(x, d, EXCUSE_FAULTS);
     if (d->excuse)
         x->counts->n_unpaid[d->excuse]++;
     else if (!has_stand_in(x, j, d->stopped))
@@ -281,6 +298,7 @@ static void check_debt(struct stops *x, const struct judged_job *j, struct stop_
 
 void stops_on_tick(struct stops *x)
 {
+    notice_failover(x);
     stops_judge_hosts(x);
 
     /* A task cannot use the room of its victims on an agent that is away, as during a reboot. */
@@ -296,13 +314,16 @@ void stops_on_tick(struct stops *x)
     }
 }
 
-/* Each victim frees at least one CPU. */
-void stops_check_victims_at_rest(struct stops *x)
+void stops_at_rest(struct stops *x)
 {
+    if (stops_had_several_faults(x)) stops_excuse_victims(x);
+
+    /* Each victim frees at least one CPU. */
     if (x->n_victims > x->production_cpus_launched)
         seeds_violate(x->m->why, "room", "%d tasks were preempted for %d CPUs", x->n_victims,
                       x->production_cpus_launched);
-    x->n_victims = x->production_cpus_launched = 0;
+    x->n_victims = x->production_cpus_launched = x->n_faults = 0;
+    x->has_victims_of_wait = false;
 }
 
 void stops_print_counts(const struct stop_counts *c)
@@ -385,6 +406,17 @@ static enum stop_kind kind_of(const struct api_scheduled_task *saved)
     return str_has_prefix(stop->message, "Stopped for the ") ? BY_TRANSFER : BY_RESTART;
 }
 
+/* Whether the task is preempted for the successor of a task that has a process. */
+static bool is_victim_of_wait(const struct stops *x, const struct api_scheduled_task *victim)
+{
+    const struct api_task_event *event = &victim->task_events[victim->n_task_events - 1];
+    EACH_PRESENT(x->m, p)
+    {
+        if (event->message.p && strstr(event->message.p, p->task_id.p)) return true;
+    }
+    return false;
+}
+
 static void on_task_saved(struct stops *x, const struct api_scheduled_task *saved)
 {
     if (!status_in(saved->status, TASKS_STOPPING)) return;
@@ -400,6 +432,7 @@ static void on_task_saved(struct stops *x, const struct api_scheduled_task *save
         if (saved->status == API_SCHEDULE_STATUS_PREEMPTING) {
             x->n_victims++;
             x->counts->n_victims++;
+            x->has_victims_of_wait |= is_victim_of_wait(x, saved);
             return;
         }
         enum stop_kind kind = kind_of(saved);

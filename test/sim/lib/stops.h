@@ -8,6 +8,9 @@
  *   readiness  both hold for an instance whose readiness check is failing
  *   move       both hold for a transfer, from its end on, whether it has succeeded or failed
  *
+ * These four hold up to one fault between two rests. After several, any instance may get scarce room, so an unpaid debt
+ * is left to the rule `waiting` of lib/rest.c.
+ *
  * stop_rules.c judges the moment of the decision:
  *
  *   budget     all causes together leave at most one instance of a job unavailable
@@ -28,7 +31,16 @@ enum { STOPS_AGENTS = 3, STOPS_JOBS = 10, STOPS_INSTANCES = STOPS_AGENTS, POLICY
 enum stop_kind { BY_UPDATE, BY_RESTART, BY_DRAIN, BY_TRANSFER, BY_LOSS, STOP_KINDS };
 
 /* Why a debt may stay unpaid. stops.c names the rule of the manual for each. */
-enum excuse { NO_EXCUSE, EXCUSE_PREEMPTOR, EXCUSE_DRAIN, EXCUSE_SECRET, EXCUSE_VERSION, EXCUSE_CONSENT, EXCUSES };
+enum excuse {
+    NO_EXCUSE,
+    EXCUSE_PREEMPTOR,
+    EXCUSE_DRAIN,
+    EXCUSE_SECRET,
+    EXCUSE_VERSION,
+    EXCUSE_CONSENT,
+    EXCUSE_FAULTS,
+    EXCUSES
+};
 
 struct stop_debt {
     const struct model_process *stopped; /* NULL: there is no debt */
@@ -85,6 +97,9 @@ struct stops {
     int64_t closed_ms[STOPS_AGENTS];         /* when that was */
     int64_t drained_ms[STOPS_AGENTS];        /* since when it is DRAINED; 0: it is not */
     int n_victims, production_cpus_launched; /* since the last rest */
+    int n_faults;                            /* since the last rest, failovers included */
+    bool has_victims_of_wait;                /* since the last rest, a task was preempted for one that still ran */
+    int64_t failover_ms;                     /* the last one that n_faults includes */
     struct seen_process {
         struct judged_job *job; /* NULL: it is the task of a transfer */
         int version;
@@ -105,6 +120,12 @@ static inline bool stops_is_bound(const struct judged_job *j)
     return j->has_data || j->is_per_agent;
 }
 
+/* placement.md, "What is promised". */
+static inline bool stops_had_several_faults(const struct stops *x)
+{
+    return x->n_faults > 1;
+}
+
 /* NULL: the instance has no process that is alive. */
 struct model_process *stops_process(struct stops *x, const struct judged_job *j, int instance);
 /* The newest one of the process's instance; NULL: there is none. */
@@ -119,6 +140,8 @@ void stops_on_kill(struct stops *x, const struct model_process *p);
 void stops_on_tick(struct stops *x);
 
 /* ---- what users and faults are about to do ---- */
+/* For each fault except a failover, which stops_on_tick() notices itself. */
+void stops_before_fault(struct stops *x);
 /* The instances on the agent must get their places back. */
 void stops_before_reboot(struct stops *x, int agent);
 void stops_before_drain(struct stops *x, int agent);
@@ -128,7 +151,8 @@ void stops_before_growth(struct stops *x, struct judged_job *j, int cpus);
 /* A production task may no longer want the room for which it has preempted. */
 void stops_excuse_victims(struct stops *x);
 
-void stops_check_victims_at_rest(struct stops *x);
+/* Checks the number of victims, and begins a new count of victims and faults. */
+void stops_at_rest(struct stops *x);
 void stops_print_counts(const struct stop_counts *counts);
 
 /* ---- stop_rules.c, for stops.c ---- */
