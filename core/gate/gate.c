@@ -159,17 +159,6 @@ static enum gate_verdict check_successor(struct sched *s, struct replacement *r,
     return v;
 }
 
-/* A new leader lets the successor join the queue while Mesos has yet to confirm the budget. Otherwise the room that the
- * last leader has cleared for it would go to less important tasks. `v` is the verdict of the budget. */
-static void queue_after_failover(struct sched *s, struct replacement *r, enum gate_verdict v)
-{
-    if (v != GATE_WAITS_FOR_MESOS) {
-        if (r->verdict == GATE_WAITS_FOR_MESOS) room_wait_end(s, &r->room);
-        return;
-    }
-    if (!fit_offers_are_in(s) && waits_for_successor(s, &r->wish) && needs_room(s, &r->wish)) gate_collect(s, r);
-}
-
 /* ---------------- all checks, and the stop ---------------- */
 
 static enum gate_verdict run_checks(struct sched *s, struct replacement *r, struct str *ret_why)
@@ -194,10 +183,7 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     r->job->n_wanting_extras += r->wants_extras;
 
     v = budget_check(s, w, &limits);
-    if (v != GATE_ALLOWS) {
-        queue_after_failover(s, r, v);
-        return v;
-    }
+    if (v != GATE_ALLOWS) return v;
 
     /* While the task is not ready, its extra may not be either, so that does not make up for missing room. */
     bool has_stand_in = limits.surge.n && task_is_available(s, w->task);

@@ -20,7 +20,6 @@ enum { ROOM_LOOKS = 4 };
 
 struct holds {
     struct map by_instance, hosts;
-    struct hold *adrift; /* inherited from stops that name no agent, until they have one or all offers are in */
     struct buf key;      /* of the last look-up */
     struct hold *found;  /* by it, since a step asks about one instance several times; may be NULL */
     struct cache_stats preemptions, affinities;

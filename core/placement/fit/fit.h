@@ -42,7 +42,6 @@ struct fit_question {
     bool is_plan;               /* which replaces the holds of its job; with is_drain, those for `leaves` instead */
     bool is_drain;              /* which may take what updates retain for their rollbacks */
     bool has_victims;           /* `leaves` is also asked about the tasks of other jobs */
-    bool ignores_doubts;        /* tasks that may have terminated unnoticed hold no place */
     struct str target;          /* the only host that a search tries; may be unset */
     const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
     fit_leaves_fn leaves;       /* further tasks of the job that are; may be NULL */

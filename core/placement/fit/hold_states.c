@@ -32,3 +32,28 @@ void hold_enter(struct hold *h, enum hold_state state)
     assert(state == h->state || (hold_states[h->state].next >> state & 1));
     h->state = state;
 }
+
+/* Whether the instance ran on the agent, and wants no more than it had there. */
+static bool is_returning(const struct hold *h)
+{
+    return hold_is_on_old_host(h) && !config_is_larger(h->config, h->predecessor->config);
+}
+
+static bool goes_first(const struct hold *h)
+{
+    if (h->state == HOLD_PREEMPTING) return true;
+    if (h->state == HOLD_COMMITTED) return is_returning(h);
+
+    /* A task in doubt may still be running, so its place overtakes nothing. */
+    return h->state == HOLD_PLACE && !h->doubt_until_ms && is_returning(h);
+}
+
+bool hold_comes_before(const struct hold *a, const struct hold *b)
+{
+    if (goes_first(a) != goes_first(b)) return goes_first(a);
+
+    int rank = hold_states[a->state].rank;
+    if (rank != hold_states[b->state].rank) return rank < hold_states[b->state].rank;
+    if (is_returning(a) != is_returning(b)) return is_returning(a);
+    return a->seq < b->seq;
+}

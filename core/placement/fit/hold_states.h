@@ -8,8 +8,8 @@ enum hold_state {
     /* Of an instance that is between two tasks: holders.c. */
     HOLD_PREEMPTING, /* its task has preempted others there */
     HOLD_COMMITTED,  /* a task was stopped on purpose, and the room is promised to this one */
-    HOLD_PLACE,      /* the instance ran there or belongs there, but the room may be missing */
-    HOLD_LAPSED,     /* a place that has kept nothing for a while, so others may have moved in */
+    HOLD_PLACE,      /* the instance ran there or belongs there */
+    HOLD_LAPSED,     /* a place that other tasks have taken, or may have */
     HOLD_THROTTLED,  /* the place of an instance that keeps crashing, and belongs there */
     HOLD_LENT,       /* the place of one that can move */
 
@@ -33,7 +33,7 @@ enum hold_keeps {
 };
 
 extern const struct hold_state_row {
-    int rank; /* if the holds of an agent do not fit together, the lowest is served first */
+    int rank; /* hold_comes_before() serves the lowest first */
     enum hold_keeps keeps;
     enum fit_force yields_to; /* what a more important task needs in order to take the room */
     unsigned next;            /* the states that may follow, as bits */
@@ -41,5 +41,7 @@ extern const struct hold_state_row {
 
 /* The only way to change a state. Asserts that the table allows it. */
 void hold_enter(struct hold *h, enum hold_state state);
+/* Which of two holds on an agent is served first. The order is total, so no two holds wait for each other. */
+bool hold_comes_before(const struct hold *a, const struct hold *b);
 
 #endif

@@ -37,10 +37,10 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
-    h->has_affinity = h->is_target = h->was_stored = h->was_cleared = h->was_resumed = h->needs_removal = false;
+    h->has_affinity = h->is_target = h->was_cleared = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
-    h->inherited_ms = h->short_since_ms = 0;
+    h->short_since_ms = 0;
     if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
 }
@@ -95,7 +95,6 @@ static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct 
     struct fit_question q = fit_question_for(s, h->config, h->instance);
     struct aggregate siblings = { 0 };
     q.may_preempt = false;
-    q.ignores_doubts = h->prev_adrift != NULL; /* the first offers raise them, and the earlier leader had none */
     if (h->task)
         q.siblings = group_aggregate(s, h->task->group);
     else
@@ -226,18 +225,6 @@ static struct fit_agent promised_agent(const struct sched *s, const struct task 
     return (struct fit_agent){ 0 };
 }
 
-/* Whether the task's stop tells where its successor has room. */
-static bool place_is_known(const struct task *stopped)
-{
-    /* An earlier release has stored no agent, whichever it has chosen. */
-    const struct api_planned_stop *stop = task_planned_stop(stopped);
-    for (uint32_t i = 0; i < stopped->n_events; i++)
-        if (task_event_facts(&stopped->events[i])->stop && stopped->events[i].has_derived_facts) return false;
-
-    /* Without an agent the successor stays, unless its task was drained. */
-    return stop && (stop->successor_host.p || stop->cause != API_STOP_CAUSE_DRAIN);
-}
-
 /* A new hold is where the predecessor's stop says, or else where the predecessor ran. */
 static void follow_predecessor(struct sched *s, struct hold *h, const struct task *before)
 {
@@ -250,12 +237,10 @@ static void follow_predecessor(struct sched *s, struct hold *h, const struct tas
     }
 }
 
-/* Whether an update has stopped the task for a larger one, and has stored no room for that: hold_plan_stop(). */
-static bool grows_without_room(const struct sched *s, const struct hold *h)
+/* Whether the task terminated so long ago that other tasks may have moved into its place. */
+static bool is_long_gone(const struct sched *s, const struct task *t)
 {
-    const struct task *before = h->predecessor;
-    if (!task_was_stopped_for(before, API_STOP_CAUSE_UPDATE) || !place_is_known(before)) return false;
-    return config_is_larger(h->config, before->config) && !promised_agent(s, before).host;
+    return status_in(t->status, TASKS_TERMINAL) && task_age_ms(s, t) > PROMISE_MS;
 }
 
 /* Whether the stop of the predecessor has promised the room of a hold that no search has found. */
@@ -263,14 +248,11 @@ static bool is_promised_by_stop(struct sched *s, const struct hold *h)
 {
     const struct task *before = h->predecessor;
     if (!before || !has_been_in(before, PLANNED_STOPS) || has_been_in(before, ST(PREEMPTING))) return false;
+    if (is_long_gone(s, before)) return false;
 
-    /* A successor that has not started by now has lost that room, and others may be using it. */
-    if (status_in(before->status, TASKS_TERMINAL) && task_age_ms(s, before) > PROMISE_MS) return false;
-
-    /* A stop that has not waited for room promises none that is missing. A new leader has only the stop to go by. */
+    /* A stop that has not waited for room promises none that is known to be missing. */
     struct fit_answer a;
-    if (hold_is_covered(s, h, h->agent_id)) return true;
-    if (!fit_offers_are_in(s) && !hold_agent(s, h).offer) return !grows_without_room(s, h);
+    if (hold_is_covered(s, h, h->agent_id) || (!fit_offers_are_in(s) && !hold_agent(s, h).offer)) return true;
     return hold_fits(s, h, hold_agent(s, h), &a) <= FIT_UNKNOWN;
 }
 
@@ -307,13 +289,12 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     if (is_news && !hold_is_promise(h) && is_promised_by_stop(s, h)) set_state(s, h, HOLD_COMMITTED);
 
     /* A launch that may never have been sent was given this room, in spite of all other holds. */
-    if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && !hold_is_promise(h)) {
+    if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && !hold_is_promise(h))
         set_state(s, h, HOLD_COMMITTED);
-        h->inherited_ms = task_last_event_ms(t);
-    }
 
-    /* The place of a victim has gone to another task. */
-    if (h->state == HOLD_PLACE && before && has_been_in(before, ST(PREEMPTING))) hold_enter(h, HOLD_LAPSED);
+    /* The place of a victim has gone to another task. So may one that no hold has kept meanwhile. */
+    bool has_lapsed = before && (has_been_in(before, ST(PREEMPTING)) || (is_new && is_long_gone(s, before)));
+    if (h->state == HOLD_PLACE && has_lapsed) hold_enter(h, HOLD_LAPSED);
 
     follow_penalty(h, t);
     hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
@@ -435,24 +416,12 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
 }
 
-static void mark_inherited(const struct sched *s, struct hold *h, const struct task *stopped)
-{
-    h->inherited_ms = task_last_event_ms(stopped);
-    h->was_found = true;
-    h->was_stored = promised_agent(s, stopped).host != NULL;
-
-    /* The host may have been rebooted under the earlier leader. */
-    const struct api_host_attributes *host = hold_agent(s, h).host;
-    if (host && !str_eq(host->slave_id, h->agent_id) && !task_data_mb(h->config->api)) h->follows_host = true;
-}
-
 void hold_inherit(struct sched *s, const struct task *stopped, const struct config *successor)
 {
     struct fit_answer place = { .verdict = FIT_YES, .agent = promised_agent(s, stopped) };
     if (!place.agent.host) place.agent = fit_agent_of_task(s, stopped);
     if (!place.agent.host || hold_of(s, task_job(stopped), stopped->instance_id)) return;
     hold_take(s, successor, stopped->instance_id, &place);
-    mark_inherited(s, hold_of(s, task_job(stopped), stopped->instance_id), stopped);
 }
 
 struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, enum api_stop_cause cause)
@@ -516,11 +485,8 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
 /* Whether the agent's offers have been too small for so long that no victim's room can still be on its way. */
 static bool stays_short(const struct sched *s, struct hold *h, struct fit_agent agent)
 {
-    /* -offer_reservation_duration holds for room that this leader has cleared, since another framework may have it for
-     * a while. A pinned task keeps its claim anyway, and may need more victims there. */
-    if (!h->was_resumed && !config_is_pinned(h->config)) return false;
-
-    if (!agent.offer || !agent.offer->is_held) return false;
+    /* Only a pinned task gives up before -offer_reservation_duration, because it may need more victims there. */
+    if (!config_is_pinned(h->config) || !agent.offer || !agent.offer->is_held) return false;
     if (!h->short_since_ms) h->short_since_ms = s->mono_ms;
     return s->mono_ms - h->short_since_ms >= LATE_OFFER_MS;
 }
@@ -548,7 +514,15 @@ void hold_check(struct sched *s, struct hold *h)
         h->prospect = PROSPECT_NONE;
     }
     s->step.sla_looks += ROOM_LOOKS * looks;
-    if (!hold_is_promise(h) || hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
+    if (!hold_is_promise(h) && h->state != HOLD_PLACE) return;
+    if (hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
+
+    /* A place that running tasks have taken no longer goes before the promises on its agent. */
+    if (h->state == HOLD_PLACE) {
+        if (fit_is_shortage(&a) && !fit_is_withheld(&a) && !fit_is_silence(s, &a) && !hold_host_has_returned(s, h))
+            set_state(s, h, HOLD_LAPSED);
+        return;
+    }
 
     /* The room may only seem to be missing: tasks in doubt count twice, and that of a transfer is about to end. */
     if (fit_is_withheld(&a) && holds_have_doubts(s, agent.host->host)) return;
@@ -597,10 +571,8 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     /* A new leader inherits the promises of the stored stops. */
     struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
     if (!h || h->state != HOLD_COMMITTED || !h->predecessor) return;
-    mark_inherited(s, h, h->predecessor);
+    h->was_found = true;
     h->is_target = task_was_stopped_for(h->predecessor, API_STOP_CAUSE_REBALANCE);
-    if (!h->prev_adrift && !config_is_pinned(h->config) && !place_is_known(h->predecessor))
-        DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
 }
 
 void holds_look_for_departures(struct sched *s, const struct offer *offer)
@@ -631,59 +603,13 @@ void holds_look_for_departures(struct sched *s, const struct offer *offer)
     }
 }
 
-/* For a stop that does not tell the place. A release before 0.7 may have found room on another one, so a successor that
- * cannot stay gets the first offer that it fits. Returns whether the hold has its agent. */
-static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer *o)
-{
-    struct fit_answer a;
-    if (h->state == HOLD_PREEMPTING || hold_fits(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
-    if (a.verdict == FIT_UNKNOWN && hold_is_covered(s, h, h->agent_id)) return false;
-    if (hold_fits(s, h, offer_agent(s, o), &a) != FIT_YES) return false;
-    hold_take(s, h->config, h->instance, &a);
-
-    /* It yields to tasks in doubt like any inherited promise, since the offer may consist of their places. */
-    h->inherited_ms = task_last_event_ms(h->predecessor);
-    return true;
-}
-
-/* A lost instance that still waits for its victims takes its own place again. They may be on an agent that is down. */
-static void recall_preemptors(struct sched *s, struct fit_agent returned)
-{
-    /* A new leader cannot tell which agents have returned. */
-    if (roster_has_heard(s, returned.host->host) && roster_presence(s, returned.host) != AGENT_GONE) return;
-
-    const struct map_link *l = s->placement->pending.groups.first;
-    for (; l && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; l = l->next, s->step.sla_looks++) {
-        struct hold *h = container_of(l, struct group, by_key)->preemption;
-        if (!h || !h->predecessor || h->task->booking || h->predecessor->status != API_SCHEDULE_STATUS_LOST) continue;
-        if (!str_eq(h->predecessor->slave_host, returned.host->host) || h->config != h->predecessor->config) continue;
-
-        struct fit_answer a;
-        if (str_eq(h->agent_id, returned.id)) continue;
-        if (hold_fits(s, h, returned, &a) != FIT_YES && !fit_is_withheld(&a)) continue;
-        set_state(s, h, HOLD_PLACE);
-        hold_move(s, h, returned.host->host, returned.id);
-        hold_review(s, h->config->api->job, h->instance);
-    }
-}
-
 void holds_on_offer(struct sched *s, struct held_offer *o)
 {
-    if (stat_get(s->placement->holds.preemptions.size)) recall_preemptors(s, offer_agent(s, o));
-
     for (uint32_t i = 0; i < o->offer.n_volumes; i++) {
         const struct api_persistent_volume *v = store_volume(s->store, o->offer.volumes[i].id);
         if (v) hold_review(s, v->job, v->instance);
     }
     holds_wake(s, o->offer.hostname, HOST_OFFERED);
-
-    struct holds *all = &s->placement->holds;
-    for (struct hold *h = all->adrift, *next; h && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; h = next) {
-        next = h->next_adrift;
-        if (!fit_offers_are_in(s) && !find_agent_again(s, h, o)) continue;
-        DL_DELETE2(all->adrift, h, prev_adrift, next_adrift);
-        h->prev_adrift = NULL;
-    }
 }
 
 void holds_on_new_tiers(struct sched *s)

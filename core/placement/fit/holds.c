@@ -4,7 +4,6 @@
 #include "core/base/limits.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/assign/job_hosts.h"
-#include "core/placement/fit/hold_order.h"
 #include "core/placement/fit/planned.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
@@ -246,7 +245,6 @@ void hold_free(struct sched *s, struct hold *h)
     hold_set_task(h, NULL);
     sched_timer_cancel(s, &h->timer);
     if (is_of_instance(h)) map_remove(&s->placement->holds.by_instance, &h->by_instance);
-    if (h->prev_adrift) DL_DELETE2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
     if (h->predecessor) task_unref(h->predecessor);
     s->placement->holds.found = NULL;
     config_unref(h->config);
@@ -466,8 +464,7 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     if (plans_drain(q)) return true;
     if (own && hold_is_promise(own)) return false;
 
-    /* A wait keeps what its own victims free, also under an earlier leader: cleared_room.h. */
-    if (own && own->wait && own->wait->request.is_drain && own->wait->request.target.p) return false;
+    /* A wait keeps what its own victims free. */
     if (q->wait && q->wait->has_preempted && str_eq(q->wait->hold->agent_id, agent->id)) return false;
 
     /* A task with a place there does not. If room has gone since, the places would otherwise block each other. */
@@ -515,7 +512,6 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
 
     if (h->lacks_secret) return false;
 
-    if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
     if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
 
     /* Another version of the job may be the repair. */
@@ -525,11 +521,12 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;
 
-    if (own && hold_returns_before(own, h)) return false;
-    if (own && hold_returns_before(h, own)) return true;
-
-    /* A more important wait will take the room, however much of it this one has collected. */
-    if (q->wait && h->wait && is_more_important(h->config->api, &h->request, q->config->api, q->request)) return true;
+    /* A more important task overrides the order of holds, except against a promise. While it only collects, it does so
+     * only among waits. */
+    bool is_promised = own && hold_is_promise(own);
+    if (!is_promised && (q->wait || h->state != HOLD_COLLECTING) &&
+        is_more_important(h->config->api, &h->request, q->config->api, q->request))
+        return true;
 
     /* A task that has a hold here yields neither to later ones nor to less important claims. */
     if (own && (hold_comes_before(own, h) || force_against(s, h, q) <= TAKES_CLAIMS)) return false;
@@ -621,7 +618,7 @@ const struct hold *holds_own(const struct hold *first, const struct fit_question
     const struct hold *own = NULL;
     for (const struct hold *h = first; h; h = h->next) {
         if (h->config != q->config || !is_own(h, q) || (h->task && h->task->booking)) continue;
-        if ((!own || hold_is_used_before(h, own)) && hold_is_on(h, agent)) own = h;
+        if ((!own || hold_comes_before(h, own)) && hold_is_on(h, agent)) own = h;
     }
     return own;
 }

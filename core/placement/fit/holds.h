@@ -19,7 +19,6 @@ struct hold {
     struct map_link by_instance; /* first member */
     enum hold_state state;
     uint64_t seq;          /* grows with each hold that gets a state; of a wait, its arrival */
-    int64_t inherited_ms;  /* when an earlier leader promised the room, on the wall clock; 0: none did */
     struct config *config; /* of the task that will start; a counted reference */
     int32_t instance;
     struct pending_task *task;      /* NULL: the instance has none yet */
@@ -37,10 +36,8 @@ struct hold {
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool was_found;              /* by a search, so the instance was stopped only because the room was there */
-    bool was_stored;             /* the stop under an earlier leader names the room, so a search has found it */
     bool lacks_secret;           /* at the last read for its config, perhaps for an earlier task */
     bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
-    bool was_resumed;            /* the preemption was that of an earlier leader, whose holds are not known */
     bool needs_removal;          /* of a task of its job: hold_make_room() */
     bool is_target;              /* the instance was stopped in order to move it there */
     bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */
@@ -51,7 +48,7 @@ struct hold {
     int64_t unwanted_ms;                 /* since when the instance has had no next task; 0: it has one */
     struct sched_timer timer;
     struct hold *prev, *next; /* of the host, or the bookings of the offer */
-    struct hold *prev_of_group, *next_of_group, *prev_adrift, *next_adrift;
+    struct hold *prev_of_group, *next_of_group;
 };
 
 static inline bool hold_is_promise(const struct hold *h)

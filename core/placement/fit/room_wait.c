@@ -29,9 +29,6 @@ static struct fit_question question_of(struct sched *s, const struct room_reques
 
     if (r->pending_since) q.may_preempt = false;
     if (r->target.p) fit_aim_at(&q, r->target);
-
-    /* The victims of a drain have no claim to the room that they have freed: cleared_room.h. */
-    if (r->is_drain) q.force = TAKES_CLAIMS;
     return q;
 }
 
@@ -236,10 +233,8 @@ static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_qu
         return 0;
     }
 
-    /* A new leader keeps the room of a drain's victims before any offer has shown it: cleared_room.h. */
-    bool is_inherited = w->request.is_drain && w->request.target.p && best->agent.host && !is_final;
-    if (best->can_collect || is_inherited)
-        hold_room(s, w, q, is_inherited ? HOLD_CLEARING : HOLD_COLLECTING, best);
+    if (best->can_collect)
+        hold_room(s, w, q, HOLD_COLLECTING, best);
     else if (!is_out_of_sight(s, w->hold))
         hold_nothing(s, w, q);
 

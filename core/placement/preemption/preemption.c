@@ -18,7 +18,6 @@
 #include "core/tasks/brake.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
-#include "core/placement/preemption/cleared_room.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -44,7 +43,6 @@ struct preemption {
     bool had_doubts;         /* at the last search, some tasks may have been gone already */
     int64_t registered_ms;   /* monotonic clock */
     struct found_agent *found;
-    struct map cleared; /* cleared_room.h */
     struct cache_stats found_stats;
     struct stat *runs, *unmatched;
 };
@@ -453,11 +451,7 @@ static void resume_preemption(struct sched *s, const struct task *victim)
     struct fit_agent agent = fit_agent_of_task(s, victim);
     struct str for_id = task_planned_stop(victim)->beneficiary_task_id;
     const struct task *t = agent.host && for_id.p ? store_task(s->store, for_id) : NULL;
-    if (!t || t->status != API_SCHEDULE_STATUS_PENDING || !preemption_may_use(s, agent)) return;
-
-    hold_for_preemptor(s, t, agent);
-    struct hold *h = hold_of(s, task_job(t), t->instance_id);
-    if (h) h->was_resumed = true;
+    if (t && t->status == API_SCHEDULE_STATUS_PENDING && preemption_may_use(s, agent)) hold_for_preemptor(s, t, agent);
 }
 
 /* ---------------- the feature ---------------- */
@@ -481,7 +475,6 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     stop(s);
-    cleared_room_release(s, &s->preemption->cleared);
     free(s->preemption);
 }
 
@@ -511,7 +504,6 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (c->from < 0) resume_preemption(s, c->task);
-    cleared_room_on_task_changed(s, &s->preemption->cleared, c);
     if (changes_victims(c)) victim_index_touch(s, c->task->slave_id, c->task->slave_host);
     if (!c->deleted || store_job_has_tasks(s->store, task_job(c->task))) return;
     struct str job = job_key_text(task_job(c->task), &s->step.scratch);
@@ -519,7 +511,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature preemption_feature = {
-    .replayed_states = ST(PREEMPTING) | ST(PENDING),
+    .replayed_states = ST(PREEMPTING),
     .init = init,
     .release = release,
     .on_event = on_event,

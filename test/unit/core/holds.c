@@ -108,20 +108,6 @@ static void the_offer_may_come_before_the_status_and_to_a_new_leader(void **stat
     assert_string_equal(agent_of(r, "t2"), "a");
 }
 
-static void a_new_leader_finds_room_for_a_drained_instance_first(void **state)
-{
-    struct rig *r = *state;
-    rig_create(r, "other", 1, "");
-    rig_call_json(r, "drainHosts", HOST_A);
-    rig_run(r, SECOND);
-    fail_over(r);
-    offer(r, "b", 1);
-    rig_run(r, MINUTE);
-    rig_status(r, "t0", RIG_KILLED);
-    rig_run(r, SECOND);
-    assert_string_equal(agent_of(r, "t2"), "b");
-}
-
 static void a_new_leader_holds_the_room_that_the_stop_names(void **state)
 {
     struct rig *r = *state;
@@ -464,7 +450,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         HOLD_TEST(a_restarted_instance_comes_before_waiting_tasks_of_any_job),
         HOLD_TEST(the_offer_may_come_before_the_status_and_to_a_new_leader),
-        HOLD_TEST(a_new_leader_finds_room_for_a_drained_instance_first),
         HOLD_TEST(a_new_leader_holds_the_room_that_the_stop_names),
         HOLD_TEST(a_successor_from_another_host_leaves_an_instance_its_place),
         HOLD_TEST(a_lost_instance_gets_its_agent_back),
