@@ -1,9 +1,7 @@
 /* The gate's answer about successors, as warnings in the response to a call. */
 #include "core/gate/gate_impl.h"
 
-#include "core/placement/fit/holds.h"
 #include "core/sched/long_command.h"
-#include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
 
 enum { SAMPLES = 20 };
@@ -79,42 +77,15 @@ static void release(struct sched *s, struct long_command *l)
     free(x);
 }
 
-/* A pending instance without which the job's limits allow no stop, so that no sibling can make room for it; or NULL. */
-static const struct task *find_awaited(struct sched *s, struct task_list tasks, int32_t size)
-{
-    const struct task *pending = NULL, *running = NULL;
-    for (uint32_t i = 0; i < tasks.n; i++) {
-        if (tasks.v[i]->status == API_SCHEDULE_STATUS_PENDING && tasks.v[i]->instance_id < size) pending = tasks.v[i];
-        if (task_runs_healthy(tasks.v[i])) running = tasks.v[i];
-    }
-    return pending && running && budget_is_spent(s, running) ? pending : NULL;
-}
-
-/* Tasks that grow may count on each other's places. An older wait on one of their hosts would get those first. */
-static void warn_of_older_wait(struct command *c, struct task_list tasks, const struct config *successor)
-{
-    for (uint32_t i = 0; tasks.n > 1 && i < tasks.n && i < SAMPLES; i++) {
-        if (!tasks.v[i]->slave_host.p || !config_is_larger(successor, tasks.v[i]->config)) continue;
-        const struct hold *h = holds_waiting_on(c->s, tasks.v[i]);
-        if (!h) continue;
-        command_warn(c, arena_strf(c->a, "%s/%d is waiting for room on %.*s, and gets what becomes free there first",
-                                   job_key_text(h->config->api->job, c->a).p, h->instance,
-                                   STR_ARG(tasks.v[i]->slave_host)));
-        return;
-    }
-}
-
 void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size)
 {
     static const struct long_command_kind kind = { check_next, finish, release };
     struct warner *x = xcalloc(1, sizeof(*x));
     x->size = size;
-    const struct task *awaited = successor ? find_awaited(c->s, tasks, size) : NULL;
-    if (awaited) x->samples[x->n++] = (struct sample){ .config = config_ref(successor), awaited->instance_id };
     for (uint32_t i = 0; i < tasks.n && x->n < SAMPLES; i++) {
         struct config *config = successor ? successor : tasks.v[i]->config;
         bool is_new = tasks.v[i]->slave_id.p != NULL;
-        for (uint32_t k = awaited ? 1 : 0; k < x->n; k++) is_new &= x->samples[k].config != config;
+        for (uint32_t k = 0; k < x->n; k++) is_new &= x->samples[k].config != config;
         if (is_new) x->samples[x->n++] = (struct sample){ .config = config_ref(config), tasks.v[i]->instance_id };
     }
 
@@ -123,7 +94,6 @@ void gate_warn(struct command *c, struct task_list tasks, struct config *success
         release(c->s, &x->command);
         return;
     }
-    if (successor && !fit_home(c->s, successor, 0, &(struct fit_agent){ 0 })) warn_of_older_wait(c, tasks, successor);
     command_fix_revision(c);
     long_command_start(c, &x->command, &kind);
 }

@@ -137,7 +137,6 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
         job_hosts_on_gone(s, c->task);
         outlook_on_task_gone(s, c->task);
         holds_wake(s, c->task->slave_host, c->task->status == API_SCHEDULE_STATUS_LOST ? HOST_CHANGED : HOST_FREED);
-        planned_on_task_gone(s, c->task);
         turns_on_gone(s, c->task);
         wakeups_on_change(s);
     }

@@ -182,10 +182,6 @@ static void count_task(struct room *r, const struct task *t)
     if (!str_eq(t->slave_id, r->answer->agent.id)) return;
     struct request used;
     enum fate fate = fate_of(r, t, &used);
-
-    /* A wait has no promise, so the instances that are down get the room of its victims first. Those with planned
-     * places preempt for themselves. */
-    bool is_own = fate == GIVES_WAY && (t == r->q->present || !r->q->wait || !r->q->has_victims || r->held.has_planned);
     milli *sum = sum_for(r, t, fate);
     for (int k = 0; k < RES_KINDS; k++) {
         if (!used.total[k]) continue;
@@ -193,7 +189,7 @@ static void count_task(struct room *r, const struct task *t)
         r->answer->size[k] += amount;
         if (!sum) continue;
         sum[k] += amount;
-        if (is_own) r->own[k] += amount;
+        if (fate == GIVES_WAY) r->own[k] += amount;
     }
     if (fate == STOPS_ANYWAY && job_key_eq(task_job(t), r->q->config->api->job))
         r->answer->needs_stops |= moves_under_limit(r);
@@ -282,14 +278,11 @@ static void judge_collecting(const struct room *r)
     if (own->state == HOLD_EXPIRED && str_eq(own->agent_id, a->agent.id)) return;
     if (r->held.port || (a->port.port && !(a->port.holder && will_leave(q, a->port.holder)))) return;
 
-    /* A wait that only lets planned tasks go first, and can preempt afterwards, would keep room idle for nothing. */
-    if (a->hold && a->hold->state == HOLD_PLANNED && r->victims[RES_CPUS] >= q->request->total[RES_CPUS]) return;
-
     a->collected = 1000;
     for (int k = 0; k < RES_KINDS; k++) {
         milli needed = q->request->total[k];
         if (needed <= r->own[k] || fit_is_hidden(a, k)) continue;
-        milli left = a->free[k] - r->held.promised[k] - r->held.awaited[k] - r->held.overtaken[k];
+        milli left = a->free[k] - r->held.promised[k] - r->held.awaited[k];
         if (left + r->batch[k] < needed) return;
 
         int64_t share = left > r->own[k] ? 1000 * (left - r->own[k]) / (needed - r->own[k]) : 0;
@@ -384,15 +377,6 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
 
 /* ---------------- the verdict ---------------- */
 
-/* Whether the agent still runs a task of an operation that has ended. */
-static bool operation_is_leaving(const struct sched *s, struct str agent_id)
-{
-    for (const struct operation *op = NULL; (op = operation_next(s, op));)
-        for (uint32_t i = 0; i < op->record.n_tasks && !operation_is_active(op); i++)
-            if (str_eq(op->record.tasks[i].agent_id, agent_id)) return true;
-    return false;
-}
-
 static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_question *q, const struct fit_answer *a)
 {
     if (q->horizon != FIT_SETTLED) return FIT_NOT_NOW;
@@ -413,7 +397,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
         milli booked = a->agent.offer ? a->agent.offer->booked[q->request->revocable][k] : 0;
         if (q->request->total[k] > a->size[k] + booked) return FIT_NEVER;
     }
-    return !q->wait && operation_is_leaving(s, a->agent.id) ? FIT_UNKNOWN : FIT_NOT_NOW;
+    return FIT_NOT_NOW;
 }
 
 /* Nothing tells when an agent gets a setting, or when a full one leaves a quarantine or an announced maintenance. */

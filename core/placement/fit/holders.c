@@ -19,7 +19,6 @@ enum {
     PREDECESSOR_LOOKS = 64,    /* terminal tasks of a job among which one is looked for */
     EXTENSION_MS = 1000,       /* of a hold that waits for other tasks to stop */
     REMOVAL_MS = 10 * 1000,    /* for a task of the job to begin giving way */
-    LATE_OFFER_MS = 10 * 1000, /* by which the room of a victim may follow its end */
     PROMISE_MS = 30 * 1000,    /* after the end of a stopped task, within which a new hold is still a promise */
 };
 #define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
@@ -40,7 +39,6 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
     h->has_affinity = h->is_target = h->was_cleared = h->needs_removal = false;
     hold_enter(h, state);
     h->seq = ++s->placement->seq;
-    h->short_since_ms = 0;
     if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
 }
@@ -396,10 +394,6 @@ static struct hold *take(struct sched *s, const struct config *config, int32_t i
     h->follows_host = h->lacks_secret = false;
     const struct job *j = store_job(s->store, config->api->job);
     set_size(s, h, config, j ? store_job_instance(j, instance) : NULL);
-
-    /* A cron job may get its earlier size back before the next run has its tasks. */
-    for (int k = 0; j && j->cron && k < RES_KINDS; k++)
-        if (h->request.total[k] < h->occupied.total[k]) h->request.total[k] = h->occupied.total[k];
     return h;
 }
 
@@ -482,15 +476,6 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
             job_key_text(job, &s->step.scratch).p, instance);
 }
 
-/* Whether the agent's offers have been too small for so long that no victim's room can still be on its way. */
-static bool stays_short(const struct sched *s, struct hold *h, struct fit_agent agent)
-{
-    /* Only a pinned task gives up before -offer_reservation_duration, because it may need more victims there. */
-    if (!config_is_pinned(h->config) || !agent.offer || !agent.offer->is_held) return false;
-    if (!h->short_since_ms) h->short_since_ms = s->mono_ms;
-    return s->mono_ms - h->short_since_ms >= LATE_OFFER_MS;
-}
-
 /* An instance that has lost the room for which it has just left an agent may still find its place there. */
 static void return_to_old_place(struct sched *s, struct hold *h)
 {
@@ -537,7 +522,7 @@ void hold_check(struct sched *s, struct hold *h)
     if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;
 
     /* A late offer is no reason to preempt a second time. */
-    bool may_be_late = (fit_is_shortage(&a) && !stays_short(s, h, agent)) || a.obstacle == OBSTACLE_ABSENT;
+    bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
     set_state(s, h, HOLD_PLACE);

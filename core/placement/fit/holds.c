@@ -115,15 +115,6 @@ bool holds_have_doubts(const struct sched *s, struct str name)
     return false;
 }
 
-const struct hold *holds_waiting_on(const struct sched *s, const struct task *t)
-{
-    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
-        if (h->wait && h->wait->has_home && h->wait->status == ROOM_MISSING &&
-            !job_key_eq(h->config->api->job, task_job(t)))
-            return h;
-    return NULL;
-}
-
 int64_t holds_unoffered_since(const struct sched *s, struct str name)
 {
     const struct held_host *host = find_host(s, name);
@@ -423,9 +414,7 @@ static enum fit_force force_against(const struct sched *s, const struct hold *h,
 static bool precedes_wait(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
     /* An instance that is down comes before a sibling that still runs, unless it has victims of its own. */
-    const struct group *g = q->group;
-    bool has_victims = g && (g->preemption || (g->n_tasks == 1 && g->holds && g->holds->was_cleared));
-    if (!q->wait && is_of_job(h, q) && !has_victims) return true;
+    if (!q->wait && is_of_job(h, q) && !(q->group && q->group->preemption)) return true;
 
     /* A pending task keeps its place in the queue however much it has collected. */
     const struct room_request *waiting = &h->wait->request;
@@ -481,25 +470,6 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     return unused <= 0;
 }
 
-static bool job_has_planned_place(const struct hold *h)
-{
-    for (const struct hold *place = h->host->holds; place; place = place->next)
-        if (place->state == HOLD_PLANNED && job_key_eq(place->config->api->job, h->config->api->job)) return true;
-    return false;
-}
-
-/* Whether the wait is collecting room that the drain has planned for the task, although it may not use that room, or
- * can preempt instead. */
-static bool collects_planned_place(const struct sched *s, const struct hold *h, const struct fit_question *q,
-                                   const struct fit_agent *agent)
-{
-    if (h->state != HOLD_COLLECTING || !h->wait->request.is_drain || !planned_any(s) || !is_for_drain(s, q))
-        return false;
-    if (!is_more_important(h->config->api, &h->request, q->config->api, q->request) && job_has_planned_place(h))
-        return false;
-    return !respects_plans(s, h->host->holds, q, agent, NULL);
-}
-
 /* `own` is the task's best hold on the agent, or NULL. */
 static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
                   const struct fit_agent *agent, const struct hold *own)
@@ -512,7 +482,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
 
     if (h->lacks_secret) return false;
 
-    if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
+    if (h->wait && precedes_wait(s, h, q)) return false;
 
     /* Another version of the job may be the repair. */
     if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;
@@ -601,7 +571,6 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
         is_in_the_way |= amount > 0;
     }
     if (!sum->port && is_in_the_way) a->hold = h;
-    sum->has_planned |= h->state == HOLD_PLANNED;
     sum->yields_to_force |= force_against(s, h, q) != TAKES_ALL;
 
     if (!q->config->ports) return;
@@ -665,12 +634,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
         if (h->state == HOLD_PLANNED && (!sees_plans || h->is_taken)) continue;
         if (hold_states[h->state].keeps == KEEPS_NOTHING || is_own(h, q) || !hold_is_on(h, &a->agent)) continue;
         if (q->wait && h->wait && is_of_job(h, q)) sum->sibling = h;
-        if (!binds(s, h, q, &a->agent, own)) {
-            bool is_overtaken = q->wait && h->wait && !h->wait->request.goes_by_share;
-            for (int k = 0; is_overtaken && k < RES_KINDS; k++)
-                sum->overtaken[k] += victim_frees(s, &h->request, k, q->request->revocable);
-            continue;
-        }
+        if (!binds(s, h, q, &a->agent, own)) continue;
 
         /* The owners of the other holds judge their prospects themselves. */
         if (!is_of_instance(h)) h->prospect = PROSPECT_CAN_START;

@@ -44,7 +44,6 @@ struct hold {
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first ends a preemption, affinity or wait */
-    int64_t short_since_ms;              /* when an offer was first too small after a preemption; 0: never */
     int64_t unwanted_ms;                 /* since when the instance has had no next task; 0: it has one */
     struct sched_timer timer;
     struct hold *prev, *next; /* of the host, or the bookings of the offer */
@@ -80,9 +79,6 @@ struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, en
  * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is unknown. */
 const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
-/* That of a successor of another job that can run only on the task's host, and lacks room there; NULL: none. */
-const struct hold *holds_waiting_on(const struct sched *s, const struct task *t);
-
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
 
@@ -96,11 +92,9 @@ void holds_settle(struct sched *s, struct str host);
 /* What the holds of others keep from a task. */
 struct held {
     milli promised[RES_KINDS], awaited[RES_KINDS]; /* enum hold_keeps */
-    milli overtaken[RES_KINDS];                    /* what other waits are collecting, although this one may take it */
     milli occupied[RES_KINDS];                     /* promised too, but stopping tasks still use it */
     const struct fixed_port *port;                 /* one of the task's; NULL: none */
     bool yields_to_force;
-    bool has_planned;           /* a drain has planned a part of it */
     bool has_seen_ports;        /* of the task's own hold */
     const struct hold *sibling; /* for a wait: that of another wait of its job; NULL: none */
 };

@@ -1,7 +1,6 @@
 #include "core/placement/fit/planned.h"
 
 #include "core/placement/placement_impl.h"
-#include "core/placement/agents/agent_roster.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -22,11 +21,6 @@ struct planned_place {
 bool planned_any(const struct sched *s)
 {
     return s->placement->planned.first != NULL;
-}
-
-bool planned_has_places(const struct sched *s, struct str job)
-{
-    return planned_any(s) && map_find(&s->placement->planned, job);
 }
 
 static void free_place(struct sched *s, struct planned_place *p)
@@ -91,31 +85,6 @@ void planned_add(struct sched *s, struct planned_places *all, const struct task 
     restart_expiry(s, all);
 }
 
-void planned_on_task_gone(struct sched *s, const struct task *t)
-{
-    const struct job *j = planned_any(s) ? store_job(s->store, task_job(t)) : NULL;
-    if (!j || t->is_extra || store_job_instance(j, t->instance_id) || task_planned_stop(t)) return;
-
-    const struct planned_job *planned = (const struct planned_job *)map_find(&s->placement->planned, j->text);
-    const struct api_host_attributes *host = store_host(s->store, t->slave_host);
-    if (planned && host && !host_is_in_service(host)) free_place(s, planned->places);
-}
-
-/* For how many of the job's limit constraints a task on the host counts as one in the place. */
-static uint32_t count_shared_limits(const struct sched *s, const struct hold *place,
-                                    const struct api_host_attributes *host)
-{
-    uint32_t n = 0;
-    const struct api_task_config *config = place->config->api;
-    for (const struct api_constraint *c = config->constraints; c < config->constraints + config->n_constraints; c++) {
-        if (!c->constraint->limit) continue;
-        struct attribute_values here = host_attribute(host, c->name);
-        struct attribute_values there = host_attribute(hold_agent(s, place).host, c->name);
-        n += here.n && there.n && attribute_value_eq(here.v[0], there.v[0]);
-    }
-    return n;
-}
-
 void planned_use(struct sched *s, struct str job, const struct api_host_attributes *host, const struct hold *own)
 {
     const struct planned_job *j = (const struct planned_job *)map_find(&s->placement->planned, job);
@@ -125,19 +94,10 @@ void planned_use(struct sched *s, struct str job, const struct api_host_attribut
     /* No place was planned for a task that had been promised its room before. */
     if (own && hold_is_promise(own) && own->seq < j->places->hold->seq) return;
 
-    /* The task uses up a place on its host, or else the one that its limits are most likely to rule out now. */
+    /* The task uses up a place on its host, or else the job's first one. */
     struct planned_place *used = j->places;
-    uint32_t most = 0;
-    for (struct planned_place *p = j->places; p; p = p->next_of_job, s->step.sla_looks++) {
-        if (str_eq(p->hold->agent_id, host->slave_id)) {
-            used = p;
-            break;
-        }
-        uint32_t shared = count_shared_limits(s, p->hold, host);
-        if (shared <= most) continue;
-        used = p;
-        most = shared;
-    }
+    for (; used && !str_eq(used->hold->agent_id, host->slave_id); used = used->next_of_job) s->step.sla_looks++;
+    if (!used) used = j->places;
     restart_expiry(s, used->owner);
     free_place(s, used);
 }

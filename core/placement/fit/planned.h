@@ -25,10 +25,6 @@ void planned_release_all(struct sched *s);
 /* ---- for core/placement ---- */
 
 bool planned_any(const struct sched *s);
-/* `job` is role/environment/name. */
-bool planned_has_places(const struct sched *s, struct str job);
-/* The task has left its agent. If that is being drained and the instance has ended, its place is not needed. */
-void planned_on_task_gone(struct sched *s, const struct task *t);
 /* A task of the job (role/environment/name) has been assigned to the host. `own` is its hold, or NULL. */
 struct hold;
 void planned_use(struct sched *s, struct str job, const struct api_host_attributes *host, const struct hold *own);

@@ -354,24 +354,10 @@ static void use_first_valid(struct sched *s, struct group *g)
         if (use_found(s, g)) break;
 }
 
-static bool offer_is_due(const struct sched *s, struct str host)
-{
-    int64_t freed_ms = holds_unoffered_since(s, host);
-    return freed_ms && s->mono_ms - freed_ms < s->config.max_offer_wait;
-}
-
-/* Whether a task has just left the agent, and neither an offer nor the outlook has its room, as after a transfer. */
-static bool has_uncounted_room(const struct sched *s, struct str host)
-{
-    if (!offer_is_due(s, host)) return false;
-    const struct held_offer *o = fit_agent_of(s, store_host(s->store, host), (struct str){ 0 }).offer;
-    return !o || !o->unconfirmed[0][RES_RAM_MB];
-}
-
 /* The group tries again soon if a task there is in doubt. Should it be running, its hold would cost another victim. */
 static bool defer_if_in_doubt(const struct sched *s, struct group *g, struct str host)
 {
-    if (!holds_have_doubts(s, host) && !has_uncounted_room(s, host)) return false;
+    if (!holds_have_doubts(s, host)) return false;
     g->penalty_ms = 0;
     return true;
 }
@@ -428,10 +414,9 @@ int64_t preemption_for_wait(struct sched *s, const struct fit_question *q, struc
     if (due_ms > s->mono_ms) return due_ms - s->mono_ms;
     if (holds_have_doubts(s, agent.host->host)) return -1; /* as in defer_if_in_doubt() */
 
-    if (has_uncounted_room(s, agent.host->host)) return -1;
-
     /* Only an offer shows the ports and the disk that its last victims have freed. */
-    if (q->wait->has_preempted && offer_is_due(s, agent.host->host)) return -1;
+    int64_t freed_ms = holds_unoffered_since(s, agent.host->host);
+    if (q->wait->has_preempted && freed_ms && s->mono_ms - freed_ms < c->max_offer_wait) return -1;
     if (is_dry) return 0;
 
     struct str job = job_key_text(q->config->api->job, &s->step.scratch);

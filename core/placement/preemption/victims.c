@@ -13,7 +13,6 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/thrift/job_key.h"
-#include "core/placement/fit/planned.h"
 
 #include <assert.h>
 
@@ -74,38 +73,9 @@ static bool exceeds_budget(struct sched *s, const struct victims *all, const str
 {
     if (!s->placement->budget || t->status == API_SCHEDULE_STATUS_PREEMPTING) return false;
     int64_t left = s->placement->budget(s, t);
-
-    /* A drain needs a part of the budget. */
-    if (planned_has_places(s, store_job_of(t)->text)) left--;
     for (uint32_t i = 0; i < all->n && left > 0 && left <= all->n; i++)
         left -= task_runs_healthy(all->v[i].task) && store_job_of(all->v[i].task) == store_job_of(t);
     return left <= 0;
-}
-
-/* Whether the task has been preempted for the successor of a running task, which the asking one may not displace. */
-static bool is_victim_of_wait(const struct sched *s, const struct fit_question *q, const struct task *t)
-{
-    if (!task_was_stopped_for(t, API_STOP_CAUSE_PREEMPTION)) return false;
-    const struct task *beneficiary = store_task(s->store, task_planned_stop(t)->beneficiary_task_id);
-    if (!beneficiary || beneficiary->status != API_SCHEDULE_STATUS_RUNNING) return false;
-
-    struct request used;
-    request_init(&used, beneficiary->config->api, &s->config);
-    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
-        if (h->wait && h->wait->has_preempted && job_key_eq(h->config->api->job, task_job(beneficiary)))
-            return !may_displace(q, beneficiary, &used);
-    return false;
-}
-
-/* Whether a more important successor has preempted for the task's place, and so would only take it back. */
-static bool is_about_to_rise(const struct sched *s, const struct fit_question *q, const struct task *t)
-{
-    if (!store_job_of(t)->active_update) return false;
-    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
-        if (h->wait && h->wait->has_preempted && h->instance == t->instance_id &&
-            job_key_eq(h->config->api->job, task_job(t)))
-            return is_more_important(h->config->api, &h->request, q->config->api, q->request);
-    return false;
 }
 
 /* The tasks that the asking one may preempt, in scratch memory. */
@@ -121,7 +91,6 @@ static void list_victims(struct sched *s, const struct fit_question *q, struct v
         if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
         if (!may_displace(q, v.task, &v.request)) continue;
-        if (is_victim_of_wait(s, q, v.task) || is_about_to_rise(s, q, v.task)) continue;
 
         /* Its room counts as free already. */
         if (q->horizon == FIT_SETTLED && v.task->status == API_SCHEDULE_STATUS_PREEMPTING) continue;
@@ -273,12 +242,6 @@ bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent
     if (!choose_enough(s, q, all)) {
         memcpy(all->spare, a.spare, sizeof(all->spare));
         if (!has_deficit || !choose_enough(s, q, all)) return false;
-    }
-
-    /* A full agent hides its free disk. A pinned task sees it in the next offer, and can then preempt once more. */
-    if (q.group && config_is_pinned(q.config) && fit_is_hidden(&a, RES_DISK_MB)) {
-        all->spare[RES_DISK_MB] = q.request->total[RES_DISK_MB];
-        spare(s, all, q.request);
     }
 
     for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
