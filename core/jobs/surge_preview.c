@@ -5,8 +5,7 @@
 #include "core/base/limits.h"
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
-#include "core/placement/fit/filter.h"
-#include "core/placement/fit/fit.h"
+#include "core/placement/explain/earlier_plans.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
 #include "core/sched/read.h"
@@ -31,18 +30,12 @@ struct preview {
 
 /* ---------------- counting places ---------------- */
 
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* The counter of the places that the task's stop adds; NULL if it stays. */
 static int32_t *counter_of(struct preview *x, const struct task *t)
 {
     if (t->is_extra || !job_key_eq(task_job(t), x->change.config->api->job)) return NULL;
     if (t->instance_id >= x->change.size) return &x->freed_by_removals;
-    const int32_t *id = bsearch(&t->instance_id, x->ids, x->n, sizeof(*x->ids), compare_ids);
+    const int32_t *id = instance_ids_find(x->ids, x->n, t->instance_id);
     return id ? &x->freed[id - x->ids] : NULL;
 }
 
@@ -55,11 +48,9 @@ static bool has_stopped(const struct task *t, void *preview)
 /* Returns the places on the agent beyond the *n_found that are known, and adds them to those. */
 static int32_t find_places(struct sched *s, struct preview *x, struct fit_agent agent, int32_t *n_found)
 {
-    struct fit_question q = fit_question_for(s, x->change.config, -1);
-    milli planned[RES_KINDS];
-    for (int k = 0; k < RES_KINDS; k++) planned[k] = *n_found * q.request->total[k];
-    q.planned = planned;
-    q.is_plan = true;
+    struct api_agent_claim found = { 0 };
+    if (*n_found) claim_add(s, &found, x->change.config, NULL, *n_found, &s->step.scratch);
+    struct fit_question q = claim_question(s, &found, x->change.config, -1);
     q.leaves = has_stopped;
     q.arg = x;
 

@@ -169,10 +169,11 @@ int32_t group_unplaced(const struct leaving_group *g)
 
 /* ---------------- one place ---------------- */
 
-static struct fit_question question_for(struct sched *s, struct drain_plan *plan)
+/* `taken` may be NULL. */
+static struct fit_question question_for(struct sched *s, struct drain_plan *plan, const struct api_agent_claim *taken)
 {
-    struct fit_question q = fit_question_for(s, plan->search.group->config, -1);
-    q.is_plan = q.is_drain = true;
+    struct fit_question q = claim_question(s, taken, plan->search.group->config, -1);
+    q.is_drain = true;
     q.leaves = is_leaving;
     q.arg = plan;
     q.siblings = &plan->search.siblings;
@@ -219,11 +220,8 @@ static void try_host(struct sched *s, struct drain_plan *plan, const struct api_
     const struct target_host *target = (const struct target_host *)map_find(&plan->targets, host->host);
     const struct api_agent_claim *taken = target ? &target->taken : NULL;
 
-    struct fit_question q = question_for(s, plan);
+    struct fit_question q = question_for(s, plan, taken);
     struct fit_answer a;
-    milli planned[RES_KINDS];
-    claim_amounts(s, taken, q.request, planned);
-    q.planned = planned;
     (void)fit_on_agent(s, &q, fit_agent_of(s, host, host->slave_id), &a);
     s->step.sla_looks += TASK_LOOKS * a.looks + FIT_LOOKS * filter_cost(q.config->api);
 
@@ -255,7 +253,7 @@ static void take_place(struct sched *s, struct drain_plan *plan, const struct ap
         target = ARENA_NEW(&plan->attempt, struct target_host);
         map_add(&plan->targets, &target->by_name, arena_str(&plan->attempt, host->host));
     }
-    claim_add(s, &target->taken, g->config, question_for(s, plan).request, 1, &plan->attempt);
+    claim_add(s, &target->taken, g->config, NULL, 1, &plan->attempt);
     target->n_of_last = target->last == g ? target->n_of_last + 1 : 1;
     target->last = g;
     if (config_has_limit_constraint(g->config->api)) aggregate_add(&search->siblings, host, 1);
@@ -304,7 +302,7 @@ static void begin_search(struct sched *s, struct drain_plan *plan, struct leavin
     aggregate_release(&search->siblings);
     if (!config_has_limit_constraint(g->config->api)) return;
 
-    struct fit_question q = question_for(s, plan);
+    struct fit_question q = question_for(s, plan, NULL);
     if (purpose == FOR_EXTRAS) q.leaves = NULL;
     s->step.sla_looks += TASK_LOOKS * fit_count_siblings(s, &q, &search->siblings);
     for (const struct place *p = g->outcome.places; p; p = p->next_of_group) {

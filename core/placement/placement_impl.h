@@ -20,8 +20,8 @@ enum { ROOM_LOOKS = 4 };
 
 struct holds {
     struct map by_instance, hosts;
-    struct buf key;      /* of the last look-up */
-    struct hold *found;  /* by it, since a step asks about one instance several times; may be NULL */
+    struct buf key;     /* of the last look-up */
+    struct hold *found; /* by it, since a step asks about one instance several times; may be NULL */
     struct cache_stats preemptions, affinities;
 };
 

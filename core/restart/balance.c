@@ -218,13 +218,11 @@ static bool fits_on(struct sched *s, const struct balance *b, const struct api_h
                     bool *ret_is_shortage)
 {
     const struct site *site = (const struct site *)map_find(&b->sites, host->host);
-    const struct api_agent_claim *taken = site && site->taken.amounts ? &site->taken : NULL;
-    struct fit_question q = fit_question_for(s, b->config, -1);
+    const struct api_agent_claim *taken = site ? &site->taken : NULL;
+    struct fit_question q = claim_question(s, taken, b->config, -1);
     struct fit_answer a;
-    milli planned[RES_KINDS];
-    claim_amounts(s, taken, q.request, planned);
     fit_aim_at(&q, host->host);
-    q.planned = planned;
+    q.is_plan = false; /* the job's other instances keep their holds */
     q.siblings = &b->job;
 
     (void)fit_on_agent(s, &q, fit_agent_of(s, host, host->slave_id), &a);

@@ -105,6 +105,17 @@ struct keyed_task {
 };
 
 /* A radix sort, least significant byte first. It reads each task once, where a comparison would read two each time. */
+static int compare_ids(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+const int32_t *instance_ids_find(const int32_t *ids, uint32_t n, int32_t id)
+{
+    return n ? bsearch(&id, ids, n, sizeof(*ids), compare_ids) : NULL;
+}
+
 void tasks_sort_by_instance(struct task_list l)
 {
     if (l.n < 2) return;

@@ -32,6 +32,8 @@ struct task_search *read_job_tasks(struct command *c, const struct api_job_key *
 /* For fill(): the page that the query selects. */
 struct task_list task_search_result(const struct task_search *search, struct arena *a);
 void tasks_sort_by_instance(struct task_list l);
+/* Searches ascending instance ids. NULL: `id` is not among them. */
+const int32_t *instance_ids_find(const int32_t *ids, uint32_t n, int32_t id);
 
 /* ---------------- batched reads ---------------- */
 

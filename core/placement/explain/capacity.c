@@ -5,6 +5,7 @@
 #include "core/placement/explain/earlier_plans.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
+#include "core/sched/read.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
@@ -60,17 +61,10 @@ static void count_port_obstacle(struct sched *s, struct capacity *x, const struc
                               .p);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool will_stop(const struct task *t, void *capacity)
 {
     const struct capacity *x = capacity;
-    return job_key_eq(t->config->api->job, x->config->api->job) &&
-           !bsearch(&t->instance_id, x->kept, x->n_kept, sizeof(*x->kept), compare_ids);
+    return job_key_eq(task_job(t), x->config->api->job) && !instance_ids_find(x->kept, x->n_kept, t->instance_id);
 }
 
 static bool will_free_ports(const struct task *t, void *capacity)
@@ -81,9 +75,7 @@ static bool will_free_ports(const struct task *t, void *capacity)
 /* For a job with one instance per agent. */
 static bool needs_instance(const struct sched *s, const struct capacity *x, const struct api_host_attributes *host)
 {
-    int32_t number = host_number(host);
-    return roster_wants(s, x->config->api, host) &&
-           !bsearch(&number, x->kept, x->n_kept, sizeof(*x->kept), compare_ids);
+    return roster_wants(s, x->config->api, host) && !instance_ids_find(x->kept, x->n_kept, host_number(host));
 }
 
 /* Each veto counts by itself. */
@@ -108,19 +100,13 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
     struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
     if (x->config->is_per_agent ? !needs_instance(s, x, host) : !fit_agent_counts_in_plans(s, agent)) return 1;
 
-    milli planned[RES_KINDS];
     x->taken_here = claims_find(x->chain.taken, host->host);
-    claim_amounts(s, x->taken_here, &x->request, planned);
-    struct fit_question q = { .config = x->config,
-                              .horizon = FIT_DUE,
-                              .force = TAKES_CLAIMS,
-                              .is_plan = true,
-                              .leaves = x->stops_tasks ? will_stop : NULL,
-                              .frees_ports = will_free_ports,
-                              .arg = x,
-                              .request = &x->request,
-                              .new_volume = (milli)task_data_mb(x->config->api) * MILLI,
-                              .planned = planned };
+    struct fit_question q = claim_question(s, x->taken_here, x->config, -1);
+    q.horizon = FIT_DUE;
+    q.may_preempt = false;
+    q.leaves = x->stops_tasks ? will_stop : NULL;
+    q.frees_ports = will_free_ports;
+    q.arg = x;
 
     const struct api_port_claim *claimed = claim_taken_port(x->taken_here, x->config);
     int32_t most = x->config->is_per_agent ? 1 : x->result.needed - x->result.placeable;
@@ -133,14 +119,6 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
         if (next.obstacle) count_obstacles(s, x, &next);
     }
     return 1 + next.looks + (placed ? filter_cost(x->config->api) : 0);
-}
-
-static void claim_config(struct sched *s, struct capacity *x, struct api_agent_claim *claim,
-                         const struct config *config, int32_t n)
-{
-    struct request r;
-    request_init(&r, config->api, &s->config);
-    claim_add(s, claim, config, &r, n, &x->arena);
 }
 
 static bool changes_present_tasks(const struct capacity *x)
@@ -160,8 +138,8 @@ static uint32_t claim_agent(struct sched *s, struct capacity *x, struct str host
         if (!job_key_eq(task_job(t), x->config->api->job)) continue;
         bool has_successor = x->replaces_in_place && t->instance_id < x->chain.size;
         if (has_successor ? t->config == x->config : !x->replaces_in_place && !will_stop(t, x)) continue;
-        claim_config(s, x, &claim, t->config, -1);
-        if (has_successor) claim_config(s, x, &claim, x->config, 1);
+        claim_add(s, &claim, t->config, NULL, -1, &x->arena);
+        if (has_successor) claim_add(s, &claim, x->config, NULL, 1, &x->arena);
     }
 
     int32_t lasting = x->result.needed - x->chain.extras;

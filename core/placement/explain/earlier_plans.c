@@ -1,6 +1,5 @@
 #include "core/placement/explain/earlier_plans.h"
 
-#include "core/sched/sched_impl.h"
 #include "core/store/config_ports.h"
 #include "core/thrift/job_key.h"
 
@@ -43,10 +42,17 @@ const struct api_agent_claim *claims_find(const struct api_agent_claims *claims,
     return bsearch(&host, claims->agents, claims->n_agents, sizeof(*claims->agents), compare_host);
 }
 
-void claim_amounts(const struct sched *s, const struct api_agent_claim *claim, const struct request *r,
-                   milli ret[RES_KINDS])
+struct fit_question claim_question(struct sched *s, const struct api_agent_claim *claim, const struct config *config,
+                                   int32_t instance)
 {
-    for (int k = 0; k < RES_KINDS; k++) ret[k] = claim ? claim->amounts[amount_index(s, r, k)] : 0;
+    struct fit_question q = fit_question_for(s, config, instance);
+    q.is_plan = true;
+    if (!claim || !claim->amounts) return q;
+
+    milli *planned = ARENA_ARRAY(&s->step.scratch, milli, RES_KINDS);
+    for (int k = 0; k < RES_KINDS; k++) planned[k] = claim->amounts[amount_index(s, q.request, k)];
+    q.planned = planned;
+    return q;
 }
 
 const struct api_port_claim *claim_taken_port(const struct api_agent_claim *claim, const struct config *config)
@@ -67,6 +73,10 @@ bool claim_stops(const struct api_agent_claim *claim, const struct task *t)
 void claim_add(const struct sched *s, struct api_agent_claim *claim, const struct config *config,
                const struct request *r, int32_t n, struct arena *a)
 {
+    struct request plain;
+    if (!r) request_init(&plain, config->api, &s->config);
+    if (!r) r = &plain;
+
     if (!claim->amounts) claim->amounts = ARENA_ARRAY(a, int64_t, AMOUNTS);
     claim->n_amounts = AMOUNTS;
     claim->has_amounts = claim->has_ports = true;

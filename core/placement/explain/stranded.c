@@ -2,7 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/map.h"
-#include "core/placement/fit/fit.h"
+#include "core/placement/explain/earlier_plans.h"
 #include "core/volumes/volumes.h"
 
 enum { MAX_NAMED = 5 };
@@ -16,17 +16,17 @@ static int compare_instance(const void *instance, const void *task)
 /* What the instances that have been planned on a host need beyond their present tasks. */
 struct growth {
     struct map_link by_host; /* first member */
-    milli amounts[RES_KINDS];
+    struct api_agent_claim claim;
 };
 
-static milli *growth_on(struct sched *s, struct map *all, struct str host)
+static struct api_agent_claim *growth_on(struct sched *s, struct map *all, struct str host)
 {
     struct growth *g = (struct growth *)map_find(all, host);
     if (!g) {
         g = ARENA_NEW(&s->step.scratch, struct growth);
         map_add(all, &g->by_host, host);
     }
-    return g->amounts;
+    return &g->claim;
 }
 
 /* The next run of a cron job on the agent may be larger than its present one. Large jobs get a sample. */
@@ -57,23 +57,19 @@ static void warn_of_cron_run(struct command *c, const struct fit_question *q, co
 /* Appends why a task with this config cannot start at the volume, after the instance's present task has stopped. If it
  * can, adds to the host's growth. */
 static void add_obstacle(struct command *c, const struct config *config, const struct api_persistent_volume *v,
-                         const struct aggregate *siblings, milli growth[RES_KINDS], struct buf *out)
+                         const struct aggregate *siblings, struct api_agent_claim *growth, struct buf *out)
 {
     struct sched *s = c->s;
-    struct fit_question q = fit_question_for(s, config, v->instance);
+    struct fit_question q = claim_question(s, growth, config, v->instance);
     struct fit_agent home = { 0 };
     struct fit_answer a;
     q.may_preempt = false;
-    q.is_plan = true;
-    q.planned = growth;
     q.siblings = siblings;
     (void)fit_home(s, config, v->instance, &home);
     if (fit_on_agent(s, &q, home, &a) == FIT_YES) {
         warn_of_cron_run(c, &q, &a);
-
-        struct request used = { 0 };
-        if (q.present && q.present->slave_id.p) request_init(&used, q.present->config->api, &s->config);
-        for (int k = 0; k < RES_KINDS; k++) growth[k] += q.request->total[k] - used.total[k];
+        claim_add(s, growth, config, q.request, 1, &s->step.scratch);
+        if (q.present && q.present->slave_id.p) claim_add(s, growth, q.present->config, NULL, -1, &s->step.scratch);
         return;
     }
 

@@ -16,10 +16,10 @@
 #include <utlist.h>
 
 enum {
-    PREDECESSOR_LOOKS = 64,    /* terminal tasks of a job among which one is looked for */
-    EXTENSION_MS = 1000,       /* of a hold that waits for other tasks to stop */
-    REMOVAL_MS = 10 * 1000,    /* for a task of the job to begin giving way */
-    PROMISE_MS = 30 * 1000,    /* after the end of a stopped task, within which a new hold is still a promise */
+    PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
+    EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
+    REMOVAL_MS = 10 * 1000, /* for a task of the job to begin giving way */
+    PROMISE_MS = 30 * 1000, /* after the end of a stopped task, within which a new hold is still a promise */
 };
 #define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
 
