@@ -253,7 +253,9 @@ static void begin_update(struct scenario *x, uint64_t seed, struct file next)
     if (seed % 2) model_fail_over(x->m);
     scenario_run(x, SETTLE_MS);
     EXPECT(x, !cpus_of(x, 1));
-    EXPECT(x, explains(x, 1, "rollback of web/prod/j0/0"));
+
+    /* A version that crashes also keeps the room as the last place of its service. */
+    EXPECT(x, explains(x, 1, next.crashes ? "web/prod/j0/0" : "rollback of web/prod/j0/0"));
 }
 
 static void a_rollback_finds_its_room(struct scenario *x, uint64_t seed)

@@ -10,8 +10,8 @@ enum hold_state {
     HOLD_COMMITTED,  /* a task was stopped on purpose, and the room is promised to this one */
     HOLD_PLACE,      /* the instance ran there or belongs there */
     HOLD_LAPSED,     /* a place that other tasks have taken, or may have */
-    HOLD_THROTTLED,  /* the place of an instance that keeps crashing, and belongs there */
-    HOLD_LENT,       /* the place of one that can move */
+    HOLD_THROTTLED,  /* the place of an instance that keeps crashing, and belongs there or is its service's last */
+    HOLD_LENT,       /* the place of any other instance that keeps crashing */
 
     /* Of a successor whose predecessor has not been stopped yet: room_wait.c. */
     HOLD_QUEUED,     /* no agent is likely to get the room */

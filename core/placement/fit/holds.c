@@ -487,6 +487,9 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     /* Another version of the job may be the repair. */
     if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;
 
+    /* A throttled instance that can move keeps its place only from services, since batch tasks give it back. */
+    if (h->state == HOLD_THROTTLED && !h->is_claim && !q->config->api->is_service) return false;
+
     /* The outlook has deducted its booking. */
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;

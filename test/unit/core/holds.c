@@ -214,6 +214,21 @@ static void a_throttled_instance_lends_its_place(void **state)
     assert_string_equal(rig_tasks(r), "t0 FAILED; t1 FAILED; t2 THROTTLED; t3 ASSIGNED");
 }
 
+static void the_last_instance_of_a_service_lends_no_place_to_a_service(void **state)
+{
+    struct rig *r = *state;
+    throttle(r);
+    rig_create(r, "preview", 1, SERVICE);
+    offer(r, "a", 1);
+    assert_string_equal(rig_tasks(r), "t0 FAILED; t1 FAILED; t2 THROTTLED; t3 PENDING");
+
+    fail_over(r);
+    offer(r, "a", 1);
+    rig_run(r, 45 * SECOND);
+    assert_string_equal(agent_of(r, "t2"), "a");
+    assert_string_equal(agent_of(r, "t3"), "none");
+}
+
 static void a_kill_gives_the_place_up(void **state)
 {
     struct rig *r = *state;
@@ -456,6 +471,7 @@ int main(void)
         HOLD_TEST(a_new_agent_of_a_host_raises_the_question_after_a_pause),
         HOLD_TEST(no_room_is_promised_of_an_offer_that_is_in_question),
         HOLD_TEST(a_throttled_instance_lends_its_place),
+        HOLD_TEST(the_last_instance_of_a_service_lends_no_place_to_a_service),
         HOLD_TEST(a_kill_gives_the_place_up),
         HOLD_TEST(a_preemptor_keeps_its_room_under_a_new_leader),
         HOLD_TEST(a_preemptor_gives_up_a_lost_agent),
