@@ -26,8 +26,8 @@ bool sla_policy_complete(const struct api_sla_policy *p)
     return p->coordinator_sla_policy && p->coordinator_sla_policy->coordinator_url.n;
 }
 
-/* A task that an update kills is replaced in the step in which it terminates, so every instance has a task. That of a
- * full agent does not count in a job with one instance per agent: no other agent could take it, and no wait helps. */
+/* Counts instances by their tasks; an update replaces a killed task in the step in which it terminates. Omits the
+ * per-agent tasks that are pending on a full agent: no other agent could take them, and waiting does not help. */
 static int64_t present_instances(struct sched *s, const struct job *j)
 {
     int64_t n = job_present(j);
@@ -49,14 +49,14 @@ static struct sla_goal goal_of(struct sched *s, const struct job *j)
     return j->active_update ? s->gate->goal_of(s, j) : (struct sla_goal){ .final_size = -1 };
 }
 
-/* A paused update may never continue, so the job then has its present size, be that above or below the goal. */
+/* The goal of a rolling update, or else the job's present size: a paused update may never continue. */
 static int64_t sla_job_size(struct sched *s, const struct job *j)
 {
     struct sla_goal goal = goal_of(s, j);
     return goal.final_size >= 0 ? goal.size : present_instances(s, j);
 }
 
-/* Small jobs, and jobs that may be preempted, have no claim to a count or a percentage. */
+/* A count or a percentage applies neither to small jobs nor, by default, to jobs that are not production. */
 static bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p)
 {
     if (!p || p->coordinator_sla_policy) return p != NULL;
@@ -126,7 +126,7 @@ static int64_t least_within(struct max_unavailable max, int64_t size)
     return size - (budget < 1 ? 1 : budget);
 }
 
-/* Preemption asks about many tasks, so this uses only the store's counts. */
+/* Uses only the store's counts, because preemption asks about many tasks. */
 int32_t budget_left(struct sched *s, const struct task *t)
 {
     struct max_unavailable max = max_unavailable_of(t->config->api);
@@ -136,7 +136,7 @@ int32_t budget_left(struct sched *s, const struct task *t)
     return left > 0 ? (int32_t)left : 0;
 }
 
-/* The available replacements, other than `own`, that have not passed their watch. */
+/* Counts the available replacements, other than `own`, that have not passed their watch. */
 static int64_t count_watched(struct sched *s, const struct job *j, const struct task *own)
 {
     int64_t watch_ms = version_watch_ms(j->record ? store_job_version(s->store, &j->key, j->record->release) : NULL);
@@ -149,7 +149,7 @@ static int64_t count_watched(struct sched *s, const struct job *j, const struct 
     return n;
 }
 
-/* Follows the task's ancestors. If none of the latest ones ran, it is the creation of the oldest of them. */
+/* Searches the task and its ancestors for the last end of RUNNING. Failing that, returns the oldest event seen. */
 int64_t sla_outage_began_ms(struct sched *s, const struct task *t)
 {
     enum { ANCESTORS = 8, LOOKUP_COST = 10 };
@@ -181,8 +181,8 @@ static bool sla_has_recent_outage(struct sched *s, const struct job *j, const st
     return false;
 }
 
-/* The age of an outage is stored, so a failover does not restart the wait. The gate's own clock bounds the wait when
- * outages keep recurring, as in a crash loop. */
+/* Whether to wait for an instance that went down recently. The age of an outage is stored, so a failover does not
+ * restart the wait. The gate's own clock bounds the wait when outages keep recurring, as in a crash loop. */
 static bool awaits_replacement(struct sched *s, const struct job *j, const struct wish *w, int64_t recovering)
 {
     struct gated_job *g = gated_job_of(s, j);
@@ -199,7 +199,7 @@ static bool is_returning(struct sched *s, const struct task *t)
 {
     if (t->status == API_SCHEDULE_STATUS_RUNNING || task_is_leaving(t) || t->is_extra) return false;
 
-    /* The search passes over launches that were lost, as with a leader. It ends at a task that has run or failed. */
+    /* Look for the stop, skipping launches that were lost, as in a failover. End at a task that has run or failed. */
     enum { ANCESTORS = 4 };
     const struct task *stopped = status_in(t->status, TASKS_STOPPING) ? t : store_task(s->store, t->ancestor_id);
     for (int n = 0; stopped && n < ANCESTORS; n++, stopped = store_task(s->store, stopped->ancestor_id)) {
@@ -225,11 +225,11 @@ static bool is_being_replaced(const struct sched *s, const struct hold *h)
     struct fit_agent agent = hold_agent(s, h);
     if (!agent.host || agent.offer || !host_is_in_service(agent.host)) return false;
 
-    /* A new leader cannot tell that from a full agent, since the master reports the tasks of both. */
+    /* Assume a restart also if the agent has made no offer to this leader: it then looks just like a full agent. */
     return !roster_has_heard(s, agent.host->host) || !roster_seems_full(s, agent.host->host);
 }
 
-/* The caller keeps its own stops within the batch, so it waits only if those of others fill the rest. */
+/* Whether the stops of other causes leave no place in the batch. The caller keeps its own stops within the batch. */
 static bool batch_is_taken(struct sched *s, const struct job *j, const struct wish *w)
 {
     int64_t down = j->n_tasks - j->n_terminal - j->n_in[API_SCHEDULE_STATUS_RUNNING];
@@ -242,7 +242,7 @@ static bool batch_is_taken(struct sched *s, const struct job *j, const struct wi
         if (is_returning(s, t)) return true;
         down--;
 
-        /* A catch-up or an earlier update may have stopped it, or a rollback that does not wait for it. */
+        /* Also count the stops of a catch-up, of an earlier update, or of a rollback that does not wait for them. */
         if (!w->successor || w->cause == GATE_AURORA_UPDATE) continue;
         const struct hold *h = hold_of(s, &j->key, t->instance_id);
         if (h && is_being_replaced(s, h) && ++replaced >= w->batch) return true;
@@ -250,7 +250,7 @@ static bool batch_is_taken(struct sched *s, const struct job *j, const struct wi
     return false;
 }
 
-/* A new leader goes through an update from its first instance, which the last one may have skipped for a later one. */
+/* Whether the last leader's stops fill the batch. That leader may have skipped ahead, while a new one starts over. */
 static bool batch_is_inherited(struct sched *s, const struct job *j, const struct wish *w)
 {
     if (!j->active_update || w->successor == w->task->config || reconcile_is_current(s)) return false;
@@ -268,8 +268,8 @@ static bool batch_is_inherited(struct sched *s, const struct job *j, const struc
     return changing >= w->batch;
 }
 
-/* Tasks may have been lost while no scheduler was connected, and Mesos does not say so unless it is asked. The regular
- * reconciliation comes too late for a drain or an update that a new leader continues. */
+/* Reconciles the job first: tasks may have been lost while no scheduler was connected, and Mesos says so only if asked.
+ * The regular reconciliation comes too late for a drain or an update that a new leader continues. */
 bool gate_knows_what_runs(struct sched *s, const struct job *j)
 {
     if (!s->connected) return false;
@@ -315,8 +315,8 @@ bool budget_expects_recovery(const struct sched *s, const struct wish *w, const 
     /* The task that must stop keeps its short protection in any case. */
     if (t == w->task && task_may_recover(s, t)) return true;
 
-    /* A cause that repairs nothing also assumes it of an instance that is only waiting to become ready again. It does
-     * not of one that has never been ready, since the move may be what has broken that one. */
+    /* A cause that repairs nothing also expects an instance to recover that is waiting to become ready again. It does
+     * not expect that of an instance that has never been ready, since the move itself may have broken it. */
     return (task_may_recover(s, t) || task_awaits_readiness(s, t)) && task_has_been_ready(t);
 }
 
@@ -367,7 +367,7 @@ static enum gate_verdict check_limits(struct sched *s, const struct wish *w, str
     return policy && !sla_policy_allows(s, w->task, policy, recovering) ? GATE_WAITS_FOR_POLICY : GATE_ALLOWS;
 }
 
-/* Clears *terms if the stop goes ahead without an extra: the user has consented, or has not asked for one. */
+/* Checks for an extra. Clears *terms if none can start and the stop goes ahead: it is forced, or surge is optional. */
 static enum gate_verdict check_surge(struct sched *s, const struct wish *w, struct surge_terms *terms)
 {
     if (!terms->n) return GATE_ALLOWS;
@@ -393,8 +393,8 @@ enum gate_verdict budget_check(struct sched *s, const struct wish *w, struct gat
     enum gate_verdict v = check_surge(s, w, &limits->surge);
     if (v != GATE_ALLOWS) return v;
 
-    /* A task that may recover is judged as if all such tasks had. If they do, the limits have held; if not, its stop
-     * has cost nothing. So the repair of a job that fails everywhere begins without a delay. */
+    /* Judge the stop of a task that may recover as if all such tasks had recovered. If they do, the limits have held;
+     * if not, the stop has cost nothing. So the repair of a job that fails everywhere begins without a delay. */
     int64_t recovering = t->unhealthy ? count_recovering(s, store_job(s->store, task_job(t)), w) : 0;
 
     bool is_lenient = gate_checks(w, CHECK_LENIENT);

@@ -22,10 +22,10 @@ bool gate_protects(struct sched *s, const struct task *t, const struct config *s
 
     if (t->config == successor || t->status == API_SCHEDULE_STATUS_KILLING) return false;
 
-    /* An instance with a volume grows only into room that is there, or it would not fit when its agent returns. */
+    /* Protect an instance with a volume that grows: without the room, it would not fit when its agent returns. */
     if (successor && task_data_mb(t->config->api) && config_is_larger(successor, t->config)) return true;
 
-    /* The instance is down, but may return with the config that it has. */
+    /* The instance is down. Protect it unless it is blocked, since it may return with its present config. */
     return !gate_task_is_blocked(s, t);
 }
 
@@ -47,7 +47,7 @@ static bool is_spare_extra(const struct task *t, void *unused)
 {
     (void)unused;
 
-    /* An instance that is pending already may need that very place. */
+    /* No extra is spare while a task of the job is pending, since that task may need the extra's place. */
     return t->is_extra && !store_job_of(t)->n_in[API_SCHEDULE_STATUS_PENDING];
 }
 
@@ -106,7 +106,7 @@ static enum gate_verdict check_launch(struct sched *s, struct replacement *r, st
 {
     if (!gate_checks(&r->wish, CHECK_LAUNCH)) return GATE_ALLOWS;
 
-    /* A certificate that is valid now must still be so when the successor needs it. */
+    /* Require the certificate to stay valid for HANDOVER_MS, until the successor has fetched its downloads. */
     *ret_why = download_obstacle(s, r->wish.successor, HANDOVER_MS, &s->step.scratch);
     if (ret_why->p) return GATE_WAITS_FOR_CERTIFICATE;
 
@@ -117,7 +117,7 @@ static enum gate_verdict check_launch_first(struct sched *s, struct replacement 
 {
     if (!gate_checks(&r->wish, CHECK_LAUNCH_FIRST) || r->wish.even_if_blocked) return GATE_ALLOWS;
 
-    /* The renewal of a certificate is awaited in the usual order. */
+    /* Leave a certificate that needs renewal to check_launch(), which awaits it in the usual order. */
     if (download_obstacle(s, r->wish.successor, 0, &s->step.scratch).p) return GATE_ALLOWS;
 
     return gate_check_launch(s, r->wish.successor, &r->ticket, ret_why);
@@ -127,12 +127,12 @@ static bool waits_for_successor(struct sched *s, const struct wish *w)
 {
     if (!w->successor || w->even_if_blocked) return false;
 
-    /* An unhealthy instance may still recover, so it is not restarted in vain. */
+    /* Restart an unhealthy instance only if its successor can start, since the task may still recover. */
     if (w->cause == GATE_UNHEALTHY) return true;
     return gate_protects(s, w->task, w->successor);
 }
 
-/* With GATE_ALLOWS, r->room is ready or has not begun. */
+/* Checks the successor's quota, launch and room. With GATE_ALLOWS, r->room is ready or has not begun. */
 static enum gate_verdict check_successor(struct sched *s, struct replacement *r, bool has_stand_in, struct str *ret_why)
 {
     const struct wish *w = &r->wish;
@@ -145,7 +145,7 @@ static enum gate_verdict check_successor(struct sched *s, struct replacement *r,
         if (v == GATE_ALLOWS && needs_room(s, w)) {
             v = check_room(s, r);
 
-            /* A drain needs no second place. The extra serves until the instance has one. */
+            /* A drain goes on without room if an extra stands in: the extra serves until the instance has a place. */
             if (v != GATE_WAITS_FOR_ROOM || !has_stand_in || party_of(w) != PARTY_DRAIN) return v;
             return GATE_ALLOWS;
         }
@@ -154,7 +154,7 @@ static enum gate_verdict check_successor(struct sched *s, struct replacement *r,
     /* Room that is complete goes to the successor, even if the stop no longer waits for it. */
     if (v == GATE_ALLOWS && w->successor && r->room.status == ROOM_READY && check_room(s, r) == GATE_ALLOWS) return v;
 
-    /* The successor could not use the room, or the stop does not wait for it. */
+    /* End the wait for room: the successor could not use it, or the stop does not wait for it. */
     room_wait_end(s, &r->room);
     return v;
 }
@@ -176,7 +176,7 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     if (gate_checks(w, CHECK_ROOM_FIRST)) v = check_room(s, r);
     if (v != GATE_ALLOWS) return v;
 
-    /* Updates and restarts keep their extras themselves, also between two wishes. */
+    /* Count the wishes that keep the job's extras alive. Updates and restarts keep theirs, also between wishes. */
     struct gate_limits limits = gate_limits_of(s, w);
     r->job->n_wanting_extras -= r->wants_extras;
     r->wants_extras = limits.surge.n && !w->has_own_surge;
@@ -185,7 +185,7 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     v = budget_check(s, w, &limits);
     if (v != GATE_ALLOWS) return v;
 
-    /* While the task is not ready, its extra may not be either, so that does not make up for missing room. */
+    /* An extra makes up for missing room only if the task is available; otherwise the extra may not be either. */
     bool has_stand_in = limits.surge.n && task_is_available(s, w->task);
     v = check_successor(s, r, has_stand_in, ret_why);
     if (v != GATE_ALLOWS) return v;
@@ -198,7 +198,7 @@ enum gate_verdict gate_check(struct sched *s, struct replacement *r, struct str 
     enum gate_verdict v = run_checks(s, r, ret_why);
     if (v == GATE_ALLOWS || v == GATE_WAITS_FOR_ANSWER) return v;
 
-    /* A read of the secrets and a consent describe the present, so they do not outlast a check that has failed. */
+    /* After a failed check, discard the read of the secrets and the consent: both will be stale at the next attempt. */
     r->ticket = 0;
     if (v != GATE_WAITS_FOR_COORDINATOR) consent_drop(r);
     return v;
@@ -212,8 +212,8 @@ static void commit_room(struct sched *s, struct replacement *r)
     }
     room_wait_end(s, &r->room);
 
-    /* An instance that is stopped without waiting holds its own place. The tasks of a cron run do not, and that of a
-     * drained one is of no use. */
+    /* Look for room only for a cron run or a drain. Any other instance that is stopped without waiting holds its own
+     * place; a cron task does not, and a place on a drained agent is of no use. */
     if ((r->wish.cause != GATE_CRON && r->wish.cause != GATE_DRAIN) || !r->wish.successor) return;
     struct room_request request = request_room(s, r);
     room_take_if_any(s, &request);
@@ -243,7 +243,7 @@ void gate_stop(struct sched *s, struct replacement *r)
     const struct task *t = step_pin(&s->step, r->wish.task);
     const struct gate_cause_row *row = &gate_causes[r->wish.cause];
 
-    /* The wait for the next replacement begins. */
+    /* Reset the clock of awaits_replacement(), since this stop begins a new outage. */
     if (task_is_available(s, t)) r->job->waiting_ms = GATE_NEVER;
 
     /* A throttled task has no process to stop, so its restart only ends the penalty. */

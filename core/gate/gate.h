@@ -10,20 +10,20 @@ extern const struct sched_feature gate_feature;
 
 /* ---- engine.c ---- */
 
-/* Copies the wish in place of its party's last one for the instance, and makes the first attempt. The stage is
- * STAGE_STOPPING if that has stopped the task. Otherwise the engine goes on by itself.
+/* Copies the wish, which replaces any earlier wish of its party for the instance, and makes the first attempt. The
+ * stage is STAGE_STOPPING if that attempt has stopped the task. Otherwise the engine goes on by itself.
  *
- * The result of a wish with a watch lasts until it is withdrawn. Any other is freed once its task is stopping. */
+ * With a watch, the result lasts until it is withdrawn. Without one, it is freed once its task is stopping. */
 struct replacement *gate_replace(struct sched *s, const struct wish *w);
-/* The same for an instance that needs no stop any more, so only its next task is watched. */
+/* Like gate_replace(), for an instance that needs no stop any more: only its next task is watched. */
 struct replacement *gate_follow(struct sched *s, const struct job *j, int32_t instance, const struct wish *w);
-/* Gives up the room that the wish holds, and frees it. `r` may be NULL. */
+/* Frees the wish, and gives up the room that it holds. `r` may be NULL. */
 void gate_withdraw(struct sched *s, struct replacement *r);
-/* The same for a cause that gives up many at once: the engine may free the wish in a later step, and calls no hook. */
+/* Like gate_withdraw(), for many wishes at a time: the engine may free this one in a later step, and calls no hook. */
 void gate_abandon(struct sched *s, struct replacement *r);
 /* gate_withdraw() for all wishes of the party in the job (role/environment/name). */
 void gate_withdraw_all(struct sched *s, struct str job, enum gate_party party);
-/* The party's wish that is waiting to stop this task, which may be NULL; NULL: there is none. */
+/* Returns the party's wish that is waiting to stop the task; NULL: none. `t` may be NULL. */
 struct replacement *gate_waiting(const struct sched *s, const struct task *t, enum gate_party party);
 /* Whether the successor waits in the queue for room, so that no other check is in the way. */
 static inline bool gate_waits_in_queue(enum gate_verdict v)
@@ -38,14 +38,14 @@ const char *gate_rival(const struct sched *s, enum gate_cause cause, const struc
 
 /* ---- gate.c ---- */
 
-/* Whether anything is lost by stopping the task for this successor, should that not start. */
+/* Whether the stop must wait for the successor: the instance would lose something if the successor did not start. */
 bool gate_protects(struct sched *s, const struct task *t, const struct config *successor);
 
 /* ---- waits.c ---- */
 
 /* Completes "Instance N ..."; NULL if `r` is NULL, or no check holds it back. */
 const char *gate_why(const struct replacement *r);
-/* The same in sentences, with the instance that is awaited. */
+/* gate_why() as complete sentences, which also name the instance that is awaited. */
 struct str gate_explain(const struct sched *s, const struct replacement *r, struct arena *a);
 /* The oldest wait of the job (role/environment/name) that needs attention, or NULL. */
 const struct replacement *gate_holdup(const struct sched *s, struct str job);
@@ -55,8 +55,8 @@ struct config *gate_holdup_successor(const struct replacement *r);
 
 /* ---- watch.c ---- */
 
-/* STAGE_STARTING, STAGE_WATCHED, STAGE_PASSED or STAGE_FAILED. *stable_ms keeps when the task will have passed, on the
- * monotonic clock. It starts as 0, and again after each change of the task. */
+/* Returns STAGE_STARTING, STAGE_WATCHED, STAGE_PASSED or STAGE_FAILED. *stable_ms caches when the task will have
+ * passed, on the monotonic clock. The caller sets it to 0 at first, and after each change of the task. */
 enum replacement_stage watch_judge(const struct sched *s, const struct watch *w, const struct task *t,
                                    int64_t *stable_ms);
 /* How often the instance has failed with the config of its present task. Stops counting above w->max_failures. */
@@ -68,7 +68,7 @@ const struct task *instance_last_failure(const struct store *s, const struct tas
 
 /* ---- successor.c. Strings are in the step's scratch memory. ---- */
 
-enum { GATE_ANSWER_MS = 20 }; /* after which GATE_WAITS_FOR_ANSWER is worth another question */
+enum { GATE_ANSWER_MS = 20 }; /* the delay before asking again after GATE_WAITS_FOR_ANSWER */
 
 /* The check LAUNCH. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. *ticket starts as 0, and must be kept between calls. */
 enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why);
@@ -78,12 +78,12 @@ bool gate_task_is_blocked(struct sched *s, const struct task *t);
 /* ---- warnings.c ---- */
 
 /* Warns if the successors of these tasks could not start, judging by one task of each config. If `successor` is NULL,
- * they keep their configs. Instances from the number `size` on make room. Must be the command's last call. */
+ * they keep their configs. Instances numbered `size` or higher count as removed. Must be the command's last call. */
 void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size);
 
 /* ---- budget.c ---- */
 
-/* What holds for one wish, beside the pace of its cause. */
+/* The limits that apply to one wish, beside the pace of its cause. */
 struct gate_limits {
     struct max_unavailable max_unavailable;
     const struct api_sla_policy *policy; /* may be NULL */
@@ -96,11 +96,11 @@ bool budget_is_spent(struct sched *s, const struct task *t);
 
 /* Whether the policy says everything that a check needs. Otherwise it must not be used. */
 bool sla_policy_complete(const struct api_sla_policy *p);
-/* How long a count or a percentage may keep the task from being stopped only because other instances have not been
- * available for its duration yet; 0 if too few of them are available at all. */
+/* The longest that a count or percentage policy may delay the stop only because other instances have not been available
+ * for its duration yet; 0 if too few of them are available at all. */
 int64_t sla_uptime_wait_ms(struct sched *s, const struct task *t, const struct api_sla_policy *p);
 
-/* What a rolling update is making of a job. Its limits are measured against that. */
+/* The size that a rolling update gives a job. The job's limits are measured against that size. */
 struct sla_goal {
     int64_t final_size; /* when the update completes in its current direction; -1: no update is rolling */
     int64_t size;       /* for now: without instances that cannot be added or removed yet */

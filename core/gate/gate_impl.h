@@ -4,7 +4,7 @@
 
 #include "core/gate/gate.h"
 
-enum { GATE_IDLE_MS = 2 * 60 * 1000 }; /* after which the gate forgets what it is not asked about */
+enum { GATE_IDLE_MS = 2 * 60 * 1000 }; /* after which the gate forgets an unused job or read of secrets */
 #define GATE_NEVER INT64_MIN
 
 enum gate_check {
@@ -42,7 +42,7 @@ static inline enum gate_party party_of(const struct wish *w)
 struct gate {
     struct map jobs;
     uint32_t n_wishes, n_in_line;
-    struct replacement *due; /* whose next attempt or look has come */
+    struct replacement *due; /* the wishes that are due for an attempt, or for a look at their next task */
     struct sched_timer work;
     struct map secrets; /* successor.c */
     struct map surging; /* jobs with extra instances: surge.c */
@@ -58,8 +58,8 @@ struct gated_job {
     struct api_job_key *key;
     struct map wishes[PARTIES]; /* by instance */
     uint32_t n_wishes, n_wanting_extras;
-    struct replacement *line;  /* those that wait for other instances of the job, the oldest first */
-    struct replacement *stuck; /* those that need attention, in the same order */
+    struct replacement *line;  /* the wishes that wait for other instances of the job, the oldest first */
+    struct replacement *stuck; /* the wishes that need attention, the oldest first */
     int64_t used_ms;
     int64_t reconciled_ms; /* when Mesos was asked about its tasks */
     int64_t waiting_ms;    /* since when it has been waiting for a replacement */
@@ -75,7 +75,7 @@ struct gated_job *gated_job_find(const struct sched *s, struct str job);
 struct replacement *replacement_find(const struct gated_job *g, int32_t instance, enum gate_party party);
 /* Reviews the wish and makes an attempt, or looks at its next task; then tells the cause. It may free `r`. */
 void replacement_advance(struct sched *s, struct replacement *r);
-/* The same, as soon as a step has the capacity. */
+/* Schedules replacement_advance() for the next step that has the capacity. */
 void replacement_wake(struct sched *s, struct replacement *r);
 /* A room_request.on_turn. */
 void replacement_on_turn(struct sched *s, struct room_wait *room, bool has_new_status);
@@ -93,7 +93,7 @@ void wait_note(struct sched *s, struct replacement *r, enum gate_verdict v, stru
 void wait_set_stuck(struct sched *s, struct replacement *r, bool is_stuck);
 
 /* watch.c */
-/* When watch_judge() may change although the task does not, from now; INT64_MAX: never. */
+/* The delay after which watch_judge() may give another result for an unchanged task; INT64_MAX: never. */
 int64_t watch_next_ms(const struct sched *s, const struct replacement *r);
 
 /* successor.c */
@@ -109,17 +109,17 @@ enum gate_verdict budget_check(struct sched *s, const struct wish *w, struct gat
 bool budget_covers(const struct sched *s, const struct wish *w);
 /* Whether the task is unhealthy, and the cause must assume that it will recover. */
 bool budget_expects_recovery(const struct sched *s, const struct wish *w, const struct task *t);
-/* A preemption_budget_fn. */
+/* A preemption_budget_fn: how many more tasks of the job may stop within max_unavailable; INT32_MAX: no limit. */
 int32_t budget_left(struct sched *s, const struct task *t);
 /* Whether the states of the job's tasks are current. If not, Mesos is asked about them. */
 bool gate_knows_what_runs(struct sched *s, const struct job *j);
-/* Since when the instance of a task that does not run healthy has been in that condition. */
+/* When the instance's outage began, on the wall clock. `t` is its task, which does not run healthy. */
 int64_t sla_outage_began_ms(struct sched *s, const struct task *t);
 
 /* coordinator.c */
 void coordinators_init(struct sched *s);
 void coordinators_release(struct sched *s);
-/* The last check, because a coordinator may act on its consent, as by handing over a primary. */
+/* Asks the coordinator. This check is last because a coordinator may act on its consent, as by moving a primary. */
 enum gate_verdict coordinator_check(struct sched *s, struct replacement *r, const struct api_sla_policy *policy);
 /* Ends the agreement, if there is one, and the wait for a busy coordinator. */
 void consent_drop(struct replacement *r);

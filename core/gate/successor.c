@@ -12,7 +12,7 @@ struct secrets_check {
     struct map_link by_config; /* first member */
     struct config *config;     /* a counted reference */
     struct secret_request request;
-    uint64_t number;        /* of that read, from gate.n_reads; 0: there was none */
+    uint64_t number;        /* of the last read, from gate.n_reads; 0: there was none */
     uint64_t stamp;         /* of the stored secrets at that read */
     int64_t fresh_until_ms; /* on the monotonic clock */
     struct buf error;       /* empty: the read succeeded */
@@ -71,7 +71,7 @@ enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint
     struct secret_list secrets = config_plan(config)->secrets;
     if (!secrets.n) return GATE_ALLOWS;
 
-    /* A file may go at any time, so a caller waits for a read that completes after its first question. */
+    /* Make the caller wait for a recent read, or one that completes after its first call: a file may go at any time. */
     struct secrets_check *x = check_of(s, config);
     if (*ticket && x->number >= *ticket) x->fresh_until_ms = s->mono_ms + FRESH_MS;
     *ticket = 0;

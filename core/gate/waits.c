@@ -39,16 +39,16 @@ void wait_set_stuck(struct sched *s, struct replacement *r, bool is_stuck)
     if (!s->gate->is_closing) job_changed(s, r->job->key);
 }
 
-/* Whether nothing is under way that would end the wait. An unavailable instance needs attention by itself. */
+/* Whether nothing is under way that would end the wait. An unavailable instance is reported by itself, not here. */
 static bool is_stuck(struct sched *s, const struct replacement *r, enum gate_verdict v)
 {
     if (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT)
         return surge_is_blocked(s, store_job(s->store, r->job->key));
 
-    /* The update has skipped this agent on purpose. */
+    /* A catch-up without room is not stuck: the update has skipped this agent on purpose. */
     if (r->wish.cause == GATE_CATCH_UP && v == GATE_WAITS_FOR_ROOM) return false;
 
-    /* From its first refusal on. */
+    /* Keep the present value: a wish becomes stuck at its coordinator's first refusal, and then stays so. */
     if (v == GATE_WAITS_FOR_COORDINATOR) return r->verdict == v && r->is_stuck;
 
     return v == GATE_WAITS_FOR_SURGE_QUOTA || v >= GATE_WAITS_FOR_QUOTA;
@@ -66,7 +66,7 @@ void wait_note(struct sched *s, struct replacement *r, enum gate_verdict v, stru
 {
     assert(v != GATE_ALLOWS);
 
-    /* An obstacle stands while it is being checked again. */
+    /* Keep the verdict of a stuck wish while its obstacle is being checked again. */
     if ((v == GATE_WAITS_FOR_ANSWER || v == GATE_WAITS_FOR_OFFERS) && r->is_stuck) return;
     wait_set_stuck(s, r, is_stuck(s, r, v));
 
@@ -104,7 +104,7 @@ struct str gate_explain(const struct sched *s, const struct replacement *r, stru
         return text;
     }
 
-    /* The usual cause is an unavailable instance, whose task is among those that changed last. */
+    /* Name an unavailable instance, which is the usual cause. Its task is among those that changed last. */
     const struct task *other = store_job_previous(j, NULL);
     for (int n = 0; other && n < RECENT_TASKS; n++, other = store_job_previous(j, other))
         if (!task_is_available(s, other) && !task_is_leaving(other))

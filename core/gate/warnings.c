@@ -14,7 +14,7 @@ struct warner {
         struct str warning; /* unset: none */
     } samples[SAMPLES];
     uint32_t n, at;
-    int32_t size; /* instances from this number on make room */
+    int32_t size; /* instances from this number on count as removed */
     uint64_t ticket;
     struct fit_search search;
     struct sched_timer retry;
@@ -44,7 +44,7 @@ static enum slice check_next(struct sched *s, struct long_command *l)
     }
     if (v == GATE_WAITS_FOR_LAUNCH) sample->warning = arena_str(&x->arena, why);
 
-    /* Volumes and per-agent jobs have warnings of their own. The response does not wait for offers. */
+    /* Skip pinned instances, which have warnings of their own. Do not delay the response for offers. */
     struct fit_answer room;
     if (v == GATE_ALLOWS && !fit_home(s, sample->config, sample->instance, &room.agent)) {
         struct room_request r = {
@@ -89,7 +89,7 @@ void gate_warn(struct command *c, struct task_list tasks, struct config *success
         if (is_new) x->samples[x->n++] = (struct sample){ .config = config_ref(config), tasks.v[i]->instance_id };
     }
 
-    /* The change has been made, so a busy scheduler does without the warnings. */
+    /* Omit the warnings if the scheduler is busy, instead of failing a call whose change has been made. */
     if (!x->n || c->response->response_code != API_RESPONSE_CODE_OK || !long_commands_have_room(c->s)) {
         release(c->s, &x->command);
         return;

@@ -26,11 +26,11 @@ enum gate_party {
 
 /* The extra instances that must stand in for the task: core/gate/surge.h. */
 struct surge_terms {
-    int32_t n;             /* how many the job gets; 0: it needs none */
-    struct config *config; /* of those that are started */
+    int32_t n;             /* how many extras the job gets; 0: it needs none */
+    struct config *config; /* the config of the extras that are started */
     int64_t watch_ms;      /* for how long an extra must have been available */
-    /* If set, only an extra with this config lets the task go, and the job may have so many with all configs. The
-     * others still stand in for instances that are down. */
+    /* If not 0, only an extra with `config` lets the task stop, and this is the limit for extras of all configs. Extras
+     * with other configs still stand in for instances that are down. */
     int32_t limit_with_others;
     /* Whether an unavailable instance needs no extra in its place. NULL stands for surge_gave_up_on(). */
     bool (*is_excused)(struct sched *s, const struct task *t, const void *arg);
@@ -44,9 +44,9 @@ struct watch {
     bool needs_contact; /* Mesos must have been connected for that long too, since a failure may have gone unreported */
     int64_t since_ms;   /* on the wall clock; earlier failures do not count */
     int64_t max_failures;
-    bool counts_each_failure; /* as Aurora does; otherwise a single one for which the agent may be to blame does not */
+    bool counts_each_failure; /* as in Aurora; false: a single failure that may be the agent's fault is ignored */
     bool judges_requests;     /* update.max_error_rate applies */
-    int64_t patience_ms;      /* after since_ms, within which it must be available; 0: any time will do */
+    int64_t patience_ms;      /* the task must be available within this time after since_ms; 0: no limit */
 };
 
 /* Whether it is the instance's turn. */
@@ -69,20 +69,20 @@ struct wish_hooks {
     void (*on_news)(struct sched *s, struct replacement *r);
 };
 
-/* The job's limits are no part of it: the engine reads them. */
+/* A cause's request to stop one task. It does not contain the job's limits, which the engine reads itself. */
 struct wish {
     enum gate_cause cause;
     enum wish_turn turn;
-    const struct task *task;  /* to stop */
-    struct str message;       /* of its event */
-    struct config *successor; /* of a cause that kills the task; NULL: it gets none. Other causes keep the config. */
+    const struct task *task;  /* the task to stop */
+    struct str message;       /* for the task's event */
+    struct config *successor; /* set by a cause that kills the task; NULL: none. Other causes keep the config. */
     struct str target;        /* with ROOM_FIRST: the successor's host. It must last as long as the wish. */
     bool even_if_blocked;     /* the user accepts a successor or an extra that cannot start */
     int32_t batch;            /* how many instances the cause replaces at a time */
     int64_t due_ms;           /* when the terms change, on the monotonic clock; 0: never. A drain then stops anyway. */
 
     const struct api_task_config *limits_from;   /* the version whose limits hold; NULL: the task's own */
-    bool ignores_policy;                         /* of that version */
+    bool ignores_policy;                         /* the SLA policy of that version does not apply */
     const struct api_sla_policy *default_policy; /* for a job without limits; may be NULL */
     bool has_own_surge;                          /* `surge`, which may be none, replaces the job's setting */
     struct surge_terms surge;
@@ -129,12 +129,12 @@ enum gate_verdict {
     GATE_WAITS_FOR_ROOM,
 };
 
-/* What a coordinator has been asked for one wish, and what it has said. A zeroed one has neither. */
+/* What a coordinator has been asked for one wish, and what it has said. Zeroed: nothing has been asked. */
 struct consent {
-    const struct config *successor; /* that it was asked about; only compared */
-    uint64_t question;              /* the open one; 0: none */
+    const struct config *successor; /* the config that the coordinator was asked about; only compared */
+    uint64_t question;              /* the open question; 0: none */
     int64_t until_ms;               /* when its agreement expires, on the monotonic clock; 0: it has not agreed */
-    struct question *behind;        /* another question to the same coordinator, whose answer it awaits; or NULL */
+    struct question *behind;        /* another wish's question to the same coordinator, which goes first; or NULL */
     struct replacement *prev, *next;
 };
 
@@ -153,7 +153,7 @@ struct replacement {
 
     struct gated_job *job;
     const struct task *task;  /* the counted reference behind wish.task */
-    struct config *successor; /* the same for wish.successor */
+    struct config *successor; /* the counted reference behind wish.successor */
     struct buf message, why;
     uint64_t ticket;   /* of gate_check_launch() */
     int64_t policy_ms; /* when the policy is checked or the coordinator asked next, on the monotonic clock */

@@ -72,7 +72,7 @@ void booking_cancel(struct sched *s, struct hold *b)
     offers_renew(s, o->offer.agent_id);
 }
 
-/* The newest first, so that the tasks keep their order in their groups. */
+/* Cancels the newest booking first, so that the tasks keep their order in their groups. */
 void bookings_cancel_all(struct sched *s, struct held_offer *o)
 {
     struct hold *b = o->n_bookings ? o->bookings->prev : NULL;
@@ -97,13 +97,13 @@ static void serve_booking(struct sched *s, struct hold *b)
     struct held_offer *o = b->offer;
     struct vetoes vetoes;
 
-    /* A task that is launched after a secret was set must get the new value. */
+    /* Cancel if the group's secrets are outdated: a task launched after a secret was set must get the new value. */
     if (secrets_are_outdated(s, g)) {
         booking_cancel(s, b);
         return;
     }
 
-    /* A transfer may have closed one of its shared directories since it booked the agent. */
+    /* Cancel if a transfer has closed one of the task's shared directories since the booking. */
     if (config_has_storage(g->config) && directories_obstacle(s, g->config).p) {
         booking_cancel(s, b);
         return;
@@ -133,7 +133,7 @@ static void on_serve(struct sched *s, struct sched_timer *t)
     }
     if (!o->bookings) return;
 
-    /* An agent that starts tasks as fast as its launch limit allows is not late. */
+    /* Extend the deadlines while the agent is at its launch limit: it is busy, not late. */
     if (!o->room && o->n_launches >= s->config.max_starting_tasks_per_agent)
         for (struct hold *b = o->bookings; b; b = b->next) start_deadline(s, b);
     offer_exchange(s, o);

@@ -6,10 +6,10 @@
 
 /* Books the agent for g->unbooked. */
 void booking_add(struct sched *s, struct group *g, struct held_offer *o);
-/* The task chooses again. Not while a group is evaluated, here and below. */
+/* Cancels the booking, so its task chooses again. Call none of these three while a group is being evaluated. */
 void booking_cancel(struct sched *s, struct hold *b);
 void bookings_cancel_all(struct sched *s, struct held_offer *o);
-/* The agent may be able to start its booked tasks now. */
+/* Schedules an attempt to place the agent's booked tasks, if its offer is held and can take more. */
 void bookings_wake(struct sched *s, struct held_offer *o);
 
 #endif

@@ -12,7 +12,7 @@
 
 #include <assert.h>
 
-/* Free resources are offered within -max_offer_wait and this time. */
+/* Free resources are assumed to be offered within -max_offer_wait plus this margin. */
 enum { OFFER_MARGIN_MS = 3000 };
 
 static bool offer_has_come(const struct sched *s, int64_t free_since_ms)
@@ -57,7 +57,7 @@ bool fit_agent_counts_in_plans(const struct sched *s, struct fit_agent agent)
 
 /* ---------------- the agent, whatever runs there ---------------- */
 
-/* Only the settings without which Mesos certainly refuses the task. Jobs get a warning about the others. */
+/* Returns the missing agent settings without which Mesos certainly rejects the task. Others only cause a warning. */
 static uint32_t lacking_settings(const struct sched *s, const struct config *config, struct str agent_id)
 {
     const struct placement *p = s->placement;
@@ -73,7 +73,7 @@ static uint32_t lacking_settings(const struct sched *s, const struct config *con
     return lacking;
 }
 
-/* For a preview, which cannot wait for it: what the agent's offer had, if that has just been declined. Else NULL. */
+/* What the agent's just declined offer had, for a preview, which cannot wait for its return. Otherwise NULL. */
 static const milli *declined_amounts(const struct sched *s, const struct fit_question *q, const struct fit_agent *agent)
 {
     if (agent->offer || q->wait || (!q->is_plan && !q->target.p)) return NULL;
@@ -115,9 +115,9 @@ struct room {
     struct fit_answer *answer;
     struct held held;
     milli own[RES_KINDS];     /* of the tasks that are stopped for this one */
-    milli victims[RES_KINDS]; /* of those that it may preempt */
+    milli victims[RES_KINDS]; /* of the tasks that it may preempt */
     milli stopping[RES_KINDS];
-    milli batch[RES_KINDS]; /* of those that stay for now, but terminate by themselves */
+    milli batch[RES_KINDS]; /* of the tasks that stay for now, but terminate by themselves */
 };
 
 /* What becomes of a task on the agent. */
@@ -155,13 +155,13 @@ static bool will_leave(const struct fit_question *q, const struct task *t)
     if (asked->leaves && job_key_eq(task_job(t), q->config->api->job) && asked->leaves(t, asked->arg)) return true;
     if (t->config->api->is_service) return false;
 
-    /* So is a cron job whose runs last until the next one takes their place. */
+    /* Assume that a cron run stays if the job's last task was killed: such runs last until the next replaces them. */
     const struct job *j = store_job_of(t);
     const struct task *last = j->cron ? store_job_last_terminal(j) : NULL;
     return !last || last->status != API_SCHEDULE_STATUS_KILLED;
 }
 
-/* Whether the agent is a new one for a wait, and may have a place for only one instance of its job. */
+/* Whether a wait would move to another agent, where a limit constraint may admit only one instance of its job. */
 static bool moves_under_limit(const struct room *r)
 {
     const struct fit_question *q = r->q;
@@ -169,7 +169,7 @@ static bool moves_under_limit(const struct room *r)
     return config_has_limit_constraint(q->config->api);
 }
 
-/* What the resources of the task add to; NULL: only to the agent's size. */
+/* Returns the sum to which the task's resources belong; NULL: they count only for the agent's size. */
 static milli *sum_for(struct room *r, const struct task *t, enum fate fate)
 {
     if (fate == STAYS) return will_leave(r->q, t) ? r->batch : NULL;
@@ -203,7 +203,7 @@ static bool compute_spare(const struct room *r)
         if (!r->q->request->total[k]) continue;
         milli unpromised = r->answer->free[k] - r->held.promised[k], spare = unpromised - r->held.awaited[k];
 
-        /* Whoever stops a task for room gets that room, before the instances that merely wait for the agent. */
+        /* The room of the tasks that are stopped for this one goes to it, before instances that merely wait here. */
         if (r->own[k] && spare < r->own[k]) spare = unpromised < r->own[k] ? unpromised : r->own[k];
         if (r->q->planned) spare -= r->q->planned[k];
         r->answer->spare[k] = spare;
@@ -217,11 +217,11 @@ static void count_present(struct room *r, const struct task *t)
 {
     const struct hold *h = hold_of(r->s, task_job(t), t->instance_id);
 
-    /* Its launch may have been lost. */
+    /* Skip an ASSIGNED task whose instance has a hold: its launch may have been lost. */
     if (h && t->status == API_SCHEDULE_STATUS_ASSIGNED) return;
     count_task(r, t);
 
-    /* It may have terminated unnoticed. Its room is certain either way, but it adds nothing to what is free. */
+    /* If the instance grows, do not add the room of a task in doubt to what is free: the offer may include it. */
     if (!h || h->doubt_until_ms <= r->s->mono_ms) return;
     for (int k = 0; k < RES_KINDS; k++)
         if (r->q->request->total[k] > r->own[k]) r->answer->free[k] -= r->own[k];
@@ -291,7 +291,7 @@ static void judge_collecting(const struct room *r)
     a->can_collect = a->port.port || r->batch[RES_RAM_MB];
 }
 
-/* Mesos may offer the room of a task before it reports the end, and the outlook then counts that room twice. */
+/* Whether the fit needs unconfirmed room. Room counts twice if Mesos offers it before it reports its task's end. */
 static bool needs_offer(const struct room *r)
 {
     const struct held_offer *o = r->answer->agent.offer;
@@ -350,7 +350,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     bool must_wait = q->wait && (is_rejected || a->needs_stops || a->needs_preemption);
     if (must_wait || (q->group && is_rejected)) holds_note_rejection(s, a);
 
-    /* The sibling would get there first, so this wait would collect or preempt in vain. */
+    /* Do not collect or preempt where a sibling's wait has a hold: under a limit, the sibling would get the place. */
     if (must_wait && r.held.sibling && moves_under_limit(&r) && !str_eq(q->wait->hold->agent_id, a->agent.id)) {
         a->hold = r.held.sibling;
         if (!is_rejected) return OBSTACLE_AWAITED;
@@ -400,7 +400,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
     return FIT_NOT_NOW;
 }
 
-/* Nothing tells when an agent gets a setting, or when a full one leaves a quarantine or an announced maintenance. */
+/* Whether the obstacle ends without an event: settings, storage, or a full agent's quarantine or announced downtime. */
 static bool is_silent_obstacle(const struct fit_answer *a)
 {
     if (a->obstacle == OBSTACLE_LACKS || a->obstacle == OBSTACLE_STORAGE_MISSING) return true;

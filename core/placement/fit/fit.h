@@ -8,10 +8,10 @@
 #include "core/placement/preemption/cost.h"
 #include "core/sched/sched_impl.h"
 
-/* The best comes first. */
+/* Ordered from best to worst. */
 enum fit_verdict {
     FIT_YES,
-    FIT_UNKNOWN, /* an offer that would tell may be on its way */
+    FIT_UNKNOWN, /* an offer that would decide the question may be on its way */
     FIT_NOT_NOW, /* until tasks, holds, a maintenance or a quarantine end */
     FIT_NEVER,   /* not even if none of our tasks ran there */
 };
@@ -39,20 +39,20 @@ struct fit_question {
     enum fit_horizon horizon;
     enum fit_force force;
     bool may_preempt;           /* the tasks that it may preempt are assumed gone, if that is needed */
-    bool is_plan;               /* which replaces the holds of its job; with is_drain, those for `leaves` instead */
-    bool is_drain;              /* which may take what updates retain for their rollbacks */
+    bool is_plan;               /* a plan ignores its job's holds; with is_drain, those for `leaves` instead */
+    bool is_drain;              /* a drain may take what updates retain for their rollbacks */
     bool has_victims;           /* `leaves` is also asked about the tasks of other jobs */
     struct str target;          /* the only host that a search tries; may be unset */
     const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
-    fit_leaves_fn leaves;       /* further tasks of the job that are; may be NULL */
-    fit_leaves_fn frees_ports;  /* tasks of which only the ports are; may be NULL */
+    fit_leaves_fn leaves;       /* selects further tasks of the job that are assumed gone; may be NULL */
+    fit_leaves_fn frees_ports;  /* selects tasks whose ports alone are assumed free; may be NULL */
     void *arg;
-    const struct request *request;    /* with the disk of a new volume */
-    milli new_volume;                 /* its size; 0: none */
+    const struct request *request;    /* what the task needs, including the disk of a new volume */
+    milli new_volume;                 /* the size of that volume; 0: none */
     const milli *planned;             /* by resource: what is assumed taken from the agent; may be NULL */
     const struct aggregate *siblings; /* for limit constraints; NULL: the job has no other tasks */
-    const struct group *group;        /* which may use the holds of all its tasks; may be NULL */
-    const struct room_wait *wait;     /* that asks; may be NULL */
+    const struct group *group;        /* the asking group, which may use the holds of all its tasks; may be NULL */
+    const struct room_wait *wait;     /* the asking wait; may be NULL */
 };
 
 struct fit_agent {
@@ -69,17 +69,17 @@ enum obstacle_type {
     OBSTACLE_RESTS,          /* core/placement/agents/black_holes.h */
     OBSTACLE_ABSENT,         /* the agent is down, or there is none */
     OBSTACLE_NO_VOLUME_DISK, /* the free disk is reserved, or in pieces that are too small */
-    OBSTACLE_CLAIMED,        /* holds.h */
-    OBSTACLE_RESERVED,       /* the same, by a task that has preempted others */
-    OBSTACLE_AWAITED,        /* by a successor whose predecessor still runs */
-    OBSTACLE_RETAINED,       /* for the rollback of an update */
+    OBSTACLE_CLAIMED,        /* the room is held for another instance: holds.h */
+    OBSTACLE_RESERVED,       /* the room is held for a task that has preempted others */
+    OBSTACLE_AWAITED,        /* the room is held for a successor whose predecessor still runs */
+    OBSTACLE_RETAINED,       /* the room is held for the rollback of an update */
     /* core/placement/volumes/storage_checks.h */
     OBSTACLE_STORAGE_ELSEWHERE,
     OBSTACLE_STORAGE_MISSING,
     /* Only `explain` tells these apart. */
     OBSTACLE_FULL,        /* nothing is free */
-    OBSTACLE_STARTING,    /* as many tasks as may start at a time */
-    OBSTACLE_IDLE_VOLUMES /* they have the disk that is missing */
+    OBSTACLE_STARTING,    /* the agent is at its launch limit */
+    OBSTACLE_IDLE_VOLUMES /* idle volumes occupy the disk that is missing */
 };
 
 /* Valid until a task, a host or an offer changes. */
@@ -89,20 +89,20 @@ struct fit_answer {
     struct fit_agent agent; /* .host is NULL if there is none */
     struct vetoes vetoes;   /* the obstacle in Aurora's terms, if it has any */
     struct port_obstacle port;
-    const struct hold *hold; /* one that is in the way */
+    const struct hold *hold; /* a hold that is in the way */
     bool force_would_help;
-    bool fits_in_place;          /* it needs no more than its present task has there */
+    bool fits_in_place;          /* the instance needs no more than its present task has there */
     bool needs_stops;            /* with FIT_YES: tasks that are stopping must terminate first */
     bool needs_preemption;       /* with FIT_YES */
     bool needs_offer;            /* with FIT_YES, for a wait: no offer has confirmed all of the room yet */
-    bool can_collect;            /* for a wait that does not fit: it will when the batch tasks there have terminated */
-    bool has_silent_obstacle;    /* one that ends without an event; after a search, on any agent */
-    int32_t collected;           /* with can_collect: the thousandths that are free of what it needs in addition */
+    bool can_collect;            /* a wait that does not fit will fit once the batch tasks there have terminated */
+    bool has_silent_obstacle;    /* an obstacle ends without an event; after a search, on any agent */
+    int32_t collected;           /* with can_collect: how much of its additional need is free, in thousandths */
     struct preemption_cost cost; /* after the search of a wait, with needs_preemption */
     milli free[RES_KINDS];       /* for a task like this one */
     milli spare[RES_KINDS];      /* what the holds of others leave of the kinds that it needs; may be negative */
     milli size[RES_KINDS];       /* free or used by our tasks; known only after a shortage with FIT_SETTLED */
-    uint32_t looks;              /* at tasks and holds */
+    uint32_t looks;              /* how many tasks and holds were examined */
 };
 
 static inline bool config_is_larger(const struct config *a, const struct config *b)
@@ -112,11 +112,10 @@ static inline bool config_is_larger(const struct config *a, const struct config 
 
 /* ---- one agent: fit.c ---- */
 
-/* Could the instance's next task start, in the place of its present one? The horizon is FIT_SETTLED, and
- * it may preempt.
- * The result is valid during the step. */
+/* Builds the usual question: could the instance's next task start once its present one is gone? The horizon is
+ * FIT_SETTLED, and preemption is allowed if it is enabled. The result is valid during the step. */
 struct fit_question fit_question_for(struct sched *s, const struct config *config, int32_t instance);
-/* The instance has a place, and moves to this host only if that costs no other instance anything. */
+/* Limits the question to this host. The instance has a place already, so it may not preempt or override claims. */
 static inline void fit_aim_at(struct fit_question *q, struct str host)
 {
     q->target = host;
@@ -125,9 +124,9 @@ static inline void fit_aim_at(struct fit_question *q, struct str host)
 }
 /* An unset id stands for the host's latest agent. */
 struct fit_agent fit_agent_of(const struct sched *s, const struct api_host_attributes *host, struct str id);
-/* An agent without an offer may be full. If it has no task either, it is taken to be gone. */
+/* Whether the agent has an offer or a task. An agent without an offer may be full; one with neither counts as gone. */
 bool fit_agent_is_known(const struct sched *s, struct fit_agent agent);
-/* A plan also counts an agent whose offer has just been declined, with what that offer had. */
+/* Like fit_agent_is_known(), but also true for an agent whose offer has just been declined. */
 bool fit_agent_counts_in_plans(const struct sched *s, struct fit_agent agent);
 enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
                               struct fit_answer *ret);
@@ -136,15 +135,15 @@ static inline bool fit_is_shortage(const struct fit_answer *a)
 {
     return a->vetoes.n && a->vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES;
 }
-/* Whether that shortage is only assumed: the agent offers nothing, and may be absent. Users must not read "full"
- * then. */
+/* Whether a shortage is only assumed, because the agent offers nothing and may be absent. Messages must not call such
+ * an agent "full". */
 bool fit_is_silence(const struct sched *s, const struct fit_answer *a);
 /* Whether the task fits without waiting for any other task than those that the question assumes gone. */
 static inline bool fit_is_immediate(const struct fit_answer *a)
 {
     return a->verdict == FIT_YES && !a->needs_stops && !a->needs_preemption && !a->needs_offer;
 }
-/* Mesos offers nothing of an agent that has run out of CPUs and memory, so its other resources may well be free. */
+/* Whether the resource may be free but not offered: Mesos offers nothing of an agent without free CPUs and memory. */
 static inline bool fit_is_hidden(const struct fit_answer *a, int kind)
 {
     return !a->agent.offer && kind != RES_CPUS && kind != RES_RAM_MB;
@@ -171,12 +170,12 @@ bool fit_offers_are_in(const struct sched *s);
 /* Whether the instance can run on one agent only, because of its volume or because its job has one per agent. */
 bool fit_home(const struct sched *s, const struct config *config, int32_t instance, struct fit_agent *ret);
 struct fit_agent fit_agent_of_task(const struct sched *s, const struct task *t);
-/* A walk through the hosts that may last several steps. `last` is empty at both ends. */
+/* Returns the host after `last`, and stores its name there. `last` is empty before and after a complete walk. */
 const struct api_host_attributes *fit_next_host(const struct sched *s, struct buf *last);
-/* Sets q->siblings to `ret`, which the caller releases. Returns how many tasks it has visited. */
+/* Counts the job's other tasks into `ret`, which the caller releases, and sets q->siblings. Returns the tasks read. */
 uint32_t fit_count_siblings(struct sched *s, struct fit_question *q, struct aggregate *ret);
 
-/* A zeroed one is at its beginning. */
+/* The position of a search that lasts several steps. Zero it to begin. */
 struct fit_search {
     struct buf last_host, best_host;
 };

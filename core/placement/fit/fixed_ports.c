@@ -8,7 +8,7 @@
 
 /* ---------------- now ---------------- */
 
-/* Ports are never revocable in Mesos. */
+/* Skips revocable resources, since ports are never revocable in Mesos. */
 bool offer_has_port(const struct held_offer *o, uint32_t number)
 {
     for (uint32_t i = 0; o && i < o->bag.n; i++) {

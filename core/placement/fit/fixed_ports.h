@@ -18,16 +18,16 @@ const struct fixed_port *fixed_port_lacking(const struct sched *s, const struct 
                                             const struct held_offer *o);
 /* Whether the offer, which may be NULL, has the port. */
 bool offer_has_port(const struct held_offer *o, uint32_t number);
-/* One of the config's fixed ports that the other one fixes as well, or NULL. */
+/* A fixed port of `config` that `other` fixes as well, or NULL. */
 const struct fixed_port *fixed_port_shared(const struct config *config, const struct config *other);
-/* Whether the task, which may be NULL, has one of them. */
+/* Whether the task, which may be NULL, has one of the config's fixed ports. */
 bool task_has_fixed_port(const struct task *t, const struct config *config);
 
 /* ---- soon ---- */
 
 struct port_obstacle {
     const struct fixed_port *port; /* NULL: there is no obstacle */
-    const struct task *holder;     /* that has or has booked it; NULL: the agent does not offer it */
+    const struct task *holder;     /* the task that has or has booked the port; NULL: the agent does not offer it */
     bool is_unseen; /* without an obstacle: the agent may not have the port, so nothing is preempted for it */
 };
 /* Why the task cannot have its ports when the agent's next offer has come, and the tasks have terminated for which

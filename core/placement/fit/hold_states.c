@@ -44,7 +44,7 @@ static bool goes_first(const struct hold *h)
     if (h->state == HOLD_PREEMPTING) return true;
     if (h->state == HOLD_COMMITTED) return is_returning(h);
 
-    /* A task in doubt may still be running, so its place overtakes nothing. */
+    /* A place goes first only if its task is not in doubt, since such a task may still be running. */
     return h->state == HOLD_PLACE && !h->doubt_until_ms && is_returning(h);
 }
 

@@ -29,7 +29,7 @@ enum hold_state {
 enum hold_keeps {
     KEEPS_NOTHING,
     KEEPS_AWAITED,  /* what is free, but not what another instance frees for its own successor */
-    KEEPS_PROMISED, /* both */
+    KEEPS_PROMISED, /* what is free, and also what another instance frees for its own successor */
 };
 
 extern const struct hold_state_row {

@@ -16,7 +16,7 @@
 #include <utlist.h>
 
 enum {
-    PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
+    PREDECESSOR_LOOKS = 64, /* how many terminal tasks of a job are searched for a predecessor */
     EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
     REMOVAL_MS = 10 * 1000, /* for a task of the job to begin giving way */
     PROMISE_MS = 30 * 1000, /* after the end of a stopped task, within which a new hold is still a promise */
@@ -134,13 +134,13 @@ static const struct task *find_predecessor(const struct sched *s, const struct t
     if (ancestor && ancestor->slave_id.p) return ancestor;
     const struct job *j = store_job_of(t);
     if (h && h->predecessor) {
-        /* The hold has the version from before the task terminated. */
+        /* Prefer the stored task: the hold's copy may date from before the task terminated. */
         const struct task *stored = store_task(s->store, h->predecessor->id);
         return stored ? stored : h->predecessor;
     }
     if (h && !j->cron) return NULL;
 
-    /* The tasks that an update, a cron run or core/per_agent creates have no ancestor. */
+    /* Search the job's terminal tasks, since those of an update, a cron run or core/per_agent have no ancestor. */
     const struct task *last = store_job_last_terminal(j);
     for (int i = 0; last && last->instance_id != t->instance_id; i++)
         last = i < PREDECESSOR_LOOKS ? store_job_previous(j, last) : NULL;
@@ -161,7 +161,7 @@ static struct config *next_config(struct sched *s, const struct task *t, const s
     const struct api_task_config *replacement = replacement_config(s, t);
     if (!replacement) return NULL;
 
-    /* The caller of hold_take() has just named it. */
+    /* A hold without a predecessor comes from hold_take(), whose caller has just named the config. */
     if (h && !h->predecessor) return config_ref(h->config);
     return hold_intern_config(s, h, replacement);
 }
@@ -175,14 +175,14 @@ struct standing {
     bool volume_is_offered, is_claim, is_doubted;
 };
 
-/* Mesos may offer the resources of a task before the scheduler knows that it has terminated. */
+/* Whether the task still occupies its room. Mesos may offer that before the scheduler learns of the task's end. */
 static bool is_on_its_agent(const struct standing *x)
 {
     if (!x->task->slave_id.p || x->is_doubted) return false;
     if (x->volume) return !x->volume_is_offered;
     if (x->task->status == API_SCHEDULE_STATUS_PARTITIONED) return false;
 
-    /* A host that has been rebooted has another agent. */
+    /* Compare the agents, since a host that has been rebooted has a new one. */
     return !x->home.host || str_eq(x->home.id, x->task->slave_id);
 }
 
@@ -193,7 +193,7 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
     if (x->is_claim || (h && hold_is_promise(h))) return true;
     if (!x->predecessor || has_been_in(x->predecessor, ST(PREEMPTING))) return false;
 
-    /* The retries of preemptible batch tasks wait for their turn, or jobs that keep failing would fill the cluster. */
+    /* Give no hold to the retry of a preemptible batch task, or jobs that keep failing would fill the cluster. */
     if (x->config->api->is_service || x->predecessor->status != API_SCHEDULE_STATUS_FAILED) return true;
     struct request request;
     request_init(&request, x->config->api, &s->config);
@@ -232,7 +232,7 @@ static struct fit_agent promised_agent(const struct sched *s, const struct task 
     return (struct fit_agent){ 0 };
 }
 
-/* A new hold is where the predecessor's stop says, or else where the predecessor ran. */
+/* Puts a new hold on the agent that the predecessor's stop names, or else where the predecessor ran. */
 static void follow_predecessor(struct sched *s, struct hold *h, const struct task *before)
 {
     struct fit_agent promised = promised_agent(s, before);
@@ -250,14 +250,14 @@ static bool is_long_gone(const struct sched *s, const struct task *t)
     return status_in(t->status, TASKS_TERMINAL) && task_age_ms(s, t) > PROMISE_MS;
 }
 
-/* Whether the stop of the predecessor has promised the room of a hold that no search has found. */
+/* Whether the predecessor's planned stop makes the hold a promise, although no search has found its room. */
 static bool is_promised_by_stop(struct sched *s, const struct hold *h)
 {
     const struct task *before = h->predecessor;
     if (!before || !has_been_in(before, PLANNED_STOPS) || has_been_in(before, ST(PREEMPTING))) return false;
     if (is_long_gone(s, before)) return false;
 
-    /* A stop that has not waited for room promises none that is known to be missing. */
+    /* The stop has not waited for room, so promise the room only if it is not known to be missing. */
     struct fit_answer a;
     if (hold_is_covered(s, h, h->agent_id) || (!fit_offers_are_in(s) && !hold_agent(s, h).offer)) return true;
     return hold_fits(s, h, hold_agent(s, h), &a) <= FIT_UNKNOWN;
@@ -291,15 +291,15 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 
     if (has_outgrown_promise) set_state(s, h, HOLD_PLACE);
 
-    /* A promise that has been refused or withdrawn is not renewed. */
+    /* Consider a promise only for a new hold, size or stop, so that a refused or withdrawn one is not renewed. */
     bool is_news = is_new || has_outgrown_promise || (before == t && !knew_of_stop);
     if (is_news && !hold_is_promise(h) && is_promised_by_stop(s, h)) set_state(s, h, HOLD_COMMITTED);
 
-    /* A launch that may never have been sent was given this room, in spite of all other holds. */
+    /* Promise the room of a launch that may never have been sent: the task had won it against all other holds. */
     if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && !hold_is_promise(h))
         set_state(s, h, HOLD_COMMITTED);
 
-    /* The place of a victim has gone to another task. So may one that no hold has kept meanwhile. */
+    /* A place lapses if its task was preempted, or if it had no hold for so long that others may have taken it. */
     bool has_lapsed = before && (has_been_in(before, ST(PREEMPTING)) || (is_new && is_long_gone(s, before)));
     if (h->state == HOLD_PLACE && has_lapsed) hold_enter(h, HOLD_LAPSED);
 
@@ -316,7 +316,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
         sched_timer_cancel(s, &h->timer);
 }
 
-/* Cron and core/per_agent create the successor only after the old tasks have terminated. */
+/* Whether to keep a hold that has no task: cron and core/per_agent create successors only after the old tasks end. */
 static bool outlasts_task(const struct sched *s, const struct hold *h, const struct job *j)
 {
     if (j && j->cron) return s->mono_ms - h->unwanted_ms < cron_gap_ms(s);
@@ -376,14 +376,14 @@ static void on_timer(struct sched *s, struct sched_timer *t)
     struct fit_answer a;
     if (h->has_affinity && s->mono_ms >= h->deadline_ms) set_state(s, h, h->state);
 
-    /* While its victims are stopping, the task must not preempt a second time. */
+    /* Extend a preemption while the task is booked or will fit, so that it does not preempt a second time. */
     if (h->state == HOLD_PREEMPTING && s->mono_ms >= h->deadline_ms) {
         if (!(h->task && h->task->booking) && hold_fits(s, h, hold_agent(s, h), &a) != FIT_YES)
             set_state(s, h, HOLD_PLACE);
         h->deadline_ms = s->mono_ms + EXTENSION_MS;
     }
 
-    /* A failed leader may never have sent the launch. The doubt then lasts until reconciliation finds the task lost. */
+    /* Doubt a task that never started until it is reconciled: a failed leader may not have sent its launch. */
     bool is_unreported = h->doubt_until_ms && status_in(h->predecessor->status, ST(ASSIGNED) | PLANNED_STOPS) &&
                          !has_been_in(h->predecessor, ST(STARTING) | ST(RUNNING));
     const struct job *j = store_job(s->store, h->config->api->job);
@@ -415,7 +415,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
     h->has_seen_ports = !found->port.is_unseen;
     h->was_found = true;
 
-    /* The stop of a task on this agent causes a review anyway. */
+    /* Schedule a review, unless the instance's task is on this agent: its stop causes one anyway. */
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
 }
 
@@ -437,7 +437,7 @@ struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, en
     struct fit_agent agent = hold_agent(s, h);
     if (!agent.host) return stop;
 
-    /* The place of the task itself needs no record. */
+    /* Store no agent if the successor only takes the task's own place. */
     if (str_eq(agent.id, t->slave_id) && !(h->was_found && config_is_larger(h->config, t->config))) return stop;
     stop.successor_agent_id = agent.id;
     stop.successor_host = agent.host->host;
@@ -448,7 +448,7 @@ const struct task *hold_make_room(struct sched *s, const struct task *pending, f
 {
     if (!fit_is_crowded_out(s, pending)) return NULL;
 
-    /* It may be waiting for a preemption. */
+    /* Remove nothing unless a complete search finds no room: the task may be waiting for a preemption. */
     struct fit_question q = fit_question_for(s, pending->config, pending->instance_id);
     struct fit_search *search = &pending_find(s, pending->id)->group->room_search;
     struct fit_answer room;
@@ -485,7 +485,7 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
             job_key_text(job, &s->step.scratch).p, instance);
 }
 
-/* An instance that has lost the room for which it has just left an agent may still find its place there. */
+/* Moves the hold back to the agent that the instance has just left, after it has lost the room promised elsewhere. */
 static void return_to_old_place(struct sched *s, struct hold *h)
 {
     const struct task *before = h->predecessor;
@@ -518,19 +518,19 @@ void hold_check(struct sched *s, struct hold *h)
         return;
     }
 
-    /* The room may only seem to be missing: tasks in doubt count twice, and that of a transfer is about to end. */
+    /* Keep the promise if the room may only seem missing: tasks in doubt count twice, and a transfer ends soon. */
     if (fit_is_withheld(&a) && holds_have_doubts(s, agent.host->host)) return;
     if (hold_lent_to_transfer(s, h, RES_CPUS)) return;
 
-    /* An agent that is restarting offers nothing, but still has the room. */
+    /* Keep the promise for a while if the new agent offers nothing: it may be restarting, and still have the room. */
     bool has_moved = h->predecessor && !str_eq(h->predecessor->slave_id, h->agent_id);
     if (h->state == HOLD_COMMITTED && has_moved && fit_is_silence(s, &a) && task_age_ms(s, h->predecessor) < PROMISE_MS)
         return;
 
-    /* The task that must give way is told so only now that this one is pending. */
+    /* Allow time for the task that must give way: its removal begins only once this task is pending. */
     if (h->needs_removal && task_age_ms(s, store_task(s->store, h->task->id)) < REMOVAL_MS) return;
 
-    /* A late offer is no reason to preempt a second time. */
+    /* Keep a preemption's hold while the offer may be late, so that the task does not preempt a second time. */
     bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
@@ -541,7 +541,7 @@ void hold_check(struct sched *s, struct hold *h)
 
 /* ---------------- events ---------------- */
 
-/* The host of the lost task may return with another agent before the next tasks of its neighbors exist. */
+/* Lets the promises on a lost task's agent follow the host, which may reboot before their next tasks exist. */
 static void follow_host_through_reboot(struct sched *s, const struct task *lost)
 {
     for (struct hold *h = holds_on(s, lost->slave_host); h; h = h->next)
@@ -554,7 +554,7 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     const struct task *t = c->task;
     if (t->status == API_SCHEDULE_STATUS_LOST && t->slave_host.p) follow_host_through_reboot(s, t);
 
-    /* Most changes are those of tasks that start for the first time, or that end for good. */
+    /* Skip the review for most changes: those of tasks that start for the first time, or that end for good. */
     bool may_begin = status_in(t->status, PLANNED_STOPS | ST(PARTITIONED)) || c->from < 0 ||
                      (!t->slave_id.p && t->ancestor_id.p) || config_is_pinned(t->config) ||
                      config_fixed_ports(t->config);
@@ -571,7 +571,7 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
 
 void holds_look_for_departures(struct sched *s, const struct offer *offer)
 {
-    /* The first offer after a registration includes the room of launches that were lost with a leader or a master. */
+    /* Doubt launches just after a registration: the first offer has the room of those lost with a leader or master. */
     bool doubts_launches = !fit_offers_are_in(s) && store_agent_starting(s->store, offer->agent_id);
     bool has_claims = store_next_agent_number(s->store) || store_has_fixed_ports(s->store);
     if (!doubts_launches && !has_claims && !holds_on(s, offer->hostname)) return;

@@ -14,7 +14,7 @@
 #include <assert.h>
 #include <utlist.h>
 
-enum { PROSPECT_LOOKS = 150 }; /* after which a wait judges no further prospect on an agent */
+enum { PROSPECT_LOOKS = 150 }; /* looks on one agent, after which a wait judges no further prospect */
 
 /* ---------------- hosts ---------------- */
 
@@ -65,7 +65,7 @@ static void on_release(struct sched *s, struct sched_timer *t)
     free(host);
 }
 
-/* Agents are shown again later, because offers must not change their positions while a group is evaluated. */
+/* Shows withheld agents to the groups again, from a timer: offers must not move while a group is evaluated. */
 static void release_host(struct sched *s, struct held_host *host)
 {
     if (host->withheld.first)
@@ -100,7 +100,7 @@ void holds_wake(struct sched *s, struct str name, enum host_news news)
     if (news == HOST_FREED) host->freed_ms = s->mono_ms;
     if (news == HOST_OFFERED) host->freed_ms = 0;
     for (struct hold *h = host->holds; h; h = h->next) {
-        /* A prospect does not depend on other holds. Judging it after each release would cause the next release. */
+        /* Keep prospects during a release: they do not depend on other holds, and judging one causes a release. */
         bool may_have_changed = news != HOST_CHANGED || (h->prospect == PROSPECT_NONE && !host->is_releasing);
         if (may_have_changed) h->prospect = PROSPECT_UNKNOWN;
         if (h->task && !h->task->booking) pending_wake_group(s, h->task->group);
@@ -165,7 +165,7 @@ struct hold *hold_new(struct sched *s, const struct config *config, int32_t inst
     return h;
 }
 
-/* Whether hold_of() finds it. */
+/* Whether hold_of() finds this hold. */
 static bool is_of_instance(const struct hold *h)
 {
     return !h->wait && h->state != HOLD_RETAINED && h->state != HOLD_PLANNED;
@@ -302,7 +302,7 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
 {
     if (config_launch_problem(s, h->config, &s->step.scratch)) return false;
 
-    /* The outlook has deducted its booking, so that room would seem to be missing. */
+    /* A task that has booked this agent can start. The outlook has deducted its room, which would seem missing. */
     if (h->task && h->task->booking && h->task->booking->offer == agent.offer) return true;
 
     static const struct request nothing;
@@ -313,17 +313,17 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     bool needs_room = !hold_is_promise(h) && !h->is_claim;
     q.may_preempt = s->config.enable_preemptor && !h->request.preemptible;
 
-    /* An agent that has just returned may still be killing the lost tasks, whose room then seems to be missing. */
+    /* Do not require the room on an agent that has just returned: it may still be killing the lost tasks. */
     if (h->follows_host && hold_host_has_returned(s, h)) needs_room = false;
 
-    /* The resources and ports of the predecessor may still be on their way back. */
+    /* Ask for no resources if the predecessor had enough here: they may still be on their way back. */
     if (!needs_room && hold_is_covered(s, h, agent.id)) q.request = &nothing;
     struct fit_answer a;
     (void)fit_on_agent(s, &q, agent, &a);
     *looks += a.looks + filter_cost(h->config->api);
     if (needs_room) return a.verdict == FIT_YES;
 
-    /* Another instance of a service that has taken the port keeps it. */
+    /* Give up if another instance, of any service, has taken the fixed port, unless this one is pinned. */
     const struct task *holder = a.port.holder;
     if (holder && holder->instance_id == h->instance && job_key_eq(task_job(holder), h->config->api->job))
         holder = NULL;
@@ -355,7 +355,7 @@ static bool is_for_drain(const struct sched *s, const struct fit_question *q)
 {
     if (q->is_drain) return true;
 
-    /* A task that has run before gets the group's next agent. */
+    /* Ask about the task that gets the group's next agent: a task with a hold goes before one without. */
     const struct group *g = q->group;
     if (g) return pending_serves_drain(s, g->holds && g->unbooked && !g->unbooked->hold ? g->holds->task : g->unbooked);
     return q->present && pending_serves_drain(s, pending_find(s, q->present->id));
@@ -366,7 +366,7 @@ static bool is_extra(const struct task *t)
     return t && t->is_extra;
 }
 
-/* A group does not count as an extra if a regular instance has joined it since. That one would wait behind it. */
+/* Whether the question is about an extra. False once a regular instance joins the group, or that would wait too. */
 static bool is_for_extra(const struct sched *s, const struct fit_question *q)
 {
     const struct group *g = q->group;
@@ -396,13 +396,13 @@ static bool job_must_leave_too(const struct sched *s, const struct hold *h, cons
     return has_task;
 }
 
-/* What the task needs in order to take the room. */
+/* The force that the asking task needs in order to take the hold's room. */
 static enum fit_force force_against(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
     /* An instance that is down and finds no other agent comes before one that a drain has yet to stop. */
     if (h->state == HOLD_PLANNED) return is_missing_instance(s, q) ? TAKES_CLAIMS : TAKES_ALL;
 
-    /* A rollback may never come, so it delays no drain. The update itself may count on the room, though. */
+    /* A drain may take retained room, as a rollback may never come, unless it must move a task of that job too. */
     if (h->state == HOLD_RETAINED && is_for_drain(s, q) && !job_must_leave_too(s, h, q)) return TAKES_CLAIMS;
 
     if (!is_more_important(q->config->api, q->request, h->config->api, &h->request)) return TAKES_ALL;
@@ -416,7 +416,7 @@ static bool precedes_wait(const struct sched *s, const struct hold *h, const str
     /* An instance that is down comes before a sibling that still runs, unless it has victims of its own. */
     if (!q->wait && is_of_job(h, q) && !(q->group && q->group->preemption)) return true;
 
-    /* A pending task keeps its place in the queue however much it has collected. */
+    /* A successor's wait can be overtaken only while it collects; a pending task's wait, in any state. */
     const struct room_request *waiting = &h->wait->request;
     if (h->state != HOLD_COLLECTING && !waiting->pending_since) return false;
 
@@ -425,7 +425,7 @@ static bool precedes_wait(const struct sched *s, const struct hold *h, const str
     if (q->wait) return q->wait->hold->seq < h->seq;
 
     if (waiting->goes_by_share) {
-        /* A preview stands for the wait of a successor. */
+        /* A drain or the preview of a successor goes first, as the successor's own wait would. */
         if (q->is_drain || (q->present && q->present->slave_id.p)) return true;
 
         int64_t lead = turns_share(s, h->config->api->job->role) - turns_share(s, q->config->api->job->role);
@@ -447,7 +447,7 @@ static bool is_planned_anew(const struct sched *s, const struct hold *h, const s
 static bool respects_plans(const struct sched *s, const struct hold *first, const struct fit_question *q,
                            const struct fit_agent *agent, const struct hold *own)
 {
-    /* Only tasks that are moved on purpose do, and a cron run that would replace one that is running. */
+    /* Plans bind only tasks that are moved on purpose, and a cron run that would replace a running one. */
     bool replaces_run = q->wait && !q->wait->request.pending_since && !q->config->api->is_service;
     if (!q->target.p && !replaces_run && !is_for_drain(s, q)) return false;
     if (plans_drain(q)) return true;
@@ -456,7 +456,7 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     /* A wait keeps what its own victims free. */
     if (q->wait && q->wait->has_preempted && str_eq(q->wait->hold->agent_id, agent->id)) return false;
 
-    /* A task with a place there does not. If room has gone since, the places would otherwise block each other. */
+    /* Exempt a task whose job has an unused place here. If room has gone, the places would block each other. */
     int32_t unused = 0;
     for (const struct hold *h = first; h; h = h->next) {
         if (!is_of_job(h, q) || is_own(h, q) || (h->task && h->task->booking)) continue;
@@ -470,7 +470,7 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     return unused <= 0;
 }
 
-/* `own` is the task's best hold on the agent, or NULL. */
+/* Whether the asking task must leave the hold's room alone. `own` is the task's best hold on the agent, or NULL. */
 static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
                   const struct fit_agent *agent, const struct hold *own)
 {
@@ -484,18 +484,18 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
 
     if (h->wait && precedes_wait(s, h, q)) return false;
 
-    /* Another version of the job may be the repair. */
+    /* A throttled instance yields its place to another version of its job, which may be the repair. */
     if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;
 
     /* A throttled instance that can move keeps its place only from services, since batch tasks give it back. */
     if (h->state == HOLD_THROTTLED && !h->is_claim && !q->config->api->is_service) return false;
 
-    /* The outlook has deducted its booking. */
+    /* Ignore the hold of a task that has booked this agent: the outlook has deducted that room already. */
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;
 
-    /* A more important task overrides the order of holds, except against a promise. While it only collects, it does so
-     * only among waits. */
+    /* The hold of a more important task binds regardless of the order of holds, unless the asking task has a promise
+     * here. While that hold only collects, this applies only if a wait is asking. */
     bool is_promised = own && hold_is_promise(own);
     if (!is_promised && (q->wait || h->state != HOLD_COLLECTING) &&
         is_more_important(h->config->api, &h->request, q->config->api, q->request))
@@ -514,7 +514,7 @@ milli hold_lent_to_transfer(const struct sched *s, const struct hold *h, int kin
         const struct listed_transfer *t = op->record.n_tasks ? transfer_of_operation(op) : NULL;
         if (!t || t->api.instance != h->instance || !job_key_eq(t->api.job, h->config->api->job)) continue;
 
-        /* The instance does not wait for the end of a live export. */
+        /* Skip a live export, since the instance does not wait for its end. */
         if (operation_is_active(op) && !t->blocks_launch) continue;
 
         for (uint32_t i = 0; i < op->record.n_tasks; i++) {
@@ -548,7 +548,7 @@ milli holds_leave_to_transfer(const struct sched *s, struct fit_agent agent, con
         }
     }
 
-    /* The place of the instance itself is there for a transfer that keeps it stopped, unless it has lost that place. */
+    /* A transfer that keeps its instance stopped may use that instance's place, as far as the place is not lost. */
     milli most = has_promise ? offered : unpromised;
     if (own > most) own = most > 0 ? most : 0;
     return left > own ? left : own;
@@ -578,7 +578,7 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
 
     if (!q->config->ports) return;
 
-    /* A port goes from a task to its successor, whoever waits for it. */
+    /* No hold keeps a fixed port from the successor of the task that has it now. */
     if (task_has_fixed_port(q->present, q->config) && str_eq(q->present->slave_id, a->agent.id)) return;
     if (sum->port) return;
     sum->port = fixed_port_shared(q->config, h->config);
@@ -639,16 +639,16 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
         if (q->wait && h->wait && is_of_job(h, q)) sum->sibling = h;
         if (!binds(s, h, q, &a->agent, own)) continue;
 
-        /* The owners of the other holds judge their prospects themselves. */
+        /* Assume that waits, retained holds and planned places can start: their owners check that themselves. */
         if (!is_of_instance(h)) h->prospect = PROSPECT_CAN_START;
 
-        /* Each judgment visits all tasks of the host. A wait gets further turns, so it assumes the rest can start. */
+        /* A judgment visits all tasks of the host, so a wait makes only a few per turn, and assumes the rest start. */
         if (h->prospect == PROSPECT_UNKNOWN && (!q->wait || a->looks < PROSPECT_LOOKS))
             h->prospect = hold_could_start(s, h, a->agent, &a->looks) ? PROSPECT_CAN_START : PROSPECT_NONE;
         if (h->prospect != PROSPECT_NONE) add_hold(s, h, q, a, sum);
     }
 
-    /* No CPU of an awaited host is free for placement. Plans and the gate do not see that short pause. */
+    /* Withhold all CPUs of an awaited host from placement. Plans and the gate do not see that short pause. */
     if (q->group && host->is_awaited && !(own && own->config->is_per_agent)) sum->promised[RES_CPUS] += INT32_MAX;
 }
 

@@ -18,29 +18,29 @@ enum hold_prospect { PROSPECT_UNKNOWN, PROSPECT_CAN_START, PROSPECT_NONE };
 struct hold {
     struct map_link by_instance; /* first member */
     enum hold_state state;
-    uint64_t seq;          /* grows with each hold that gets a state; of a wait, its arrival */
+    uint64_t seq;          /* orders holds by when they got their state; for a wait, by its arrival */
     struct config *config; /* of the task that will start; a counted reference */
     int32_t instance;
     struct pending_task *task;      /* NULL: the instance has none yet */
     const struct task *predecessor; /* a counted reference; NULL: none */
-    struct room_wait *wait;         /* that owns it; NULL: none */
+    struct room_wait *wait;         /* the wait that owns the hold; NULL: none */
     struct request request;
-    struct request occupied; /* by the predecessor while it stops; the hold keeps only the rest */
+    struct request occupied; /* what the predecessor uses while it stops; the hold keeps only the rest */
 
     struct held_host *host;
     struct str agent_id;
-    struct held_offer *offer;    /* of a booking, in place of these two */
+    struct held_offer *offer;    /* a booking has this instead of `host` and `agent_id` */
     uint64_t host_version;       /* of the store, when the booking was counted for its job */
-    enum hold_prospect prospect; /* hold_could_start(), until the next offer */
-    bool follows_host;           /* to the agent that it has after a reboot */
+    enum hold_prospect prospect; /* caches hold_could_start() until the next offer */
+    bool follows_host;           /* the hold also applies to the agent that the host has after a reboot */
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
-    bool was_found;              /* by a search, so the instance was stopped only because the room was there */
-    bool lacks_secret;           /* at the last read for its config, perhaps for an earlier task */
-    bool was_cleared;            /* by a preemption, which would be in vain if the task went elsewhere */
-    bool needs_removal;          /* of a task of its job: hold_make_room() */
+    bool was_found;              /* a search found the room, and the instance was stopped only because of that */
+    bool lacks_secret;           /* a secret was missing at the last read for its config, perhaps for an earlier task */
+    bool was_cleared;            /* a preemption freed the room, and would be in vain if the task went elsewhere */
+    bool needs_removal;          /* a task of the same job must give way first: hold_make_room() */
     bool is_target;              /* the instance was stopped in order to move it there */
-    bool is_taken;               /* of a planned place, during holds_sum(): another hold stands for it */
+    bool is_taken;               /* during holds_sum(): another hold already stands for this planned place */
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first ends a preemption, affinity or wait */
@@ -79,7 +79,7 @@ struct api_planned_stop hold_plan_stop(struct sched *s, const struct task *t, en
  * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is unknown. */
 const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
-/* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
+/* For a task that may have terminated unnoticed: holds its place for `for_ms`, or until its state is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
 
 /* Only per-agent tasks start on the host from the first call to the second. core/per_agent uses the time to create
@@ -99,22 +99,22 @@ struct held {
     const struct hold *sibling; /* for a wait: that of another wait of its job; NULL: none */
 };
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum);
-/* The part of the hold that the tasks of its instance's transfer are using. They end before the instance starts. */
+/* How much of the hold is in use by the tasks of its instance's transfer, which end before the instance starts. */
 milli hold_lent_to_transfer(const struct sched *s, const struct hold *h, int kind);
 /* How much of the offered CPUs or memory the task of a transfer may take. `v` names its instance. */
 milli holds_leave_to_transfer(const struct sched *s, struct fit_agent agent, const struct api_persistent_volume *v,
                               int kind, milli offered);
-/* The first one of the host; NULL: none. */
+/* The first hold on the host; NULL: none. */
 struct hold *holds_on(const struct sched *s, struct str name);
-/* The best one on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
+/* The best hold on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
-/* A group or a wait has been rejected. The agent is shown to it again when a hold there ends or shrinks. */
+/* Notes that the agent has rejected a group or a wait, which then tries it again when a hold there ends or shrinks. */
 void holds_note_rejection(struct sched *s, const struct fit_answer *a);
-/* Whether the predecessor ran on its host. */
+/* Whether the hold is on the host where the predecessor ran. */
 bool hold_is_on_old_host(const struct hold *h);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
-/* Whether keeping room there can help the task. */
+/* Whether the hold's task could start on the agent, so that keeping room there is of use. */
 bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks);
 /* Wakes the groups that hold room on the host. */
 enum host_news { HOST_CHANGED, HOST_FREED, HOST_OFFERED };
@@ -124,15 +124,15 @@ bool holds_have_doubts(const struct sched *s, struct str name);
 /* When a task terminated on a host with holds, if no offer has come since; otherwise 0. */
 int64_t holds_unoffered_since(const struct sched *s, struct str name);
 
-/* hold_move() must follow. hold_of() finds those that begin as HOLD_PLACE. */
+/* Creates a hold without a host; call hold_move() next. hold_of() finds only holds that begin as HOLD_PLACE. */
 struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance, enum hold_state state);
 void hold_set_config(struct hold *h, const struct config *config);
-/* Takes what they have in common from both the hold and `used`. */
+/* Subtracts the resources that the hold and `used` have in common from both. */
 void hold_deduct(const struct sched *s, struct hold *h, struct request *used);
 void hold_move(struct sched *s, struct hold *h, struct str host, struct str agent_id);
-/* The hold becomes the last one of the task's group. `task` may be NULL. */
+/* Attaches the hold to the task, which may be NULL, and puts it last among the holds of the task's group. */
 void hold_set_task(struct hold *h, struct pending_task *task);
-/* It may keep less than before, so other groups look at its agent again. */
+/* Lets other groups try the hold's agent again, because the hold may keep less than before. */
 void hold_changed(struct sched *s, struct hold *h);
 void hold_free(struct sched *s, struct hold *h);
 void holds_release(struct sched *s);
@@ -142,19 +142,19 @@ void holds_release(struct sched *s);
 /* Gives the instance the hold that its task and its volume call for. */
 void hold_review(struct sched *s, const struct api_job_key *job, int32_t instance);
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent);
-/* Its task has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
+/* Checks the hold of a task that has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
 void hold_check(struct sched *s, struct hold *h);
-/* Takes over what the group of its task has read. A hold keeps nothing while a secret is missing, and yields to the
- * other places on its agent afterwards. */
+/* Notes whether the task's group could read its secrets. A hold keeps nothing while a secret is missing, and yields to
+ * the other places on its agent afterwards. */
 void hold_follow_secrets(struct sched *s, struct hold *h);
 /* Ends the hold of a task that has been assigned to the agent. */
 void hold_on_placed(struct sched *s, struct hold *h, struct fit_agent agent);
 /* Whether the pending task replaces one that a drain has stopped, or is an extra that a drain may be waiting for. */
 bool pending_serves_drain(const struct sched *s, const struct pending_task *p);
 void holds_on_task_changed(struct sched *s, const struct task_changed *c);
-/* The offer has just arrived. If it has more than the outlook expects, some task may have terminated unnoticed. */
+/* If a new offer has more than the outlook expects, puts in doubt the tasks that may have terminated unnoticed. */
 void holds_look_for_departures(struct sched *s, const struct offer *offer);
-/* The offer is held now. */
+/* For an offer that is now held: reviews the holds of its volumes' instances, and wakes the holders on its host. */
 void holds_on_offer(struct sched *s, struct held_offer *o);
 void holds_on_new_tiers(struct sched *s);
 

@@ -71,15 +71,15 @@ static void ask(struct sched *s, struct sched_timer *t)
 
 /* ---------------- who has a wait ---------------- */
 
-/* Whether the task lacks room that collecting could bring. A pinned one collects with its claim. */
+/* Whether the task lacks room that collecting could bring. A pinned task needs no wait: its claim collects. */
 static bool lacks_room(const struct group *g, const struct pending_task *p)
 {
     if (g->data.is_pinned || g->pinned_host.p || g->preemption) return false;
     return !p->booking && !(p->hold && hold_is_promise(p->hold));
 }
 
-/* Whether the task only enlarges its role's share. The others get back what the role had, or a change waits for
- * them. */
+/* Whether the task only enlarges its role's share. It does not if it gets back room that the role had, is an extra,
+ * belongs to a job that is being updated, or begins a cron run. */
 static bool goes_by_share(const struct sched *s, const struct pending_task *p, const struct job *j)
 {
     if (p->hold || j->active_update || store_task(s->store, p->id)->is_extra) return false;
@@ -95,7 +95,7 @@ static void begin_wait(struct sched *s, struct group *g, struct pending_task *p)
     /* A batch task collects only if it has lost the room for which its predecessor was stopped. */
     if (!g->config->api->is_service && !j->cron && !(p->hold && p->hold->was_found)) return;
 
-    /* Services are assumed to stay, so there is nothing to collect among them alone. */
+    /* Begin no wait by share unless batch tasks run: services are assumed to stay, so nothing would become free. */
     bool by_share = goes_by_share(s, p, j);
     if (by_share && !store_batch_tasks_on_agents(s->store)) return;
     if (all->n_waits[by_share] >= LIMIT_PENDING_WAITS || config_launch_problem(s, g->config, &s->step.scratch)) return;

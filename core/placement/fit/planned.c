@@ -91,7 +91,7 @@ void planned_use(struct sched *s, struct str job, const struct api_host_attribut
     if (!j) return;
     assert(j->places);
 
-    /* No place was planned for a task that had been promised its room before. */
+    /* Use up no place if the task's promise is older than the plan, which has no place for it. */
     if (own && hold_is_promise(own) && own->seq < j->places->hold->seq) return;
 
     /* The task uses up a place on its host, or else the job's first one. */

@@ -1,16 +1,16 @@
 /* The places that a drain has planned for the tasks that it has yet to move.
  *
- * They bind only tasks that are moved on purpose: the successors and extras of drains, and rebalanced instances. Such a
- * task starts wherever the policy sends it, as long as that takes no place of another job. A place belongs to a job,
- * not to an instance, and each task of the job that gets an agent uses one up. */
+ * They bind only the successors and extras of drains, rebalanced instances, and cron runs that replace running ones.
+ * Such a task starts wherever the policy sends it, as long as that takes no place of another job. A place belongs to a
+ * job, not to an instance, and each task of the job that gets an agent uses one up. */
 #ifndef AURORA_CORE_PLACEMENT_FIT_PLANNED_H
 #define AURORA_CORE_PLACEMENT_FIT_PLANNED_H
 
 #include "core/sched/sched_impl.h"
 
-/* Those of one drain. The caller owns the memory, and sets idle_ms. A zeroed one has none. */
+/* The places of one drain. The caller owns the memory, and sets idle_ms. A zeroed struct has no places. */
 struct planned_places {
-    int64_t idle_ms; /* after which all are released if none has been used */
+    int64_t idle_ms; /* all places are released if none has been used for this long */
     struct planned_place *first;
     struct sched_timer expiry;
 };
@@ -19,13 +19,13 @@ struct planned_places {
 void planned_add(struct sched *s, struct planned_places *all, const struct task *leaving,
                  const struct api_host_attributes *host);
 void planned_release(struct sched *s, struct planned_places *all);
-/* The same for all drains. */
+/* Releases the places of all drains. */
 void planned_release_all(struct sched *s);
 
 /* ---- for core/placement ---- */
 
 bool planned_any(const struct sched *s);
-/* A task of the job (role/environment/name) has been assigned to the host. `own` is its hold, or NULL. */
+/* Uses up a place of the job (role/environment/name), whose task got the host. `own` is the task's hold, or NULL. */
 struct hold;
 void planned_use(struct sched *s, struct str job, const struct api_host_attributes *host, const struct hold *own);
 

@@ -67,7 +67,7 @@ static bool gives_room_back(const struct retention *r, int32_t instance)
     return !update_config_before(r->update, instance) && update_config_after(r->update, instance);
 }
 
-/* The hold of a version that may not run on its agent keeps nothing there. */
+/* Whether the hold's config may run on its agent. If not, the hold keeps nothing there. */
 static bool suits_its_agent(const struct sched *s, const struct hold *h)
 {
     const struct api_host_attributes *host = h->config->api->n_constraints ? hold_agent(s, h).host : NULL;
@@ -91,7 +91,7 @@ static void resize(struct sched *s, const struct retention *r, const struct job 
     }
     if (!first) return;
 
-    /* Mesos may offer the room of a stopping task before it reports the end, so its successor's hold counts instead. */
+    /* Deduct the job's tasks. For a stopping one, whose room may be offered already, deduct its successor's hold. */
     struct task_list tasks = store_host_current_tasks(s->store, agent.host->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct task *t = tasks.v[i];
@@ -197,7 +197,7 @@ static bool was_killed_by(const struct retention *r, const struct task *t)
     return t->slave_id.p && str_eq(task_killing_update(t), r->update->update->summary->key->id);
 }
 
-/* A new version that keeps crashing would lend its place to other jobs. Returns NULL if nothing is retained. */
+/* Retains the place that a crashing new version would lend to other jobs. Returns NULL if nothing is retained. */
 static struct hold *retain_lent_place(struct sched *s, struct retention *r, const struct task *throttled)
 {
     const struct api_task_config *before = update_config_before(r->update, throttled->instance_id);
@@ -210,7 +210,7 @@ static struct hold *retain_lent_place(struct sched *s, struct retention *r, cons
     return h;
 }
 
-/* Returns the instance's hold, or NULL. */
+/* Returns the instance's retained hold, which is created if the task's state calls for one; NULL: none. */
 static struct hold *review(struct sched *s, struct retention *r, const struct task *t)
 {
     struct hold *h = find_hold(r, t->instance_id);
@@ -222,7 +222,7 @@ static struct hold *review(struct sched *s, struct retention *r, const struct ta
     if (next && suits_its_agent(s, next) && covers(s, next->config, t->config)) return NULL;
     if (!was_killed_by(r, t) || update_turned_back(r->update)) return NULL;
 
-    /* A stop is progress too, however long the instance has waited for it. */
+    /* Restart the timeout: a stop is progress too, however long the instance has waited for it. */
     sched_timer_set(s, &r->lapse, TIMER_NEEDS_NOTHING, PATIENCE_MS - task_age_ms(s, t), on_lapse);
     return retain(s, r, t->config, t);
 }
@@ -242,7 +242,7 @@ void retained_on_task_changed(struct sched *s, const struct task_changed *c)
     struct fit_agent held = { 0 };
     if (h) held = fit_agent_of(s, hold_agent(s, h).host, arena_str(&s->step.scratch, h->agent_id));
 
-    /* From now on the new task itself keeps the room. */
+    /* Drop the hold once a new task that covers it is assigned: that task keeps the room from now on. */
     if (h && t->status == API_SCHEDULE_STATUS_ASSIGNED && t->config != h->config && covers(s, t->config, h->config))
         drop_hold(s, r, h);
 
@@ -250,7 +250,7 @@ void retained_on_task_changed(struct sched *s, const struct task_changed *c)
     if (t->slave_id.p && !str_eq(t->slave_id, held.id)) resize(s, r, j, fit_agent_of_task(s, t));
 }
 
-/* For the old tasks from `t` backwards that the update has killed. */
+/* For a new leader: retains the room of the tasks, from `t` backwards, that the update has killed or that crash. */
 static void inherit(struct sched *s, struct retention *r, const struct job *j, const struct task *t)
 {
     const struct api_instance_task_config *desired = r->update->update->instructions->desired_state;

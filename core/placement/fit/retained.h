@@ -7,9 +7,9 @@
 
 #include "core/placement/fit/fit.h"
 
-/* For the job's active update. If an earlier leader has begun it, the holds follow from the stored tasks. */
+/* Begins retaining for the job's active update. If an earlier leader began it, the stored tasks yield the holds. */
 void retained_begin(struct sched *s, const struct job *j);
-/* `job` is role/environment/name. It need not have begun. */
+/* Ends the holds of the job (role/environment/name), if it has any. */
 void retained_end(struct sched *s, struct str job);
 
 /* ---- for core/placement ---- */
@@ -20,7 +20,7 @@ bool retained_for_siblings(const struct sched *s, const struct config *config, i
 void retained_on_task_changed(struct sched *s, const struct task_changed *c);
 /* A task with this config has started elsewhere than on the agent that was promised to it. */
 void retained_on_place_unused(struct sched *s, const struct config *config, struct fit_agent agent);
-/* Its maintenance mode has changed. */
+/* The host's maintenance mode has changed: moves retained holds away if a rollback could not use it. */
 void retained_on_host_changed(struct sched *s, struct str host);
 void retained_release(struct sched *s);
 

@@ -10,10 +10,10 @@ enum {
     COLLECTING_MS = 10 * 60 * 1000, /* for which a hold collects while no task terminates on its host */
     READY_MS = 2 * 60 * 1000,       /* for which a complete hold waits for the gate's other checks */
     MAX_DOUBLINGS = 8,              /* of these two times */
-    QUIET_MS = 15 * 1000,           /* after which it gives up sooner, if nothing is happening in its job */
+    QUIET_MS = 15 * 1000,           /* after which a complete hold expires early if nothing happens in its job */
     UNKNOWN_MS = 6000,              /* after which a wait goes by what it has seen so far */
     RETRY_MS = 1000,                /* while offers are on their way, or the victims cannot be stopped yet */
-    MAX_CHANGES = 50,               /* of the state of a hold within that time */
+    MAX_CHANGES = 50,               /* of a hold's state within RETRY_MS, after which its wait pauses */
     SILENT_OBSTACLE_MS = 10 * 1000, /* between looks at an obstacle that ends without an event */
 };
 
@@ -44,7 +44,7 @@ static bool fits_after_removals(struct sched *s, const struct room_request *r, s
     return true;
 }
 
-/* `best` is the result of a search for room that costs the job no further task. That kind of room comes first. */
+/* Turns the search result `best` into a status. Tries the room of removals last, since that costs the job a task. */
 static enum room_status judge(struct sched *s, const struct room_request *r, const struct fit_question *q,
                               struct fit_answer *best, bool is_final)
 {
@@ -200,14 +200,14 @@ static bool is_out_of_sight(const struct sched *s, const struct hold *h)
     return holds_have_doubts(s, host->host) || wakeups_awaits_offer(s, h->agent_id);
 }
 
-/* Holds what the best agent has to give. Returns when to look again although nothing changes; 0: never. */
+/* Holds what the best agent has free. Returns the delay until the next turn if nothing changes; 0: no such turn. */
 static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_question *q,
                        const struct fit_answer *best, bool is_final)
 {
     bool is_confirmed = w->preemption == PREEMPTION_CONFIRMED;
     w->preemption = PREEMPTION_NOT_DUE;
 
-    /* The offer wakes the wait, and so does its absence. */
+    /* Set no timer: the offer wakes the wait, and so does the timeout if none comes. */
     if (best->verdict == FIT_YES && best->needs_offer) {
         hold_room(s, w, q, w->hold->state == HOLD_CLEARING ? HOLD_CLEARING : HOLD_COLLECTING, best);
         return 0;
@@ -221,7 +221,7 @@ static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_qu
         int64_t delay_ms = is_final ? preemption_for_wait(s, q, best->agent, !is_confirmed) : -1;
         if (delay_ms) return delay_ms < 0 ? RETRY_MS : delay_ms;
 
-        /* The owner asks once more first, since a secret or the budget may have gone in the meantime. */
+        /* Preempt only after the owner has asked again, since a secret or the budget may have gone in the meantime. */
         if (!is_confirmed) {
             w->preemption = PREEMPTION_DUE;
             return 0;
@@ -298,7 +298,7 @@ void room_wait_take_turn(struct sched *s, struct room_wait *w)
 
     if (w->hold->state != state_before) count_change(s, w);
 
-    /* An obstacle stands until something else is known. */
+    /* Keep ROOM_MISSING until a turn has a definite result. */
     bool is_known = status != ROOM_UNKNOWN && !(status == ROOM_COMING && best.needs_offer);
     if (is_known || before != ROOM_MISSING) set_status(s, w, status);
     w->request.on_turn(s, w, w->status != before || w->preemption == PREEMPTION_DUE);
@@ -314,7 +314,7 @@ static bool is_ready(struct sched *s, struct room_wait *w, const struct fit_ques
     if (!fit_is_immediate(&best) && !(w->needs_removals && fits_after_removals(s, &w->request, *q, &best)))
         return false;
 
-    /* A new one leaves free room to the waits whose turn is about to come. */
+    /* A new wait leaves free room to the waits whose turn is about to come. */
     if (w->status != ROOM_READY && s->placement->turns.n_ready_waits && !best.fits_in_place) return false;
 
     hold_room(s, w, q, HOLD_READY, &best);
@@ -334,7 +334,7 @@ static void enqueue(struct sched *s, struct room_wait *w, const struct fit_quest
             w->hold->seq = w->turn.arrival;
     }
 
-    /* One that has lost a part of its room keeps the rest until its turn. */
+    /* A ready wait that has lost a part of its room keeps the rest until its turn. */
     if (w->status == ROOM_READY) {
         hold_enter(w->hold, HOLD_COLLECTING);
         restart_expiry(s, w->hold);
@@ -380,7 +380,7 @@ void room_wait_commit(struct sched *s, struct room_wait *w)
     struct hold *h = w->hold;
     assert(w->status == ROOM_READY);
 
-    /* Others could have used the room, but room_wait_ask() has just found it complete. */
+    /* Revive an expired hold: others could have used its room, but room_wait_ask() has just found it complete. */
     if (h->state == HOLD_EXPIRED) hold_enter(h, HOLD_READY);
 
     hold_enter(h, HOLD_COMMITTED);

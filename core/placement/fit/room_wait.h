@@ -23,11 +23,11 @@ struct room_request {
     int32_t instance;
     bool is_drain;
     bool only_collects; /* the instance would not be stopped yet, so nothing is preempted for it */
-    /* If the successor is a pending task already, which does its own preempting: its group's turn.arrival. Otherwise
-     * 0. */
+    /* The turn.arrival of the successor's group if the successor is already a pending task, which does its own
+     * preempting. Otherwise 0. */
     uint64_t pending_since;
-    bool goes_by_share;   /* it comes after all other waits, and after the roles with a smaller share */
-    struct str target;    /* the only host that will do, and without preemption; may be unset. It lasts like `arg`. */
+    bool goes_by_share;   /* the wait comes after all other waits, and after the roles with a smaller share */
+    struct str target;    /* the only acceptable host, without preemption; may be unset. Must last like `arg`. */
     fit_leaves_fn leaves; /* tasks of the job that would be removed for it; may be NULL */
     void *arg;            /* must last as long as the wait */
     /* Called after each turn. It must neither change tasks nor end the wait. After a new status, and before each
@@ -35,16 +35,16 @@ struct room_request {
     void (*on_turn)(struct sched *s, struct room_wait *w, bool has_new_status);
 };
 
-/* The caller owns the memory, and reads the first four fields. A zeroed one has not begun. */
+/* The caller owns the memory, and reads the first four fields. A zeroed wait has not begun. */
 struct room_wait {
-    struct hold *hold; /* NULL: it has not begun. The hold has the reference to the config. */
+    struct hold *hold; /* NULL: the wait has not begun. The hold has the reference to the config. */
     struct room_request request;
     enum room_status status;
     struct buf misfit; /* with ROOM_MISSING: fit_describe_misfit() of the agent that comes nearest */
 
     struct turn turn;
     int64_t began_ms;    /* on the monotonic clock */
-    uint32_t n_expiries; /* of its hold; each doubles the time until the next */
+    uint32_t n_expiries; /* how often its hold has expired; each expiry doubles the time until the next */
     bool needs_removals; /* it is ready only thanks to request.leaves */
     bool has_preempted;
     bool has_home;                                                                /* fit_home() */
@@ -52,7 +52,7 @@ struct room_wait {
     struct offer_need need;
     struct fit_search search;
     uint64_t searching, searched; /* wakeups.version when the present search began, and the last complete one */
-    int32_t n_changes;            /* of the hold in the present period */
+    int32_t n_changes;            /* how often the hold has changed its state in the present period */
     int64_t changes_until_ms;     /* the end of that period, on the monotonic clock */
     struct sched_timer timer;     /* for what time alone changes, such as the right to preempt */
     struct room_wait *prev, *next;
@@ -74,10 +74,10 @@ void room_take_if_any(struct sched *s, const struct room_request *request);
 /* ---- for core/placement ---- */
 
 void room_wait_take_turn(struct sched *s, struct room_wait *w);
-/* Whether its next turn must wait, for which it sets a timer. Each change of a hold wakes the waits of its host, so
- * waits that contradict each other could otherwise keep all pending tasks from their turns. */
+/* Whether the wait must pause because its hold changes too often; if so, sets a timer. Each change of a hold wakes the
+ * waits of its host, so waits that contradict each other could otherwise starve all pending tasks. */
 bool room_wait_pauses(struct sched *s, struct room_wait *w);
-/* A task has terminated on the host of its hold. */
+/* A task has terminated on the host of the wait's hold: restarts the hold's expiry, unless the wait is ready. */
 void room_wait_on_freed(struct sched *s, struct room_wait *w);
 
 #endif

@@ -7,7 +7,7 @@
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
 
-/* In tasks examined: what one call may spend on agents, and what one run of the filter costs. */
+/* The budget of one call, and the cost of one run of the filter, both counted in tasks examined. */
 enum { SEARCH_LOOKS = 1500, FILTER_LOOKS = 10 };
 
 bool fit_home(const struct sched *s, const struct config *config, int32_t instance, struct fit_agent *ret)
@@ -71,7 +71,7 @@ static enum fit_verdict ask(struct sched *s, const struct fit_question *q, struc
 
 /* ---------------- the best agent ---------------- */
 
-/* Of two agents that fit. */
+/* Whether `a` lets the task start sooner than `b`, or with cheaper victims. The task fits on both agents. */
 static bool fits_sooner(const struct fit_answer *a, const struct fit_answer *b)
 {
     if (a->needs_preemption != b->needs_preemption) return b->needs_preemption;
@@ -95,7 +95,7 @@ static bool is_better(const struct fit_answer *a, const struct fit_answer *b)
     return vetoes_score(&a->vetoes) < vetoes_score(&b->vetoes);
 }
 
-/* Keeps the better answer. Returns whether none can be better still. */
+/* Asks the agent, and keeps the better answer in *best. Returns whether the search can stop. */
 static bool try_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent, struct fit_answer *best)
 {
     struct fit_answer a;
@@ -111,7 +111,7 @@ static bool try_agent(struct sched *s, const struct fit_question *q, struct fit_
     return best->verdict == FIT_YES && !best->needs_preemption;
 }
 
-/* Its target, its home, the agent that it holds, or that of its task. Returns whether that decides the question. */
+/* Tries the instance's target, its home, the agents it holds, and its task's agent. Returns whether that decides. */
 static bool try_own_agents(struct sched *s, const struct fit_question *q, struct fit_answer *best)
 {
     const struct task *t = q->present;
@@ -121,7 +121,7 @@ static bool try_own_agents(struct sched *s, const struct fit_question *q, struct
     }
     struct fit_agent home;
     if (fit_home(s, q->config, q->instance, &home)) {
-        /* Test clusters have several agents on a host. */
+        /* Prefer the agent of the instance's task, since test clusters have several agents on a host. */
         if (t && home.host && str_eq(t->slave_host, home.host->host)) home = fit_agent_of_task(s, t);
         (void)ask(s, q, home, best);
         return true;
@@ -133,7 +133,7 @@ static bool try_own_agents(struct sched *s, const struct fit_question *q, struct
     return t && t->slave_id.p && try_agent(s, q, fit_agent_of_task(s, t), best);
 }
 
-/* A sample of the agents that have enough free. */
+/* Tries the agents that have enough free, for SEARCH_LOOKS at most. Returns whether the search can stop. */
 static bool try_offers(struct sched *s, const struct fit_question *q, struct fit_answer *best)
 {
     struct offers *all = &s->placement->offers;
@@ -164,15 +164,15 @@ static bool try_next_hosts(struct sched *s, const struct fit_question *q, struct
         if (fit_agent_is_known(s, agent) && try_agent(s, q, agent, best)) return true;
     }
 
-    /* The free agents have been tried first, so a longer search would hardly avoid the preemption. It may
-     * find victims that do less harm. */
+    /* Accept victims that are not production and break no budget. The free agents have been tried first, so a longer
+     * search would hardly avoid the preemption; it could only find victims that do less harm. */
     if (best->verdict == FIT_YES && !best->cost.v[COST_PRODUCTION] && !best->cost.v[COST_BUDGET]) return true;
     buf_reset(&search->best_host);
     if (best->agent.host) buf_add_str(&search->best_host, best->agent.host->host);
     return false;
 }
 
-/* The answers that need no count of the job's tasks, which would make the update of a large job quadratic. */
+/* Answers without counting the job's tasks, if possible. Counting would make the update of a large job quadratic. */
 static bool has_its_place(struct sched *s, const struct fit_question *q, struct fit_answer *ret)
 {
     const struct task *t = q->present;
@@ -204,7 +204,7 @@ bool fit_search(struct sched *s, const struct fit_question *q, struct fit_search
         uint32_t end = s->step.sla_looks + SEARCH_LOOKS;
         is_complete = try_own_agents(s, &counted, ret);
 
-        /* A wait's search may last for long, and a new offer may be what has woken it. */
+        /* Try the offers when a search begins, and in each turn of a wait: a new offer may be what has woken it. */
         if (!is_complete && (q->wait || !search || !search->last_host.len)) is_complete = try_offers(s, &counted, ret);
         if (!is_complete && search) is_complete = try_next_hosts(s, &counted, search, end, ret);
         aggregate_release(&siblings);
@@ -228,7 +228,7 @@ bool fit_is_crowded_out(struct sched *s, const struct task *t)
     struct group *g = p->group;
     if (!g->has_waited || g->secrets.error.p || g->data.obstacle.len || g->preemption) return false;
 
-    /* Tasks in doubt count twice, so its place may only seem to be taken. */
+    /* Say no while tasks on the hold's host are in doubt: they count twice, so the place may only seem taken. */
     const struct api_host_attributes *own = p->hold ? hold_agent(s, p->hold).host : NULL;
     if (own && holds_have_doubts(s, own->host)) return false;
 
@@ -239,7 +239,7 @@ bool fit_is_crowded_out(struct sched *s, const struct task *t)
     return best.verdict > FIT_UNKNOWN;
 }
 
-/* `with` and `without` are the question with the tasks that may leave, and without them. */
+/* Returns a task on whose agent the instance fits `without` the tasks that may leave, but not `with` them. */
 static const struct task *find_blocker_among(struct sched *s, struct task_list tasks, const struct fit_question *with,
                                              const struct fit_question *without, struct fit_answer *ret)
 {
@@ -305,7 +305,7 @@ bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_l
         aggregate_release(&siblings);
         config_unref(next);
 
-        /* While the wait itself collects, a second hold would only keep more room idle. */
+        /* Count a sibling that could collect only if this wait does not: a second hold would keep more room idle. */
         bool may_collect = a.can_collect || (a.port.is_unseen && store_batch_tasks_on_agents(s->store));
         if (a.verdict == FIT_YES || (may_collect && w->hold->state != HOLD_COLLECTING)) return true;
     }

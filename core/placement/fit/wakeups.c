@@ -8,11 +8,11 @@
 /* The budget of turns that find no room, in step.sla_looks. */
 enum {
     LOOKS_PER_MS = 15,
-    LOOKS_PER_CHANGE = 500,      /* in addition, since a busy cluster outdates searches sooner */
+    LOOKS_PER_CHANGE = 500,      /* credited for each change, since a busy cluster outdates searches sooner */
     TURN_LOOKS = 50,             /* what a turn costs besides its looks */
     DEBT_FOR_BATCHES = 980000,   /* above this debt, no wait is woken only to search all agents */
-    DEBT_FOR_SEARCHES = 1000000, /* above this one, only new waits search them */
-    DEBT_FOR_OFFERS = 2000000,   /* above this one, offers wake only the waits of their own hosts */
+    DEBT_FOR_SEARCHES = 1000000, /* above this debt, only new waits search all agents */
+    DEBT_FOR_OFFERS = 2000000,   /* above this debt, offers wake only the waits of their own hosts */
     MAX_DEBT = 2020000,
     SEARCHES_AT_ONCE = 20,
     YIELD_MS = 10,
@@ -21,7 +21,7 @@ enum {
 struct declined_offer {
     struct map_link by_agent; /* first member */
     milli free[2][RES_KINDS];
-    uint64_t n_events; /* of struct wakeups, at that time */
+    uint64_t n_events; /* wakeups.n_events when the offer was declined */
     int64_t due_ms;    /* when it should have returned, on the monotonic clock */
     char agent_id[];
 };
@@ -62,7 +62,7 @@ static void wake_suited(struct sched *s, struct room_wait *first)
 
 static void on_pace(struct sched *s, struct sched_timer *t)
 {
-    /* Long searches must not keep the pending tasks behind them from their turns. */
+    /* Delay the flush while groups are ready and nothing is new, so that long searches do not starve them. */
     if (s->placement->pending.lists[GROUP_READY] && !wakeups_of(s)->has_news)
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, YIELD_MS, on_pace);
     else
@@ -74,7 +74,7 @@ static void flush_after(struct sched *s, int64_t delay_ms)
     sched_timer_set(s, &wakeups_of(s)->pace, TIMER_NEEDS_FRAMEWORK, delay_ms, on_pace);
 }
 
-/* Whether the debt is within the limit. If not, the next flush comes when it is. */
+/* Whether the debt is within the limit. If not, schedules a flush for the time when it will be. */
 static bool can_afford(struct sched *s, int64_t limit)
 {
     int64_t excess = debt(s) - limit;
@@ -149,7 +149,7 @@ void wakeups_search_again(struct sched *s, struct room_wait *w)
         w->searched--;
     }
 
-    /* One that is only checking whether its obstacle has gone keeps to the budget. */
+    /* A wait that only checks whether its obstacle has gone is woken by a flush, and so within the budget. */
     if (w->status == ROOM_MISSING)
         flush_after(s, 0);
     else
@@ -212,7 +212,7 @@ static void on_late(struct sched *s, struct sched_timer *t)
     begin_version(s);
 }
 
-/* Pending tasks wait for the offer. An earlier turn would let a wait overtake older ones. */
+/* Wakes the waits only after -max_offer_wait. Before the offer comes, a wait could overtake older pending tasks. */
 void wakeups_on_change(struct sched *s)
 {
     struct wakeups *all = wakeups_of(s);
@@ -251,7 +251,7 @@ void wakeups_on_offer(struct sched *s, const struct held_offer *o)
     struct wakeups *all = wakeups_of(s);
     if (!o->is_held || (!has_waits(all) && !all->declined.first)) return;
 
-    /* Unused offers keep going back and returning. That matters only if a wait may have missed one meanwhile. */
+    /* Ignore a declined offer that returns unchanged, unless a wait may have missed it meanwhile. */
     struct declined_offer *d = (struct declined_offer *)map_find(&all->declined, o->offer.agent_id);
     bool is_same = d && memcmp(d->free, o->traits.free, sizeof(d->free)) == 0;
     bool is_known = is_same && d->n_events == all->n_events;

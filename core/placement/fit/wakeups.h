@@ -16,26 +16,26 @@ struct wakeups {
     uint64_t n_events;         /* new versions and new waits, except for declined offers that return */
     struct offer_traits fresh; /* of the offers that have yet to wake the waits that they suit */
     struct map declined;       /* by agent */
-    int64_t debt, debt_ms;     /* the looks of unsuccessful turns that time had not paid for, and when */
+    int64_t debt, debt_ms;     /* looks of unsuccessful turns, which time pays off; when that was last computed */
     struct sched_timer pace, late;
-    bool has_news; /* since the last wakeups_flush() */
+    bool has_news; /* the cluster has changed since the last wakeups_flush() */
 };
 
 /* ---- waits ---- */
 
-/* Also wakes it. */
+/* Adds the wait, and wakes it. */
 void wakeups_add(struct sched *s, struct room_wait *w);
 void wakeups_remove(struct sched *s, struct room_wait *w);
 void wakeups_wake(struct sched *s, struct room_wait *w);
-/* Something has changed for this wait alone. */
+/* Makes the wait search all agents again, after a change that concerns no other wait. */
 void wakeups_search_again(struct sched *s, struct room_wait *w);
 /* Returns the search through all agents that this turn continues; NULL: it has none. */
 struct fit_search *wakeups_begin_turn(struct sched *s, struct room_wait *w);
-/* For a wait that is still not ready. */
+/* Ends the turn of a wait that is still not ready, and adds its looks to the debt. */
 void wakeups_end_turn(struct sched *s, struct room_wait *w, bool has_seen_all, uint32_t looks);
 /* Whether the agent's offer has been declined, and has not returned yet. */
 bool wakeups_awaits_offer(const struct sched *s, struct str agent_id);
-/* What that offer had, by resource; NULL: there is none. */
+/* What the agent's declined offer had, by resource; NULL: no such offer is awaited. */
 const milli *wakeups_declined_amounts(const struct sched *s, struct str agent_id, bool revocable);
 void wakeups_release(struct sched *s);
 
