@@ -257,9 +257,12 @@ static bool is_promised_by_stop(struct sched *s, const struct hold *h)
     if (!before || !has_been_in(before, PLANNED_STOPS) || has_been_in(before, ST(PREEMPTING))) return false;
     if (is_long_gone(s, before)) return false;
 
-    /* The stop has not waited for room, so promise the room only if it is not known to be missing. */
+    if (hold_is_covered(s, h, h->agent_id)) return true;
+
+    /* Before the agent's first offer, a new leader promises only the room that the stop has stored. */
+    if (!fit_offers_are_in(s) && !hold_agent(s, h).offer) return promised_agent(s, before).host != NULL;
+
     struct fit_answer a;
-    if (hold_is_covered(s, h, h->agent_id) || (!fit_offers_are_in(s) && !hold_agent(s, h).offer)) return true;
     return hold_fits(s, h, hold_agent(s, h), &a) <= FIT_UNKNOWN;
 }
 
@@ -299,9 +302,8 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && !hold_is_promise(h))
         set_state(s, h, HOLD_COMMITTED);
 
-    /* A place lapses if its task was preempted, or if it had no hold for so long that others may have taken it. */
-    bool has_lapsed = before && (has_been_in(before, ST(PREEMPTING)) || (is_new && is_long_gone(s, before)));
-    if (h->state == HOLD_PLACE && has_lapsed) hold_enter(h, HOLD_LAPSED);
+    /* The place of a victim has gone to another task. */
+    if (h->state == HOLD_PLACE && before && has_been_in(before, ST(PREEMPTING))) hold_enter(h, HOLD_LAPSED);
 
     follow_penalty(h, t);
     hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
@@ -562,9 +564,11 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     if (!may_begin && (is_starting || !s->placement->holds.by_instance.first)) return;
     if (may_begin || hold_of(s, task_job(t), t->instance_id)) hold_review(s, task_job(t), t->instance_id);
 
-    /* A new leader inherits the promises of the stored stops. */
+    /* A new leader inherits the promises of the stored stops, and assumes that old places have been taken. */
     struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
-    if (!h || h->state != HOLD_COMMITTED || !h->predecessor) return;
+    if (!h || !h->predecessor) return;
+    if (h->state == HOLD_PLACE && is_long_gone(s, h->predecessor)) hold_enter(h, HOLD_LAPSED);
+    if (h->state != HOLD_COMMITTED) return;
     h->was_found = true;
     h->is_target = task_was_stopped_for(h->predecessor, API_STOP_CAUSE_REBALANCE);
 }

@@ -470,6 +470,20 @@ static bool respects_plans(const struct sched *s, const struct hold *first, cons
     return unused <= 0;
 }
 
+/* Whether a drain's wait is collecting the place that the drain has planned for the asking task. The plan wins, unless
+ * the wait is no more important and has a planned place there too. */
+static bool collects_planned_place(const struct sched *s, const struct hold *h, const struct fit_question *q,
+                                   const struct fit_agent *agent)
+{
+    if (h->state != HOLD_COLLECTING || !h->wait->request.is_drain || !planned_any(s) || !is_for_drain(s, q))
+        return false;
+
+    bool may_use_plan = !is_more_important(h->config->api, &h->request, q->config->api, q->request);
+    for (const struct hold *place = h->host->holds; place && may_use_plan; place = place->next)
+        if (place->state == HOLD_PLANNED && job_key_eq(place->config->api->job, h->config->api->job)) return false;
+    return !respects_plans(s, h->host->holds, q, agent, NULL);
+}
+
 /* Whether the asking task must leave the hold's room alone. `own` is the task's best hold on the agent, or NULL. */
 static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
                   const struct fit_agent *agent, const struct hold *own)
@@ -482,7 +496,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
 
     if (h->lacks_secret) return false;
 
-    if (h->wait && precedes_wait(s, h, q)) return false;
+    if (h->wait && (precedes_wait(s, h, q) || collects_planned_place(s, h, q, agent))) return false;
 
     /* A throttled instance yields its place to another version of its job, which may be the repair. */
     if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;

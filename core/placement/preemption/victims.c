@@ -78,6 +78,17 @@ static bool exceeds_budget(struct sched *s, const struct victims *all, const str
     return left <= 0;
 }
 
+/* A task counts with the importance of its successor once that has preempted others to take the task's place. */
+static bool is_about_to_rise(const struct sched *s, const struct fit_question *q, const struct task *t)
+{
+    if (!store_job_of(t)->active_update) return false;
+    for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
+        if (h->wait && h->wait->has_preempted && h->instance == t->instance_id &&
+            job_key_eq(h->config->api->job, task_job(t)))
+            return is_more_important(h->config->api, &h->request, q->config->api, q->request);
+    return false;
+}
+
 /* The tasks that the asking one may preempt, in scratch memory. */
 static void list_victims(struct sched *s, const struct fit_question *q, struct victims *all)
 {
@@ -90,7 +101,7 @@ static void list_victims(struct sched *s, const struct fit_question *q, struct v
         struct victim v = { .task = tasks.v[i] };
         if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
-        if (!may_displace(q, v.task, &v.request)) continue;
+        if (!may_displace(q, v.task, &v.request) || is_about_to_rise(s, q, v.task)) continue;
 
         /* Its room counts as free already. */
         if (q->horizon == FIT_SETTLED && v.task->status == API_SCHEDULE_STATUS_PREEMPTING) continue;
