@@ -7,7 +7,7 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from releases import build_release
-from tiers import extended
+from tiers import extended, older_release
 
 FILE = """\
 application: www/{{env}}/store  # {{nothing}} is bound in a comment
@@ -136,7 +136,7 @@ class AppTest(unittest.TestCase):
         self.aurora("job run --prune old.yaml", status=2)
         self.release(1, "--bind-file", "missing.env", status=3)
 
-    @extended
+    @older_release
     def test_a_leader_without_releases_in_between(self):
         def lead(build):
             self.c.scheduler.kill9()

@@ -37,10 +37,10 @@ def listed_today(command: str) -> set[str]:
 
 
 def recorded_options(commit: str) -> dict[str, set[str]]:
-    """By command. mesos-local accepts no abbreviations, and --help has none."""
+    """By command. The other programs accept no abbreviations, and --help has none."""
     options: dict[str, set[str]] = {}
     text = Path(ROOT, f"test/data/releases/{commit}.txt").read_text()
-    for command, option in re.findall(r"^option (aurora.*) (--(?!help$).*)", text, re.M):
+    for command, option in re.findall(r"^option ((?:aurora|aurora_admin|aurora-output)(?: .*)?) (--(?!help$).*)", text, re.M):
         options.setdefault(command, set()).add(option)
     return options
 

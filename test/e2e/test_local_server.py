@@ -244,11 +244,10 @@ class Upgrade(Case):
         program = Path(self.c.dir, "mesos-local")
         Path(self.c.dir, "aurora-scheduler").symlink_to(f"{self.c.build}/aurora-scheduler")
         self.c.argv += ["--build", self.c.dir]
-        without_new_option = 'for word; do shift; [ "$word" = --keep-key ] || set -- "$@" "$word"; done'
         previous = build_release(RELEASES[-1])
         for n, build in enumerate((previous, self.c.build, previous), 1):
-            program.write_text(f'#!/bin/sh\n{without_new_option}\nexec "{build}/mesos-local" "$@"\n')
-            program.chmod(0o755)
+            program.unlink(missing_ok=True)
+            program.symlink_to(f"{build}/mesos-local")
             self.c.start()
             for i in range(n):
                 output = self.batch(f"v{i}", "echo >>data/n; echo run $(wc -l <data/n)", data={"size": 10})

@@ -11,7 +11,7 @@ from typing import Any
 from cluster import Cluster, Scheduler, wait_until
 from command_line import run_aurora
 from releases import build_release
-from tiers import extended
+from tiers import extended, older_release
 
 FLAG = "-dlog_config_references=true"
 RELEASE_0_6 = "4f9a4cfc"
@@ -26,7 +26,11 @@ def key(name: str) -> dict[str, str]:
 class ReferencesTest(unittest.TestCase):
     def start(self, **options: Any) -> None:
         self.c = self.enterContext(Cluster(agents=40, simulate=True, flags=[FLAG], **options))
-        self.old, self.new = f"{build_release(RELEASE_0_6)}/aurora-scheduler", self.c.scheduler.argv[0]
+        self.new = self.c.scheduler.argv[0]
+
+    @property
+    def old(self) -> str:
+        return f"{build_release(RELEASE_0_6)}/aurora-scheduler"
 
     def call(self, method: str, **args: Any) -> Any:
         response = self.c.rpc(method, **args)
@@ -77,7 +81,7 @@ class ReferencesTest(unittest.TestCase):
         self.assertIn(UNREADABLE, s.log[before:])
         self.assertNotIn(" leading ", s.log[before:])
 
-    def test_the_way_back_needs_a_snapshot(self) -> None:
+    def test_references_stay_until_a_snapshot(self) -> None:
         self.start()
         s = self.c.scheduler
         self.deploy("web")
@@ -86,8 +90,6 @@ class ReferencesTest(unittest.TestCase):
         self.assertIn("without -dlog_config_references", self.check(1))
 
         s.kill9()
-        self.assert_0_6_stops(s)
-        self.tool(self.old, "verify", f"--path={self.c.dir}/log", status=1)
         self.assertIn(f'"tasks":{INSTANCES},', self.tool(self.new, "verify", f"--path={self.c.dir}/log"))
         self.assertIn('"configOf":""', self.tool(self.new, "dump", f"--path={self.c.dir}/log"))
 
@@ -95,17 +97,32 @@ class ReferencesTest(unittest.TestCase):
         self.assertIn("still refers to configs", self.check(1))
         self.admin("scheduler_snapshot")
         self.check(0)
+        self.assertEqual(self.state(), state)
+
+    @older_release
+    def test_the_way_back_needs_a_snapshot(self) -> None:
+        self.start()
+        s = self.c.scheduler
+        self.deploy("web")
+        state = self.state()
+
+        s.kill9()
+        self.assert_0_6_stops(s)
+        self.tool(self.old, "verify", f"--path={self.c.dir}/log", status=1)
+
+        self.restart(s, self.new)
+        self.admin("scheduler_snapshot")
         self.restart(s, self.old)
         self.assertEqual(self.state(), state)
 
-    @extended
+    @older_release
     def test_0_6_also_stops_at_a_version_alone(self) -> None:
         self.start()
         self.call("applyJob", job="www/prod/web", command="true", cpus=1000)
         self.assert_0_6_stops(self.c.scheduler)
         self.assertNotIn('"configOf"', self.tool(self.new, "dump", f"--path={self.c.dir}/log"))
 
-    @extended
+    @older_release
     def test_backups_have_no_references(self) -> None:
         self.start()
         s = self.c.scheduler
@@ -128,7 +145,7 @@ class ReferencesTest(unittest.TestCase):
         self.restart(s, self.old)
         self.assertEqual(self.state(), state)
 
-    @extended
+    @older_release
     def test_a_group_goes_there_and_back(self) -> None:
         self.start(schedulers=3)
         last = self.c.followers()[0]

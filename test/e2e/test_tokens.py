@@ -15,7 +15,7 @@ from cluster import Cluster, free_port, wait_until
 from command_line import client_env, run_aurora
 from releases import build_release
 from secured import DEADLINE_S, USERS, job, login, recording_server, require_logins, succeed, usual_arguments, write
-from tiers import extended
+from tiers import extended, older_release
 
 JOBS = "thrift.AuroraSchedulerManager"
 LEAD = "lead = pw-lead, lead\n"
@@ -273,7 +273,7 @@ class OneSchedulerTest(TokenCase):
         staged = self.aurora(f"scheduler_stage_recovery local {backup['backupId']}", program="aurora_admin")
         self.assertIn("until they expire: leaked.", staged.stderr)
 
-    @extended
+    @older_release
     def test_release_0_6_takes_no_secret_for_the_role(self):
         self.prepare().start()
         s, token = self.c.scheduler, self.create("ci")

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from cluster import wait_until
 from releases import RELEASES, build_release
 from schedules import NOT_DUE
+from tiers import older_release
 from transfers import DEADLINE_S, TaskProxy, TransferCase
 
 JOB = {"role": "www-data", "environment": "prod", "name": "app"}
@@ -61,13 +62,14 @@ KINDS = {
 
 
 class Case(TransferCase):
+    release = RELEASES[-1]
     upgrades = False  # or else the last release takes over
     step = "stopping"  # in which a task is held meanwhile
     lines_before = 1  # of the journal, when the replacement begins
 
     def setUp(self):
         self.prepare(master_flags=["--agent-hostname=host%d", "--allocation-interval=100ms"])
-        builds = [build_release(RELEASES[-1]), self.c.build]
+        builds = [build_release(self.release), self.c.build]
         self.first, self.second = builds if self.upgrades else reversed(builds)
         self.dir = Path(self.c.dir)
         (self.dir / "journal").touch()
@@ -177,6 +179,18 @@ class Case(TransferCase):
         self.expect_exit(client, kind.status)
         self.check(kind.versions, kind.fewest, kind.hosts)
 
+    def rebalance(self, status, hosts):
+        """Returns the client's output."""
+        self.deploy({"instances": 4}, moves=True)
+        self.hold(f"{self.step} * *")
+        client = self.begin("job rebalance @app")
+        self.change_release_when_held()
+        output = self.expect_exit(client, status)
+        moved = [line.split()[1] for line in self.journal() if line.startswith("stopping")]
+        self.assertEqual(len(moved), hosts.count("host2"))
+        self.check(["11" if n in moved else "1" for n in "0123"], 3, hosts)
+        return output
+
     def deploy_with_data(self):
         self.deploy(DATA, moves=True)
         self.content = os.urandom(3 << 20)
@@ -221,6 +235,9 @@ class EveryKind:
         self.expect_exit(client, 0)
         self.check(["12", "12", "12"], 2, ["host1", "host2", "host3"])
 
+    def test_rebalance(self):
+        self.rebalance(0, ["host1", "host1", "host2", "host2"])
+
     def test_move(self):
         """A change of leader ends a move, unless the instance has its new volume."""
         self.deploy_with_data()
@@ -238,18 +255,6 @@ for name, row in KINDS.items():
     setattr(EveryKind, f"test_{name}", lambda self, kind=row: self.replace(kind))
 
 
-class Rebalance:
-    def test_rebalance(self):
-        """Of the two moves, 0.6.0 completes the first and makes no other."""
-        self.deploy({"instances": 4}, moves=True)
-        self.hold(f"{self.step} * *")
-        client = self.begin("job rebalance @app")
-        self.change_release_when_held()
-        self.assertIn("moves no further instance", self.expect_exit(client, 10))
-        moved = next(line.split()[1] for line in self.journal() if line.startswith("stopping"))
-        self.check(["11" if n == moved else "1" for n in "0123"], 3, ["host1", "host1", "host1", "host2"])
-
-
 class UpgradeWhileStopping(EveryKind, Case):
     upgrades = True
 
@@ -258,11 +263,24 @@ class UpgradeWhileStarting(EveryKind, Case):
     upgrades, step = True, "starting"
 
 
-class ReturnWhileStopping(EveryKind, Rebalance, Case):
+class ReturnWhileStopping(EveryKind, Case):
     pass
 
 
-class ReturnWhileStarting(EveryKind, Rebalance, Case):
+class ReturnWhileStarting(EveryKind, Case):
+    step = "starting"
+
+
+@older_release
+class ReturnTo06WhileStopping(Case):
+    release = "4f9a4cfc"
+
+    def test_rebalance(self):
+        """Of the two moves, 0.6.0 completes the first and makes no other."""
+        self.assertIn("moves no further instance", self.rebalance(10, ["host1", "host1", "host1", "host2"]))
+
+
+class ReturnTo06WhileStarting(ReturnTo06WhileStopping):
     step = "starting"
 
 

@@ -16,7 +16,6 @@ from tiers import extended
 from transfers import archive, tree
 from volume_program import BUILD, VolumeProgram
 
-RELEASE_0_6 = "4f9a4cfc"
 PROGRAM = VolumeProgram()
 
 
@@ -164,7 +163,7 @@ class ArchivesTest(ArchiveCase):
 
     @extended
     def test_a_move_from_and_to_the_last_release(self):
-        older = VolumeProgram(releases.build_release(RELEASE_0_6))
+        older = VolumeProgram(releases.build_release(releases.RELEASES[-1]))
         test_volume_transfers.fill(self.source)
         shell("setfacl -m g:64997:rwx . sub", self.source)
         for sender, receiver in ((PROGRAM, older), (older, PROGRAM)):

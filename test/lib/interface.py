@@ -128,8 +128,12 @@ def observe_options(c, *command):
 
 def observe_help(c):
     facts = observe_options(c, "mesos-local")
-    if os.path.exists(f"{c.build}/aurora-output"):
-        facts |= observe_options(c, "aurora-output")
+    for program in ("aurora-output", "aurora-edge"):
+        if os.path.exists(f"{c.build}/{program}"):
+            facts |= observe_options(c, program)
+    if os.path.exists(f"{c.build}/aurora-setup"):
+        for name in re.findall(r"^    ([a-z][\w-]*)", help_of(c, "aurora-setup"), re.M):
+            facts |= {f"subcommand aurora-setup {name}"} | observe_options(c, "aurora-setup", name)
     for name, default in re.findall(r"^  (-\w+)=(\S*)", help_of(c, "aurora-scheduler"), re.M):
         facts |= {f"flag {name}"} | ({f"default {name}={default}"} if default else set())
     for names in re.findall(r"aurora-scheduler log ([\w-]+(?: \| [\w-]+)*)", help_of(c, "aurora-scheduler", "log")):

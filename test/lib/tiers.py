@@ -158,6 +158,7 @@ TABLE = {
     # Compatibility with Aurora and earlier releases.
     "test_parity": [CI, "FlagsTest.test_all_are_accepted", "RunningTest.test_the_endpoints"],
     "test_releases": [CI],
+    "test_stored_servers": [CI],
     "test_upgrade_replacements": [CI, "UpgradeWhileStopping.test_rollback",
                                   "ReturnWhileStopping.test_drain_with_surge"],
     # mesos-local and the trial.
