@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).with_name("lib")))
 from session_copies import discarded_session_copies
-from tiers import MESOS, ON_CGROUPS_V2, ON_MESOS, WITH_GUEST, first_tier
+from tiers import MESOS, ON_CGROUPS_V2, ON_MESOS, WITH_GUEST, file_tier
 
 # The words for make.
 MESOS_PARTS = [*(f"test-mesos ONLY={module}" for module in ON_MESOS + WITH_GUEST),
@@ -64,7 +64,7 @@ def selection(target: str, case: str) -> str:
     """The value of ONLY that repeats a case."""
     module = case.split(".")[0]
     # test-previous selects only modules. The cases of the tier "mesos" build on each other.
-    if target == "test-previous" or first_tier(module) == MESOS:
+    if target == "test-previous" or file_tier(Path(__file__).with_name("e2e") / f"{module}.py") == MESOS:
         return module
     return case
 

@@ -10,7 +10,7 @@ Unit tests are cmocka programs (build/.../test/<module>_<what>). Simulations are
 unittest modules test/e2e/test_*.py, which find the build in $BUILD. Unit tests and simulations run on each build. End-to-end tests run
 on the first one; those of SANITIZED_E2E run on the others, too.
 
-test/lib/tiers.py says which test is in which tier. On the other builds, a unit test is one tier later, and everything else is in
+test/lib/tiers.py describes the tiers. On the other builds, a unit test is one tier later, and everything else is in
 the tier "full". Each tier has its own seeds of a simulation.
 
 Programs run side by side, each in its own namespaces (test/lib/isolation.py), the longest and the unit tests first.
@@ -35,7 +35,7 @@ import time
 LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib")
 sys.path.insert(0, LIB)
 from isolation import can_isolate, isolated
-from tiers import CI, FULL, NO_CASE, OLDER, QUICK, TIERS, first_tier
+from tiers import CI, FULL, NO_CASE, QUICK, TIERS, file_tier, possible_tiers
 
 KINDS = ["unit", "e2e", "sim"]
 TIER_GROUPS = {"all": [QUICK, CI, FULL], "extended": [CI, FULL]}
@@ -186,21 +186,21 @@ def report(r):
     sys.stdout.flush()
 
 
-def e2e_tiers(module, build, is_first, tiers):
+def e2e_tiers(path, build, is_first, tiers):
     """Those of the tiers in which the module may have cases on this build."""
+    module = os.path.basename(path)[:-3]
     if module in COUNTING_E2E:
         if os.path.basename(os.path.abspath(build)) != "asan":
             return []
     elif not is_first:
         return TIER_GROUPS["all"] if module in SANITIZED_E2E and FULL in tiers else []
 
-    # Only the module itself knows which of its cases are marked for a later tier.
-    first = first_tier(module)
-    return [tier for tier in tiers if tier == first or (tier in (FULL, OLDER) and TIERS.index(tier) > TIERS.index(first))]
+    possible = possible_tiers(path)
+    return [tier for tier in tiers if tier in possible]
 
 
-def unit_tier(name, is_first):
-    tier = first_tier(name)
+def unit_tier(path, is_first):
+    tier = file_tier(path)
     if is_first:
         return tier
     return CI if tier == QUICK else FULL
@@ -233,7 +233,7 @@ def find_jobs(builds, only, match, seeds, tier):
         for path in sorted(glob.glob("test/e2e/test_*.py")):
             name = os.path.basename(path)[:-3]
             own_cases = [] if is_wanted(name) else [case for module, case in cases if module == name]
-            if (is_wanted(name) or own_cases) and (own_tiers := e2e_tiers(name, build, i == 0, tiers)):
+            if (is_wanted(name) or own_cases) and (own_tiers := e2e_tiers(path, build, i == 0, tiers)):
                 e2e.append(Job(label(name, build), ["/usr/bin/python3", f"{LIB}/tiers.py", path, *own_cases, "-v"],
                                dict(env, PYTHONPATH=LIB, PYTHONDONTWRITEBYTECODE="1", TEST_TIER=",".join(own_tiers)),
                                count_unittest))
@@ -244,7 +244,7 @@ def find_jobs(builds, only, match, seeds, tier):
                                 dict(env, SEEDS=seeds or str(len(own)), FIRST=str(own.start)), count_cmocka))
         for path in sorted(glob.glob("test/unit/*/*.c")):
             name = path[len("test/unit/"):-2].replace("/", "_")
-            if is_wanted(name) and unit_tier(name, i == 0) in tiers:
+            if is_wanted(name) and unit_tier(path, i == 0) in tiers:
                 units.append(Job(label(name, build), [os.path.join(build, "test", name)], env, count_cmocka))
     groups = {"unit": units, "e2e": e2e, "sim": sims}
     return [j for kind, group in groups.items() if kind in only for j in group]

@@ -9,8 +9,10 @@ from kazoo.client import KazooClient
 from lab import DEADLINE_S, Lab
 from releases import build_release
 from test_membership import BUILD, RELEASE_0_2, SHORT_SESSIONS, InLab, has_logged, replica, stop, until
-from tiers import extended, older_release
+from tiers import extended, older_release, quick
 from turnover import outlive_new_group
+
+TIER = "full"
 
 
 class AdmissionTest(InLab):
@@ -51,6 +53,7 @@ class CopyTest(AdmissionTest):
         lab.retire(original)
         self.assert_whole()
 
+    @quick
     def test_a_paused_original_stops(self):
         leader, first, second = self.start()
         self.ids = {s: replica(s, "replica") for s in self.lab.schedulers}

@@ -8,6 +8,9 @@ import unittest
 
 from cluster import wait_until
 from machines import Machines, installed
+from tiers import in_ci
+
+TIER = "full"
 
 SETTINGS = "/etc/default/aurora-mesos"
 WORK_DIR = "/var/lib/aurora-mesos"
@@ -111,6 +114,7 @@ class UpkeepTest(unittest.TestCase):
         self.m.run(docker)
         wait_until(lambda: "No such file" in self.output(f"cat {NOTICE}"), 60, what="the notice ends")
 
+    @in_ci
     def test_images_go_only_from_a_full_disk(self):
         def pruned(percent, settings=""):
             self.m.run(f"systemctl stop aurora-mesos-upkeep; head -c {percent}M /dev/zero >/mnt/images")

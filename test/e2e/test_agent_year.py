@@ -8,6 +8,8 @@ import test_first_cluster
 from cluster import wait_until
 from test_first_cluster import DEADLINE_S, SERVERS
 
+TIER = "mesos"
+
 MB = 1 << 20
 DEFAULT_DISK = 128 * MB
 LINKS = "/var/lib/aurora-mesos/output/www-data/prod"

@@ -14,6 +14,8 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from secured import DEADLINE_S, ROOT, job, succeed
 
+TIER = "ci"
+
 RULES = ROOT / "docs/monitoring/alerts.yml"
 ALERTS = re.findall(r"- alert: (\w+)", RULES.read_text())
 USED = tuple(set(re.findall(r"\b(?:aurora|process)_\w+", RULES.read_text())))

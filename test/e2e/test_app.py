@@ -9,6 +9,8 @@ from command_line import client_env, run_aurora
 from releases import build_release
 from tiers import extended, older_release
 
+TIER = "ci"
+
 FILE = """\
 application: www/{{env}}/store  # {{nothing}} is bound in a comment
 common: &app

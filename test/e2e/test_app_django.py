@@ -15,6 +15,8 @@ from command_line import client_env, run_aurora
 from edges import Edge, SteadyRequests
 from schedules import NOT_DUE
 
+TIER = "full"
+
 SOURCE = Path(__file__).resolve().parents[1] / "data/django"  # adds a queue to the example
 EXAMPLE = Path(__file__).resolve().parents[2] / "docs/examples/django"
 APP, KEY = "www-data/prod/store", {"role": "www-data", "environment": "prod", "name": "store"}

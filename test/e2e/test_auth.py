@@ -13,6 +13,9 @@ from schedules import NOT_DUE
 from thrift.protocol.TBinaryProtocol import TBinaryProtocol
 from thrift.transport.TSocket import TSocket
 from thrift.transport.TTransport import TFramedTransport
+from tiers import in_ci
+
+TIER = "full"
 
 INI = """[users]
 root = secret, admin
@@ -85,6 +88,7 @@ class AuthTest(unittest.TestCase):
         versions = self.call("getJobHistory", None, job=key)["result"]["jobHistoryResult"]["versions"]
         self.assertEqual(["bob"] * 2, [v["user"] for v in versions])
 
+    @in_ci
     def test_every_encoding_and_port(self):
         own = self.c.scheduler.http_port
         self.addCleanup(setattr, self.c.scheduler, "http_port", own)

@@ -14,8 +14,10 @@ import unittest
 
 from cluster import Cluster, wait_until
 from stored import api, assert_restored, by_id, encode, java_snapshot, read_backup, service
-from tiers import extended
+from tiers import extended, in_ci
 import thrift_api
+
+TIER = "full"
 
 KEY = {"role": "www", "environment": "prod", "name": "hello"}
 NAME = re.compile(r"scheduler-backup-\d{4}-\d\d-\d\d-\d\d-\d\d")
@@ -78,6 +80,7 @@ class BackupTest(unittest.TestCase):
 
 
 class WrittenTest(BackupTest):
+    @in_ci
     def test_a_backup_is_what_there_is(self):
         c = self.cluster(agents=3)
         for name in ("hello", "other"):
@@ -161,6 +164,7 @@ class WrittenTest(BackupTest):
 
 
 class RestoredTest(BackupTest):
+    @in_ci
     def test_a_backup_of_aurora(self):
         c = self.cluster()
         self.assert_ok(c.rpc("createJob", description=description()))

@@ -22,7 +22,9 @@ from replicas import write, written
 from schedules import NOT_DUE
 from secured import job, login, require_logins
 from stored import api, encode, java_snapshot, read_backup, service
-from tiers import extended, older_release
+from tiers import extended, in_ci, older_release
+
+TIER = "full"
 
 DEADLINE_S = 60
 PART_BYTES = 1 << 20  # LIMIT_BACKUP_PART_BYTES
@@ -291,6 +293,7 @@ class DownloadTest(TrustTest):
         self.assertIn("lacks permission", run_aurora("scheduler_backup_now", status=1, **as_cron).stderr)
 
 
+@in_ci
 class RestoreTest(TrustTest):
     def differences(self):
         plan = json.loads(self.admin("scheduler_commit_recovery", "--dry-run", "--json").stdout)

@@ -10,6 +10,9 @@ import unittest
 
 from cluster import wait_until
 from machines import Machines, installed
+from tiers import in_ci
+
+TIER = "full"
 
 BUNDLES = "/etc/aurora-bundles"
 PROGRAM = '#!/bin/sh\necho --jwt_secret_key= http_executor_domain_sockets "$@"'
@@ -54,6 +57,7 @@ class BundlesTest(unittest.TestCase):
         rules = self.sh("iptables -t mangle -S AURORA-ZOOKEEPER")
         return re.findall(r"ZOOKEEPER (?:-d (\S+)/32 )?-p tcp -m tcp --dport 2181", rules)
 
+    @in_ci
     def test_a_further_scheduler_gets_the_login_and_the_ca(self):
         self.sh(f"cd {BUNDLES}; rm agent ca.pem; make-bundles . | cmp - ~/.netrc; cmp ca.pem /srv/strict/ca.pem")
         self.assertEqual(self.sh(f"stat -c %a {BUNDLES}/*").split(), ["644", "600", "600"])

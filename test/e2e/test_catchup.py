@@ -7,7 +7,9 @@ import uuid
 
 from checker import Job, World
 from cluster import Cluster, wait_until
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 MISSED = 2000  # positions of the log
 
@@ -54,6 +56,7 @@ class CatchUpTest(unittest.TestCase):
             away.start(active=False)
             away.wait_follows(leader)
 
+    @in_ci
     def test_away_during_a_truncation(self):
         with Cluster(schedulers=3, simulate=True, session_ms=10000, flags=["-dlog_snapshot_interval=1secs"]) as c:
             leader, away = c.scheduler, c.followers()[0]

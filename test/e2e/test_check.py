@@ -17,8 +17,10 @@ from cluster import Cluster, wait_until
 from private_network import enter_private_network
 from secured import login, manual_block, require_logins, write
 from task_client import DEADLINE_S
-from tiers import extended
+from tiers import extended, in_ci
 from tree import ROOT
+
+TIER = "full"
 
 AGENT_IP = "10.76.0.1"
 FLAGS = ("-allowed_container_types=MESOS,DOCKER", "-allow_container_volumes=true", "-mesos_role=aurora",
@@ -166,6 +168,7 @@ class Check(OnRecordings):
         for agent in self.surveyed(gone, Agent("v2", "--agent_subsystems", containerizers="mesos"))["agents"]:
             self.assertNotIn("ok", agent["features"].values(), agent["host"])
 
+    @in_ci
     def test_each_required_flag_is_named(self):
         for cgroups in ("v1", "v2"):
             self.play(Agent(cgroups), *(Agent(cgroups, removal) for removal, _, _ in REQUIRED[cgroups]))

@@ -16,7 +16,9 @@ from container_agents import HAS_CGROUPS_V2, container_agents
 from engines import BUSYBOX, Engine
 from real_mesos import has_container_exec
 from task_client import new_cluster
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 CGROUPS = "v2" if HAS_CGROUPS_V2 else "v1"
@@ -84,6 +86,7 @@ class Probes(OnCluster):
         self.assertEqual(report["agents"][0]["features"]["image"], "failed")
         self.assertEqual(self.leftovers(), [])
 
+    @in_ci
     def test_a_rejected_job_is_not_the_fault_of_the_agent(self):
         report = self.probe("--environment=nowhere", status=1)
         self.assert_finding(report, "WARNING", "tasks: not probed, because the scheduler rejected its job")

@@ -10,6 +10,8 @@ from command_line import client_env, run_aurora
 from releases import RELEASES
 from tree import ROOT
 
+TIER = "ci"
+
 # Aurora's options that commands accept without listing them, so that no release has recorded them.
 HIDDEN = ("--config", "--force", "--healthcheck-interval-seconds", "--quiet", "--skip-hooks", "--strict",
           "--write-json")
@@ -40,7 +42,8 @@ def recorded_options(commit: str) -> dict[str, set[str]]:
     """By command. The other programs accept no abbreviations, and --help has none."""
     options: dict[str, set[str]] = {}
     text = Path(ROOT, f"test/data/releases/{commit}.txt").read_text()
-    for command, option in re.findall(r"^option ((?:aurora|aurora_admin|aurora-output)(?: .*)?) (--(?!help$).*)", text, re.M):
+    pattern = r"^option ((?:aurora|aurora_admin|aurora-output)(?: .*)?) (--(?!help$).*)"
+    for command, option in re.findall(pattern, text, re.M):
         options.setdefault(command, set()).add(option)
     return options
 

@@ -7,6 +7,9 @@ import unittest
 from checker import Job, World
 from client_replay import recorded_tests
 from cluster import Cluster, wait_until
+from tiers import in_ci
+
+TIER = "full"
 
 
 class AdminTest(unittest.TestCase):
@@ -17,6 +20,7 @@ recorded_tests(AdminTest, ["20-admin-help", "21-admin-query-config", "22-admin-s
                            "24-admin-backup-recovery-prune", "25-admin-drain-slow", "26-admin-drain-in-vain"])
 
 
+@in_ci
 class NewTest(unittest.TestCase):
     """Without clusters.json, so that commands need no cluster."""
 

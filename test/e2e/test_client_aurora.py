@@ -3,6 +3,9 @@ import unittest
 
 import client_replay
 from client_replay import recorded_tests
+from tiers import quick
+
+TIER = "full"
 
 OTHER_TESTS = "20"  # recordings of aurora_admin begin here
 
@@ -16,6 +19,7 @@ class AuroraTest(unittest.TestCase):
         self.assertEqual(unknown, [], "no row of docs/differences.md contains their last column")
 
 
+@quick
 class FirstRecordingTest(unittest.TestCase):
     """For `make test`: a class replays all its recordings at once."""
 

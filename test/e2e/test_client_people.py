@@ -15,6 +15,8 @@ from secured import require_logins
 from tiers import extended
 from trial import Trial
 
+TIER = "ci"
+
 SMALL = {"cpus": 0.01, "ram": 32, "disk": 8}
 SERVICE = SMALL | {"command": "exec sleep 999", "update": {"watch": "0s"}}
 CRON = SMALL | {"command": "true", "cron": NOT_DUE}

@@ -13,6 +13,9 @@ from certs import Authority, openssl
 from cluster import Cluster, free_port, wait_until
 from schedules import NOT_DUE
 from secured import DEADLINE_S, aurora, job, login, recording_server, run_job, succeed, update_request, write
+from tiers import in_ci
+
+TIER = "full"
 
 CONTROLS = "\x1b]0;title\x07\x9b2J\x1b[8m\x08\x01\r\x7f§"
 ESCAPED = r"\u001b]0;title\u0007\u009b2J\u001b[8m\u0008\u0001"
@@ -92,6 +95,7 @@ class ClientSecurityTest(unittest.TestCase):
         self.assertIn("expired", done.stdout)
         self.assertNotIn("ca_file", done.stdout)
 
+    @in_ci
     def test_no_password_after_a_downgrade(self):
         password = login("root")["Authorization"]
         for hops, expected in (("https http", None), ("http https http", None), ("https http http", None),

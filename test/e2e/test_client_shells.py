@@ -7,6 +7,8 @@ import subprocess
 import tempfile
 import unittest
 
+TIER = "ci"
+
 CASES = {"aurora job resta": "aurora job restart ", "aurora job kill --bat": "aurora job kill --batch-size=",
          "aurora job create --wait-until=R": "aurora job create --wait-until=RUNNING ",
          "aurora_admin sla_h": "aurora_admin sla_host_drain ", "aurora job plan www/prod/a we": None}

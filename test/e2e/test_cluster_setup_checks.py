@@ -6,6 +6,8 @@ from debian_image import install_build
 from machines import Machines
 from test_docs import NO_MASTER
 
+TIER = "ci"
+
 INIT = "aurora-setup init --mesos --ip 10.0.0.1"
 FILES = "find /etc/aurora* /etc/default /etc/systemd/system -printf '%p %T@\\n'"
 # mesos-local stands in for the master, inside its unit.

@@ -13,6 +13,9 @@ from thrift.protocol.TBinaryProtocol import TBinaryProtocol
 from thrift.protocol.TJSONProtocol import TJSONProtocol
 from thrift.Thrift import TApplicationException, TType
 from thrift.transport.TTransport import TMemoryBuffer
+from tiers import in_ci
+
+TIER = "full"
 
 BUILD = os.environ.get("BUILD", "build/asan")
 ROUNDS = 10
@@ -194,6 +197,7 @@ class CodecInterop(unittest.TestCase):
             ours = self.tool.convert(source, "tbinary", "TaskConfig", encode(source, obj))
             self.assertEqual(decode("tbinary", api.TaskConfig, ours).container, api.Container(mesos=api.MesosContainer()))
 
+    @in_ci
     def test_calls_and_replies(self):
         maker = Maker(SEED)
         tested = 0

@@ -17,8 +17,10 @@ from releases import RELEASES, build_release
 from shell_commands import SERVER
 from test_containers import DEADLINE_S, ENGINE, IS_REAL, SHELL, archive
 from test_launch_table import HELPER, IDLE
-from tiers import extended, older_release
+from tiers import in_ci, older_release
 from tree import ROOT
+
+TIER = "full"
 
 setUpModule = test_containers.setUpModule
 
@@ -130,7 +132,7 @@ class Probing(test_launch_table.OnAgents):
                 self.assertEqual({fact: reports[way].get(fact) for fact in facts}, facts)
 
 
-@extended
+@in_ci
 class LastRelease(Probing):
     @classmethod
     def configure(cls):
@@ -157,6 +159,7 @@ class Choices(Probing):
         self.assertEqual(response["responseCode"], "OK", response)
         return " ".join(detail["message"] for detail in response["details"])
 
+    @in_ci
     def test_a_task_ends_with_the_program_of_setsid(self):
         program = "setsid sh -c 'sleep 0.3; echo done; exit 3'"
         wrapper = self.dir / "wrapper"

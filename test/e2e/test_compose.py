@@ -12,8 +12,11 @@ from container_agents import AGENT_IP, container_agents
 from engines import Engine
 from task_client import DEADLINE_S, TaskClientTest
 from test_containers import get
+from tiers import in_ci
 from tree import ROOT
 from trial import Trial
+
+TIER = "full"
 
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 GUIDE = Path(ROOT, "docs/compose.md").read_text(encoding="utf-8")
@@ -104,6 +107,7 @@ class Example(TaskClientTest):
         self.assertEqual(self.page("/"), "PostgreSQL: 1, Redis: 1\n")
         self.assertEqual(self.type(visit), "PostgreSQL: 2, Redis: 2\n")
 
+    @in_ci
     @unittest.skipIf(IS_REAL, "this cluster stores no secrets")
     def test_the_printed_command_sets_the_password(self):
         password = {"DB_PASSWORD": "open-sesame"}

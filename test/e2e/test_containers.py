@@ -24,7 +24,9 @@ from container_agents import HAS_CGROUPS_V2, container_agents, guide_blocks
 from engines import BUSYBOX, Engine
 from real_mesos import has_container_exec
 from secured import require_logins
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 ENGINE = Engine("docker" if IS_REAL else "podman")
@@ -293,6 +295,7 @@ class Containers(OnCluster):
             self.assertNotRegex(text, "open-barley|b3Blbi1iYXJsZXk")  # also in base64
         self.assertEqual([name for name, variables in root_processes_of_the_host() if b"PLAIN=two" in variables], [])
 
+    @in_ci
     def test_files(self):
         deep = "directory/" * 9 + "0123456789"
         files = {"run": {"text": f"#!/bin/sh\ncat {deep} plain; stat -c %a key; wc -c <large; wc -c <.aurora-files.tar",

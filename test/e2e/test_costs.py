@@ -12,6 +12,8 @@ from cluster import wait_until
 from schedules import NOT_DUE
 from stored import api, encode, storage
 
+TIER = "full"
+
 ITERATION_WORK = 20_000_000  # basic blocks; `make bench` has the CPU time of the same cases
 NOISE_WORK = 3_000_000  # timers and status updates that fall into a measurement
 # Validation has a lower limit for these fields than the one that is checked at entry (docs/reference/limits.md).

@@ -8,6 +8,9 @@ from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from crashing import CrashingTask
 from schedules import DISTANT_DAY, DISTANT_MONTH
+from tiers import in_ci
+
+TIER = "full"
 
 
 def service(release, instances=1, **update):
@@ -52,6 +55,7 @@ class DailyWorkTest(unittest.TestCase):
                          r"(?s)used afterwards: 0.1 CPU, 128 MB RAM.*would reject")
         self.aurora("job history KEY", status=6)
 
+    @in_ci
     def test_canary_and_revert(self):
         self.aurora("job run KEY", service(1, 3, batch=3))
         self.assertEqual(self.aurora("job run --json KEY", service(1, 3, batch=3))["action"], "NONE")
@@ -180,6 +184,7 @@ class DailyWorkTest(unittest.TestCase):
         said = self.aurora("update start --wait KEY", service(2, progress_deadline="5s") | {"cpus": 500}, 4)
         self.assertRegex(said, r"Waiting for the update. Instance 0 is pending.*\nPending: .*CPU")
 
+    @in_ci
     def test_cron(self):
         job = {"command": "exit 5", "cron": f"30 3 {DISTANT_DAY} 1,7 *"}
         self.assertIn('(got "Mars/Olympus")', self.aurora("job run KEY", job | {"time_zone": "Mars/Olympus"}, 10))

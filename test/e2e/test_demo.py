@@ -6,6 +6,8 @@ import unittest
 from cluster import die_with_parent
 from examples import one_at_a_time
 
+TIER = "full"
+
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
 

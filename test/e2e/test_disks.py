@@ -7,6 +7,9 @@ import unittest
 
 from checker import SEED, Roamer, World, check, check_one_writer
 from cluster import Cluster, wait_until
+from tiers import in_ci
+
+TIER = "full"
 
 CLIENTS = 3
 DISK = "256m"  # the state that exhausts a filled disk, with its reserve, must fit on the others
@@ -108,6 +111,7 @@ class DisksTest(unittest.TestCase):
         check(self, self.c, self.world)
         check_one_writer(self, self.world)
 
+    @in_ci
     def test_leader(self):
         self.fill(self.leader)
         self.ends(self.leader)

@@ -11,6 +11,9 @@ from cluster import Cluster, free_port, wait_until
 from dns_client import ask_quickly, dig, query_bytes, summary
 from private_network import enter_private_network
 from secured import require_logins, succeed
+from tiers import in_ci
+
+TIER = "full"
 
 DEADLINE_S = 60
 HOSTS = {"v4": "10.1.0.1", "also": "10.1.0.2", "v6": "2001:db8::1", "named": "both.example", "lost": "unknown.example"}
@@ -55,6 +58,7 @@ class Case(unittest.TestCase):
         return dig(self.port, *arguments, **options)
 
 
+@in_ci
 class Names(Case):
     @classmethod
     def setUpClass(cls):

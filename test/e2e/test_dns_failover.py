@@ -9,7 +9,9 @@ import unittest
 from cluster import Cluster, free_port, wait_until
 from dns_client import ask_quickly, query_bytes, summary
 from network import Network
-from tiers import extended
+from tiers import extended, quick
+
+TIER = "full"
 
 DEADLINE_S = 90
 FOUND, UNKNOWN = ("NOERROR", 2), ("SERVFAIL", 0)
@@ -59,6 +61,7 @@ class Group(unittest.TestCase):
         standby.spawn()
         self.assert_silent_until_current(standby, "third")
 
+    @quick
     def test_with_heartbeats(self):
         self.start()
         self.check_a_standby_that_falls_behind()

@@ -19,7 +19,10 @@ import unittest
 import strict_cluster
 from cluster import wait_until
 from machines import Machines, installed
+from tiers import quick
 from tree import ROOT
+
+TIER = "full"
 
 FIRST = "docs/reference/cluster-by-hand.md"
 WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
@@ -233,6 +236,7 @@ def pages():
     return ["README.md", *files("docs/*.md")]
 
 
+@quick
 class TextTest(unittest.TestCase):
     """What needs no cluster."""
 

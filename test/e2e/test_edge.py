@@ -19,6 +19,8 @@ from cluster import Process, free_port, wait_until
 from edges import HEALTH, Edge, SteadyRequests
 from tiers import extended
 
+TIER = "ci"
+
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):

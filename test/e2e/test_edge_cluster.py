@@ -12,6 +12,8 @@ from cluster import wait_until
 from edges import web_job
 from test_first_cluster import AGENT, DEADLINE_S, without_limits
 
+TIER = "mesos"
+
 WEB, HOST = "www-data/prod/shop", "shop.example.com"
 RELEASES, OUTAGE_S = 20, 600
 PEBBLE = {"listenAddress": ":14000", "managementListenAddress": ":15000", "httpPort": 80,

@@ -14,6 +14,8 @@ from cluster import Cluster, Process, free_port, wait_until
 from command_line import run_aurora
 from tiers import extended
 
+TIER = "ci"
+
 JOB, KEY = "www/prod/site", {"role": "www", "environment": "prod", "name": "site"}
 HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
 INSTANCES, DEADLINE_S = 2, 90

@@ -9,7 +9,9 @@ import unittest
 from cluster import Cluster, wait_until
 from events import Stream
 from network import Network, both
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 DEADLINE_S = 60
 STREAMS, TASKS = 1000, 50
@@ -51,6 +53,7 @@ class OneSchedulerTest(unittest.TestCase):
     def tearDownClass(cls):
         cls.c.close()
 
+    @in_ci
     def test_life_of_a_task(self):
         with Stream(self.port, "?kind=task&job=www/prod/life&job=www/prod/other") as s:
             self.assertEqual(next(s)[:1], ("hello",))

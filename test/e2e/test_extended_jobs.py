@@ -12,8 +12,10 @@ import random_jobs
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from releases import build_release
-from tiers import older_release
+from tiers import in_ci, older_release
 from tree import ROOT
+
+TIER = "full"
 
 SEED = int(os.environ.get("SEED", "1"))
 AGENT = "cpus:4;mem:4096;disk:4096;ports:[31000-31099]"
@@ -149,6 +151,7 @@ class Plans(Case):
         secret.write_text("one line\n")
         wait_until(lambda: self.running("batch") and "aurora.secret.KEY" in str(self.running()), 60)
 
+    @in_ci
     def test_sidecars_and_their_executor_count(self):
         self.start()
         job = JOB | {"tier": "preferred", "cpus": 1, "ram": 100, "instances": 2,

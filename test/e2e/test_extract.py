@@ -13,6 +13,8 @@ from pathlib import Path
 
 from tree import ROOT
 
+TIER = "ci"
+
 SCRIPT = "".join(Path(ROOT, f"core/launch/scripts/{name}.sh").read_text() for name in ("read_zip", "extract"))
 TOOLS = ("sh", "od", "tail", "head", "gzip", "tar", "tr", "mkdir", "cat", "rm", "ln", "chmod", "wc")
 FILE, PROGRAM, LINK, DIRECTORY = 0o100644, 0o100755, 0o120777, 0o40755

@@ -12,7 +12,9 @@ import unittest
 from cluster import Cluster, wait_until
 from command_line import run_aurora
 from lab import DEADLINE_S, ELECTION, Lab, service
-from tiers import extended
+from tiers import extended, quick
+
+TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 
@@ -69,6 +71,7 @@ class LeaderTest(InLab):
         self.assertIn((self.leader.ip, session), self.znodes("http_"))
         self.lab.progress()
 
+    @quick
     def test_killed(self):
         self.assert_replaced_within_its_session(self.leader.end)
 

@@ -17,7 +17,9 @@ import unittest
 from checker import SEED, Roamer, World, check, check_one_writer
 from cluster import Cluster, wait_until
 from network import Network, both
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 CLIENTS = 4
 SESSION_MS = 6000  # a busy machine must not end sessions
@@ -155,6 +157,7 @@ class Faulty(unittest.TestCase):
 
 
 class LeaderTest(Faulty):
+    @in_ci
     def test_leader_cut_off_from_all(self):
         me = self.leader.net_name
         self.net.cut(*(w for other in self.names(self.followers) + ["zk"] for w in both(me, other)))

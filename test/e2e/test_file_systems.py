@@ -14,6 +14,8 @@ from tiers import extended
 from transfers import DEADLINE_S, TransferCase, archive, service
 from volume_program import BUILD
 
+TIER = "ci"
+
 
 @unittest.skipUnless(os.path.exists("/dev/loop-control"), "it needs loop devices")
 class FileSystemCase(test_volume_archives.ArchiveCase):

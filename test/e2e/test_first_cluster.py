@@ -17,6 +17,8 @@ from engines import PROGRAM, root_file_system
 from guest_machine import add_guest
 from real_mesos import has_container_exec
 
+TIER = "mesos"
+
 FIRST = test_docs.FIRST
 AGENT, RESOLVER = "10.0.0.4", "10.77.0.1"
 DEADLINE_S = 360

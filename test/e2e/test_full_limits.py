@@ -17,7 +17,9 @@ from clock import Clock
 from cluster import Cluster, free_port, wait_until
 from secured import DEADLINE_S, job, succeed
 from test_client_limits import MANUAL, MB, amount
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 PROSE = " ".join(MANUAL.split())
 PROXY = "127.0.0.9"
@@ -285,6 +287,7 @@ class TimeoutTest(FrozenTest):
         self.assertLess(len(framed.read(left_of_frame)), left_of_frame)
 
 
+@in_ci
 class DescriptorShareTest(LimitsTest):
     def setUp(self):
         super().setUp()

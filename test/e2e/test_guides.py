@@ -14,7 +14,10 @@ from cluster import wait_until
 from engines import Engine
 from official_images import add_postgres, add_redis
 from schedules import NOT_DUE
+from tiers import in_ci
 from trial import Trial
+
+TIER = "full"
 
 DEADLINE_S = 180
 # These change nothing, so they are retried until they show what the page shows.
@@ -96,6 +99,7 @@ class GuidesTest(unittest.TestCase):
     def test_releases(self):
         self.follow("releases")
 
+    @in_ci
     def test_cron_and_quotas(self):
         self.follow("cron-and-quotas")
 

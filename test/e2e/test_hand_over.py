@@ -7,7 +7,9 @@ import unittest
 from checker import check
 from cluster import wait_until
 from test_ha import GroupTest
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 HAND_OVER_MS = 100
 LOST_MS = 10000  # less than -native_log_election_timeout
@@ -29,6 +31,7 @@ class HandOverTest(GroupTest):
         self.restart(old)
         return round((datetime.datetime.fromisoformat(leads + "+00:00").timestamp() - began) * 1000)
 
+    @in_ci
     def test_no_timeout_is_awaited(self):
         self.assertLess(self.hand_over(), LOST_MS)
 

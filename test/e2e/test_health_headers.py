@@ -9,6 +9,8 @@ from container_agents import give_helpers
 from test_containers import DEADLINE_S, IS_REAL, NGINX, SHELL
 from tiers import extended
 
+TIER = "ci"
+
 setUpModule = test_containers.setUpModule
 
 # Prints each request, and responds with the status in its path. A redirect leads to a path that fails.

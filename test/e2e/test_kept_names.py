@@ -14,6 +14,8 @@ from dns_client import ask_quickly, dig, query_bytes, summary
 from secured import succeed
 from tiers import extended
 
+TIER = "ci"
+
 DEADLINE_S = 60
 DB, WEB = "db.prod.www.aurora", "_http._tcp.web.prod.www.aurora"
 

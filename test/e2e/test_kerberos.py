@@ -14,6 +14,8 @@ from command_line import run_aurora
 from kdc import Realm
 from tiers import extended
 
+TIER = "ci"
+
 BAD = "Negotiate " + base64.b64encode(b"no ticket").decode()
 INI = """[users]
 sally = any, admin

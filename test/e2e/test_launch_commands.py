@@ -9,7 +9,9 @@ from cluster import wait_until
 from engines import PROGRAM
 from shell_commands import ENDING, STOPPED, Result, run_directly
 from test_containers import DEADLINE_S, ENDED, SHELL
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 setUpModule = test_containers.setUpModule
 COMMANDS = ENDING + STOPPED
@@ -97,6 +99,7 @@ class Commands(test_containers.OnCluster):
     def test_under_docker(self):
         self.compare("docker", PROGRAM, signals_all=False, docker={"image": SHELL})
 
+    @in_ci
     def test_docker_sends_the_stop_signal_of_the_image(self):
         names = ("INT", "QUIT", "USR1", "WINCH", "37")
         for name in names:

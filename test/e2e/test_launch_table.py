@@ -25,7 +25,9 @@ from container_agents import HAS_CGROUPS_V2
 from real_mesos import has_container_exec
 from registry import Registry
 from test_containers import DEADLINE_S, ENDED, ENGINE, IS_REAL, SECRET, SHELL, archive
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 setUpModule = test_containers.setUpModule
 
@@ -191,6 +193,7 @@ class Table(OnAgents):
             self.c.rpc("killTasks", job={"role": "www-data", "environment": "prod", "name": name})
         print(f"\ntotal {row}:", ", ".join(f"{column} {result}" for column, result in results.items()), flush=True)
 
+    @in_ci
     def test_command(self):
         self.check_row("command")
 

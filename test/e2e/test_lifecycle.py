@@ -11,6 +11,8 @@ from test_containers import DEADLINE_S, SHELL
 from test_launch_commands import image_with_stop_signal
 from tiers import extended
 
+TIER = "ci"
+
 setUpModule = test_containers.setUpModule
 GROUP = {"secrets": {"DB": "db"}, "files": {"a": {"text": ""}}}
 # It goes on for a second after a signal, so that a second one would show.

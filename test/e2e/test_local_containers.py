@@ -14,7 +14,9 @@ from cluster import wait_until
 from engines import BUSYBOX, NO_SHELL, Engine
 from peer import ports
 from test_local_groups import OWN_CGROUP, SHARED, Launches, limits, task
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 SECRET = "s3cr3t-" + os.urandom(8).hex()
 OFTEN = {"delay_seconds": 0.0, "interval_seconds": 0.3, "timeout_seconds": 60.0, "grace_period_seconds": 600.0}
@@ -315,6 +317,10 @@ class Cases:
 
 class Docker(Cases, Launches):
     ENGINE = "docker"
+
+    @in_ci
+    def test_commands_users_and_variables(self):
+        super().test_commands_users_and_variables()
 
     def test_a_task_is_killed_although_the_calls_that_signal_it_hang(self):
         self.begin_with_wrapper('case "$1 $2" in exec* | "container kill") exec sleep 1000 ;; esac')

@@ -13,8 +13,10 @@ from cluster import wait_until
 from local_server import CGROUPS, HAS_CGROUPS_V2, Server
 from releases import RELEASES, build_release
 from task_client import DEADLINE_S, TaskClientTest, processes_with, unique_sleep
-from tiers import extended
+from tiers import extended, in_ci
 from trial import Trial
+
+TIER = "full"
 
 SANDBOX = 'cd "$MESOS_SANDBOX"; '
 # Prints what a process can do and see.
@@ -88,6 +90,7 @@ class Commands(Case):
         self.assertLessEqual(offered["mem"] * 2**20, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") * 0.9)
         self.assertTrue(0.49 < offered["disk"] * 2**20 / (disk.f_blocks * disk.f_frsize) <= 0.9, offered)
 
+    @in_ci
     def test_no_control_over_the_server(self):
         with self.assertRaisesRegex(urllib.error.HTTPError, "404"):
             self.c.get_from_mesos("/control/faults")
@@ -95,6 +98,7 @@ class Commands(Case):
         self.assertIn("'daemon' is reserved", output)
         self.assertNotIn("ran as 1", output)
 
+    @in_ci
     def test_a_command_is_isolated(self):
         self.assert_isolated("alone")
 
@@ -138,6 +142,7 @@ class Commands(Case):
         self.assertEqual("Cannot fork" in output, HAS_CGROUPS_V2, output)
         self.assertEqual([path for path in CGROUPS.glob("*/task-*") if path.name in output], [])
 
+    @in_ci
     def test_tasks_return_with_their_data(self):
         task = self.deploy("db", "echo start >>data/log; exec sleep 999", job="www-data/pr-12/db", data={"size": 10})
         (log,) = wait_until(lambda: [p for p in self.c.work_dir.glob("volumes/1/roles/*/*/log") if p.read_text()])

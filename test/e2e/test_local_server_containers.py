@@ -11,7 +11,9 @@ from registry import Registry
 from task_client import DEADLINE_S, processes_with
 from test_local_containers import page
 from test_local_server import Case
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 ENGINE = Engine("docker")
 DOCKER = {"image": BUSYBOX}
@@ -24,6 +26,7 @@ def setUpModule():
 class Isolation(Case):
     OPTIONS = ("--max-processes=50", "--public-ports=7001-7002")
 
+    @in_ci
     def test_processes_are_limited(self):
         command = "for n in $(seq 60); do sleep 99 & done"
         self.assertIn("can't fork", self.batch("many", command, docker=DOCKER))

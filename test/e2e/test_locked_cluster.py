@@ -16,6 +16,8 @@ from cluster import wait_until
 from test_first_cluster import AGENT, DEADLINE_S, without_limits
 from tree import ROOT
 
+TIER = "mesos"
+
 SERVER = "10.0.0.1"
 ATTEMPTS = Path(ROOT, "test/data/access-attempts.sh").read_text()
 DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE=true"

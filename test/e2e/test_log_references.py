@@ -13,6 +13,8 @@ from command_line import run_aurora
 from releases import build_release
 from tiers import extended, older_release
 
+TIER = "ci"
+
 FLAG = "-dlog_config_references=true"
 RELEASE_0_6 = "4f9a4cfc"
 CONFIG_BYTES, INSTANCES = 40000, 10

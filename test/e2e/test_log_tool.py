@@ -12,9 +12,12 @@ import unittest
 
 from thrift.protocol.TJSONProtocol import TJSONProtocol
 from thrift.transport.TTransport import TMemoryBuffer
+from tiers import in_ci
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from cluster import Cluster, wait_until  # noqa: E402
+
+TIER = "full"
 
 SEED = int(os.environ.get("SEED", str(random.SystemRandom().randrange(1 << 32))))
 FLIPS = int(os.environ.get("LOG_FLIPS", "25"))
@@ -141,6 +144,7 @@ class LogTool(unittest.TestCase):
             self.assertGreaterEqual(summary["snapshots"], 1)
             self.assertGreaterEqual(summary["tasks"], 140 if folder == self.killed else 100)
 
+    @in_ci
     def test_read_shows_every_position(self):
         status, lines, _ = tool("read", f"-native_log_file_path={self.stopped}")
         self.assertEqual(status, OK)
@@ -297,6 +301,7 @@ class LogTool(unittest.TestCase):
         self.assertEqual((status, err), (OK, ""))
         return lines[0]["metadata"]
 
+    @in_ci
     def test_import_makes_a_log_of_a_backup(self):
         folder, again = (os.path.join(self.dir, n) for n in ("imported", "imported-again"))
         made = self.imported(folder, 1)

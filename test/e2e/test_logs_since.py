@@ -11,6 +11,8 @@ from task_client import DEADLINE_S, TaskClientTest
 from tiers import extended
 from trial import Trial
 
+TIER = "ci"
+
 NOW = "$(date -u +%FT%T.%NZ)"
 
 

@@ -15,6 +15,8 @@ from cluster import wait_until
 from examples import one_at_a_time
 from tree import ROOT
 
+TIER = "full"
+
 SOURCES = ["README.md", "docs/**/*.md", "docs/examples/*.json", "admin/ui/pages/*.jsx"]
 # It shows jobs that fail or wait on purpose. test_tutorial runs them on the same cluster, and checks each outcome.
 TUTORIAL = f"{ROOT}/docs/tutorial.md"

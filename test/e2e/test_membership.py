@@ -14,7 +14,9 @@ from kazoo.client import KazooClient
 from cluster import wait_until
 from lab import DEADLINE_S, Lab
 from releases import build_release
-from tiers import extended, older_release
+from tiers import extended, in_ci, older_release
+
+TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 RELEASE_0_2 = "679e382"
@@ -278,6 +280,7 @@ class ZooKeeperDataTest(InLab):
         self.write("last")
         lab.check()
 
+    @in_ci
     def test_emptied(self):
         self.check_voters_stay(restores=False)
 

@@ -15,6 +15,9 @@ import urllib.request
 
 from children import Child
 from peer import Peer, command_task, ports, ready_port
+from tiers import in_ci
+
+TIER = "full"
 
 PROGRAM = os.path.join(os.environ["BUILD"], "mesos-local")
 # Slow machines and sanitizers; nothing waits so long when all is well.
@@ -194,6 +197,7 @@ class Commands(Local):
         self.run_task(self.s, "kill -9 $$")
         self.assertEqual(self.end(), ("TASK_FAILED", "Command terminated with signal Killed"))
 
+    @in_ci
     def test_kill(self):
         self.run_task(self.s, "sleep 1000")
         self.s.kill("t")
@@ -540,6 +544,7 @@ class Network(Local):
         self.assertGreaterEqual(self.state()["totals"]["acknowledged"], 2 * tasks)
 
 
+@in_ci
 class CommandLine(unittest.TestCase):
     def run_it(self, *flags):
         return subprocess.run([PROGRAM, *flags], capture_output=True, text=True, timeout=SECONDS)

@@ -13,7 +13,10 @@ from pathlib import Path
 
 from cluster import wait_until
 from machines import Machines, installed
+from tiers import in_ci
 from tree import ROOT, make
+
+TIER = "full"
 
 START = f"{ROOT}/admin/packaging/mesos/start"
 JOINED = "MASTER=10.0.0.1:5050\nIP=10.0.0.4\n"
@@ -51,6 +54,7 @@ class FlagsTest(unittest.TestCase):
         self.assertNotIn("${", done.stdout)
         return done.stdout.splitlines()
 
+    @in_ci
     def test_an_agent_needs_only_the_master_and_its_address(self):
         self.install(APACHE)  # for the fork, the script would create links in this machine's root
         flags = self.flags("agent", "LIBPROCESS_SSL_ENABLED=true")

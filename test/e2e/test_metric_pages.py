@@ -11,6 +11,9 @@ from urllib.request import Request, urlopen
 
 import costs
 from cluster import wait_until
+from tiers import in_ci
+
+TIER = "full"
 
 ROLES = 10_000
 METRICS_PER_ROLE = 15
@@ -66,6 +69,7 @@ class MetricPagesTest(unittest.TestCase):
         families = [line.split(" ")[2] for line in lines if line.startswith("# TYPE")]
         self.assertEqual(len(families), len(set(families)))
 
+    @in_ci
     def test_http_1_0_gets_the_length(self):
         with self.send(b"GET /vars HTTP/1.0\r\n\r\n").makefile("rb") as f:
             head, _, body = f.read().partition(b"\r\n\r\n")

@@ -7,6 +7,8 @@ import unittest
 
 from cluster import Cluster, wait_until
 
+TIER = "ci"
+
 MONITORING = os.path.join(os.path.dirname(__file__), "../../docs/monitoring")
 JOB = {"role": "www-data", "environment": "prod", "name": "web"}
 # They appear with their first value.

@@ -5,8 +5,10 @@ import subprocess
 import tempfile
 import unittest
 
-from tiers import extended
+from tiers import extended, in_ci
 from tree import ROOT
+
+TIER = "full"
 
 MODELS = pathlib.Path(ROOT, "log/paxos/model")
 PROPERTY = {"log": "agreement", "lease": "one_holder", "restore": "latest_stays"}
@@ -87,6 +89,7 @@ class ModelTest(unittest.TestCase):
             with self.subTest(case):
                 self.assertIn("assertion violated unreached ", search(case, "-O0"))
 
+    @in_ci
     def test_each_switch_is_checked_and_documented(self):
         def switches(text, prefix):
             return set(re.findall(rf"\b{prefix}_[A-Z_]+", text))

@@ -15,8 +15,10 @@ from container_agents import AGENT_IP, container_agents
 from dns_client import dig
 from engines import BUSYBOX, PODMAN_SETTINGS, Engine, root_file_system
 from task_client import DEADLINE_S, TaskClientTest
-from tiers import extended
+from tiers import extended, in_ci
 from trial import Trial
+
+TIER = "full"
 
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 HOST_RESOLVER = "127.0.0.53"
@@ -166,6 +168,7 @@ class Docker(Case):
         self.assertEqual(["10.1.2.3 own", "done"], self.output("own-file")[-2:])
         self.assertIn(Path("/etc/passwd").read_text().splitlines()[0], self.output("own-volume"))
 
+    @in_ci
     def test_running_tasks_see_a_job_come_and_go(self):
         check = {"command": "busybox wget -qO- http://late:7001/", "every": "1s", "failures": 1000}
         self.submit("prod/checked", "exec sleep 999", health=check)

@@ -9,6 +9,9 @@ from browser import Browser
 from certs import Authority
 from cluster import Cluster, Process, free_port, wait_until
 from secured import DEADLINE_S, aurora, job, login, manual_block, require_logins, run_job, write
+from tiers import in_ci
+
+TIER = "full"
 
 ORIGIN = "https://dashboard.example"
 
@@ -77,6 +80,7 @@ class NginxTest(unittest.TestCase):
         wait_until(lambda: b"open-sesame" in read("owner"), DEADLINE_S)
         self.assertEqual([word in read("stranger") for word in (b"hidden", b"open-sesame")], [True, False])
 
+    @in_ci
     def test_client_through_a_follower(self):
         run_job(self.c, job("doomed"))
         done = aurora(self.c, "job killall www/prod/doomed", f"https://{self.follower}:{self.port}", "owner",

@@ -20,6 +20,8 @@ from secured import USERS, login, require_logins
 from tiers import extended
 from transfers import DEADLINE_S, FLAGS, TaskProxy, TransferCase, install_on_agents, service, tree
 
+TIER = "ci"
+
 ITEM = "volume/www-data/prod/db/0"
 
 

@@ -19,6 +19,9 @@ from secured import (
     usual_arguments,
     write,
 )
+from tiers import in_ci
+
+TIER = "full"
 
 TOOLS_PYTHON = f"{ROOT}/build/test-tools/bin/python"  # from `make deps-test`
 WEB = job("web", isService=True)
@@ -134,6 +137,7 @@ class OpenApiTest(unittest.TestCase):
         schemes = self.document["components"]["securitySchemes"]
         self.assertEqual({s["scheme"] for s in schemes.values()}, {"basic", "negotiate"})
 
+    @in_ci
     def test_every_page(self):
         pages = re.findall(r'^    \{ "(/api/v1[^"]*)"', (ROOT / "admin/api/http/endpoints.c").read_text(), re.M)
         self.assertEqual(set(self.document["paths"]), {*pages, *(f"/api/v1/{m['name']}" for m in self.methods)})

@@ -8,6 +8,8 @@ import unittest
 
 from cluster import Cluster
 
+TIER = "full"
+
 CLIENTS = 200
 SHOTS, ROUNDS = 10, 5
 QUICK_S = 0.5

@@ -11,8 +11,10 @@ import zipfile
 from pathlib import Path
 
 from cluster import Process, free_port
-from tiers import extended
+from tiers import extended, in_ci
 from tree import ROOT, make
+
+TIER = "full"
 
 # The form of start script that Aurora's documentation has always given.
 AURORA_SCRIPT = """#!/usr/bin/env bash
@@ -108,6 +110,7 @@ class PackageTest(unittest.TestCase):
         os.chmod(script, 0o755)
         self.assertEqual(self.serves(script, port)[0]["flag_cluster_name"], "us-east")
 
+    @in_ci
     def test_installed_files(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
         edited(f"{self.dir}/etc/default/aurora-scheduler", ("GLOG_v=0", "GLOG_v=1"), ("HTTP_PORT=8081", "HTTP_PORT=8082"),

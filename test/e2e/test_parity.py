@@ -11,6 +11,9 @@ from cluster import Cluster, wait_until
 from recordings import DATA, ROOT
 from schedules import NOT_DUE
 from test_statistics import expand
+from tiers import in_ci
+
+TIER = "full"
 
 REQUIRED = ["cluster_name", "native_log_file_path", "mesos_master_address"]
 SAMPLES = {"zk_endpoints": "h:1", "default_docker_parameters": "a=b", "global_container_mounts": "/a:/b:rw", "sla_non_prod_metrics": "MEDIANS"}
@@ -57,6 +60,7 @@ class FlagsTest(unittest.TestCase):
         self.assertEqual({name: default for name, default, about in ours if "(not in Aurora)" not in about},
                          {name: default for name, (default, _) in self.rows.items()})
 
+    @in_ci
     def test_all_are_accepted(self):
         words = [f"-{name}={default or SAMPLES.get(name, 1)}" for name, (default, effect) in self.rows.items()
                  if name not in REQUIRED and (default or effect != "refused")]
@@ -113,6 +117,7 @@ class RunningTest(unittest.TestCase):
         except (http.client.RemoteDisconnected, ConnectionResetError):
             return 0, ""
 
+    @in_ci
     def test_the_endpoints(self):
         """After the statistics, since it ends the scheduler."""
         task = self.c.tasks(role="www", jobName="hello")[0]["assignedTask"]["taskId"]

@@ -19,6 +19,9 @@ from secured import (
     usual_arguments,
     write,
 )
+from tiers import in_ci
+
+TIER = "full"
 
 SECRET = "open-sesame"
 PAGES = ["quitquitquit", "abortabortabort", "logconfig", "massfailure"]
@@ -73,6 +76,7 @@ class PermissionsTest(unittest.TestCase):
     def allowed_pages(self, user, password=None):
         return {page for page in PAGES if self.ask(user, f"/{page}?dryRun", {}, password)[0] == 400}
 
+    @in_ci
     def test_the_listed_permission_allows_only_its_method(self):
         listed = {m["name"]: m["permission"] for m in self.methods if m["service"] != "ReadOnlyScheduler"}
         for m in self.methods:

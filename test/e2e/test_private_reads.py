@@ -12,6 +12,9 @@ from cluster import Cluster, free_port, wait_until
 from schedules import NOT_DUE
 from secured import (DEADLINE_S, ROOT, USERS, aurora, job, login, require_logins, run_job, succeed, update_request,
                      usual_arguments, write)
+from tiers import in_ci
+
+TIER = "full"
 
 SECRET = "open-sesame"
 WEB = job("web", command=f"echo {SECRET}; exec sleep 1000", isService=True)
@@ -49,6 +52,7 @@ class PrivateReadsTest(unittest.TestCase):
         status, _, data = cls.c.scheduler.request("POST" if body else "GET", path, body, login(user) | headers)
         return status, data.decode("latin-1")
 
+    @in_ci
     def test_every_route(self):
         routes = re.findall(r'^    \{ "(/[^"]*)",\s+(?!POST)', (ROOT / "admin/api/http/endpoints.c").read_text(), re.M)
         rest = {"/structdump/task/": self.task, "/structdump/cron/": "www/prod/cron0"}
@@ -98,6 +102,7 @@ class PrivateReadsTest(unittest.TestCase):
             self.assertEqual(status, 400, target)
             self.assertIn("leads out of the sandbox", body)
 
+    @in_ci
     def test_every_method(self):
         usual = {"job": WEB["key"], "role": "www", "ownerRole": "www", "query": {"role": "www"}, "key": self.update,
                  "jobUpdateQuery": {"role": "www"}, "description": job("web"), "request": update_request(job("web"))}

@@ -8,6 +8,8 @@ from one_server import OUTSIDE, SERVER
 from production import ACME, ProductionTest, enable_docker
 from schedules import NOT_DUE
 
+TIER = "ci"
+
 
 class GuideTest(ProductionTest):
     # The waits are shorter than on the page, and the nightly backup cannot fall into the test.

@@ -9,6 +9,8 @@ from cluster import Cluster, Process, free_port, wait_until
 from secured import USERS, login, require_logins, write
 from tree import ROOT
 
+TIER = "ci"
+
 DEADLINE_S = 120
 EXPORTER = {"job": "www/prod/app", "instances": 2, "ports": ["metrics", "http"],
             "command": "echo answer 42 >metrics; exec python3 -m http.server --bind 127.0.0.1 $PORT_metrics"}

@@ -15,7 +15,9 @@ from kazoo.exceptions import NoAuthError
 
 from checker import SEED, Client, World, check
 from cluster import Cluster, Master, Scheduler, ZooKeeper, free_port, wait_until
-from tiers import extended
+from tiers import extended, quick
+
+TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 ENDS_S = 60
@@ -167,6 +169,7 @@ class QuorumTest(unittest.TestCase):
 
     # ---- contradictions ----
 
+    @quick
     def test_with_the_own_folder(self):
         g = self.group()
         g.started(0, quorum=1)

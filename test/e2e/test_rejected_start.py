@@ -9,7 +9,9 @@ import zlib
 from cluster import Cluster
 from releases import build_release
 from replicas import directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
-from tiers import extended, older_release
+from tiers import extended, older_release, quick
+
+TIER = "full"
 
 
 class RejectedStart(unittest.TestCase):
@@ -31,6 +33,7 @@ class RejectedStart(unittest.TestCase):
             self.assertIn(message, rejected_start(self.s))
             self.assertEqual(fingerprint(self.s), before)
 
+    @quick
     def test_corrupt_journal(self):
         self.crash()
         intact = self.journal.read_bytes()

@@ -18,6 +18,8 @@ from test_ha import FLAGS
 from tiers import older_release
 from tree import ROOT
 
+TIER = "ci"
+
 OTHERS = {"role": "ops", "environment": "prod"}  # jobs of which the clients know nothing
 
 

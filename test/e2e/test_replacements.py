@@ -6,6 +6,9 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from full_cluster import span
+from tiers import in_ci
+
+TIER = "full"
 
 KEY = "www/prod/web"
 DEADLINE_S = 180
@@ -45,6 +48,7 @@ class Replacements(unittest.TestCase):
         spans = [span(t, {"RUNNING"}) for t in self.c.tasks(jobName="web")]
         return min(sum(began + for_s <= at < ended for began, ended in spans) for _, at in spans if at <= time.time())
 
+    @in_ci
     def test_two_drains_share_one_budget(self):
         """hashicorp/nomad#25979"""
         self.start(3)

@@ -7,7 +7,9 @@ from cluster import Cluster, free_port, wait_until
 from kazoo.client import KazooClient
 from releases import build_release
 from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
-from tiers import extended, older_release
+from tiers import extended, in_ci, older_release
+
+TIER = "full"
 
 
 def start(*schedulers):
@@ -149,6 +151,7 @@ class OldImage(GroupTest):
         restore_image(b)
         return a, b, c
 
+    @in_ci
     def test_an_old_image_does_not_vote(self):
         a, b, c = self.forget_writes()
         before = fingerprint(b)

@@ -19,7 +19,9 @@ from command_line import run_aurora
 from releases import build_release
 from replicas import directory, fingerprint, log_tool, set_flags, write, written
 from resizing import DEADLINE_S, Group, Writer, name
-from tiers import extended, older_release
+from tiers import extended, older_release, quick
+
+TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 RELEASE_0_2_0 = "679e382"
@@ -262,6 +264,7 @@ class ResizeTest(GroupTest):
             voters = [s for s in voters if s is not old] + [new]
             g.wait_voters(voters)
 
+    @quick
     def test_a_single_scheduler_needs_a_group_to_grow(self):
         g = self.g
         single = Scheduler(BUILD, g.dir, f"127.0.0.1:{servers.master.port}", [], None, "0")

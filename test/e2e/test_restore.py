@@ -11,7 +11,9 @@ from releases import build_release
 from replicas import directory, fingerprint, log_tool, write, written
 from resizing import DEADLINE_S, Group
 from test_replicas import BUILD, GroupTest, servers
-from tiers import extended, older_release
+from tiers import extended, in_ci, older_release
+
+TIER = "full"
 
 RELEASE_0_4_0 = "2f11a93a"
 RELEASE_0_5_0 = "a42172af"
@@ -108,6 +110,7 @@ class RestoreTest(GroupTest):
         self.run_group(old[:1])
         self.assert_rejected(second, UNORDERED)
 
+    @in_ci
     def test_an_import_beside_an_initialized_directory(self):
         self.lose_group()
         self.erase_zookeeper()

@@ -12,6 +12,8 @@ from cluster import Cluster
 from crashing import CrashingTask
 from schedules import NOT_DUE
 
+TIER = "ci"
+
 EXAMPLE = """
 import os, signal, tempfile, unittest
 from cluster import Cluster, Master, free_port, wait_until

@@ -10,6 +10,8 @@ import test_docs
 import test_first_cluster
 from test_first_cluster import AGENT, without_limits
 
+TIER = "mesos"
+
 # Only this cgroup reaches ZooKeeper. An agent with controllers enters it by itself.
 ENTER_CGROUP = """mkdir -p /sys/fs/cgroup/mesos/agent
 install -Dm644 /dev/stdin /etc/systemd/system/aurora-mesos-agent.service.d/cgroup.conf <<'END'

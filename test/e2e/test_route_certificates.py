@@ -22,6 +22,8 @@ from private_network import enter_private_network
 from secured import USERS, login, require_logins
 from tiers import extended
 
+TIER = "ci"
+
 JOB = "www-data/prod/shop"
 SHOP, NEW, ELSEWHERE, UNKNOWN = (f"{name}.example.com" for name in ("shop", "new", "elsewhere", "unknown"))
 LONG = ".".join(["x" * 59] * 4) + ".example.com"

@@ -19,6 +19,8 @@ from secured import login, require_logins
 from tiers import extended
 from trial import Trial
 
+TIER = "ci"
+
 WEB, HOST = "www/prod/web", "shop.example.com"
 PLAIN = {"host": HOST, "certificate": "none"}
 

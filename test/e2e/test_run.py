@@ -9,6 +9,9 @@ import unittest
 
 from cluster import die_with_parent, wait_until
 from examples import one_at_a_time
+from tiers import in_ci
+
+TIER = "full"
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
@@ -62,6 +65,7 @@ class RunTest(unittest.TestCase):
                 p.wait()
             os.unlink(path)
 
+    @in_ci
     def test_twice(self):
         first = self.run_once()
         self.assertIn("/api/v1/createJob\n{\"responseCode\":\"OK\"", first)

@@ -4,6 +4,8 @@ import unittest
 
 from transfers import TransferCase
 
+TIER = "ci"
+
 
 class LikeTest(TransferCase):
     def test_storage_gpus_and_placement(self):

@@ -17,6 +17,8 @@ import tiers
 from cluster import free_port
 from releases import RELEASES, build_release
 
+TIER = "ci"
+
 PATH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "run.py")
 spec = importlib.util.spec_from_file_location("run", PATH)
 runner = importlib.util.module_from_spec(spec)
@@ -24,7 +26,7 @@ spec.loader.exec_module(runner)
 
 CMOCKA = "[==========] Running 2 test(s).\n[       OK ] one\n{}[==========] 2 test(s) run.\n"
 UNITTEST = "Ran {} tests in 0.1s\n\n{}\n"
-MODULE = ("import unittest\nfrom tiers import extended, older_release\n"
+MODULE = ("import unittest\nfrom tiers import extended, in_ci, older_release\n"
           "class A(unittest.TestCase):\n def test_a(self): pass\n @extended\n def test_a_long(self): pass\n"
           "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\n @older_release\n def test_old(self): pass\n"
           "if __name__ == '__main__': unittest.main()\n")
@@ -134,10 +136,10 @@ class RunnerTest(unittest.TestCase):
                     found.append((job.name, ""))
             return found
 
-        case, named = tiers.TABLE["test_catchup"][1].split(".")
-        listed = MODULE.replace("class A", f"class {case}").replace("test_a_long", named)
-        with tree({"e2e/test_new.py": MODULE, "e2e/test_catchup.py": listed, "e2e/test_alerts.py": MODULE,
-                   "e2e/test_rotation.py": MODULE, "sim/new.c": "", "unit/core/new.c": "", "unit/core/sched_random.c": ""}):
+        later = 'TIER = "full"\n' + MODULE.replace("@extended\n def", "@in_ci\n def")
+        with tree({"e2e/test_new.py": MODULE, "e2e/test_later.py": later, "e2e/test_ci.py": 'TIER = "ci"\n' + MODULE,
+                   "e2e/test_real.py": 'TIER = "mesos"\n' + re.sub(r" ?@\w+\n", "", MODULE), "sim/new.c": "",
+                   "unit/core/new.c": "", "unit/core/later.c": '/* TIER = "ci" */'}):
             parts, whole = [contents(tier) for tier in tiers.TIERS], contents("all,older,mesos")
         self.assertEqual(sorted(sum(parts, [])), sorted(whole))
         self.assertEqual(len(whole), 4 * 4 + 2 * 2 + 200)
@@ -146,7 +148,8 @@ class RunnerTest(unittest.TestCase):
             return [[test for program, test in part if program == name] for part in parts]
 
         self.assertEqual(by_tier("test_new [build]"), [["test_a"], [], ["test_a_long", "test_b"], ["test_old"], []])
-        self.assertEqual(by_tier("test_catchup [build]"), [[], [named], ["test_b", "test_a"], ["test_old"], []])
+        self.assertEqual(by_tier("test_later [build]"), [[], ["test_a_long"], ["test_a", "test_b"], ["test_old"], []])
+        self.assertEqual(by_tier("core_later [build]"), [[], [""], [], [], []])
         self.assertEqual([len(seeds) for seeds in by_tier("sim_new [build]")], [10, 40, 50, 0, 0])
         self.assertEqual(by_tier("core_new [build/asan]"), [[], [""], [], [], []])
 
@@ -163,19 +166,21 @@ class RunnerTest(unittest.TestCase):
             self.assertEqual(failures("test_a.B"), (["test_a.B"], "0 passed, 1 failed, 0 skipped"))
 
     def test_ci_has_a_case_of_each_module(self):
-        without = set()
-        for module in (path.stem for path in Path(PATH).with_name("e2e").glob("test_*.py")):
-            suites = unittest.TestLoader().loadTestsFromName(module)
-            cases = [(type(test), test.id().rpartition(".")[2]) for suite in suites for test in suite]
-            names = {name for case, method in cases for name in (case.__name__, f"{case.__name__}.{method}")}
-            self.assertLessEqual(set(tiers.TABLE.get(module, [])[1:]), names, f"{module} lacks a case that the table names")
-            if not {tiers.tier_of(module, *case) for case in cases} & {tiers.QUICK, tiers.CI}:
-                without.add(module)
-        self.assertEqual(without - set(tiers.WITH_GUEST), set(COVERED_BY), "name a case of each in test/lib/tiers.py")
+        without, on_mesos_only = set(), set()
+        for path in Path(PATH).with_name("e2e").glob("test_*.py"):
+            of_file, suites = tiers.file_tier(path), unittest.TestLoader().loadTestsFromName(path.stem)
+            found = {tiers.tier_of(of_file, type(test), test.id().rpartition(".")[2]) for suite in suites for test in suite}
+            self.assertLessEqual(found, tiers.possible_tiers(path), f"a case of {path.stem} would never run")
+            if tiers.MESOS in found:
+                on_mesos_only.add(path.stem)
+            elif not found & {tiers.QUICK, tiers.CI}:
+                without.add(path.stem)
+        self.assertLessEqual(on_mesos_only, set(tiers.WITH_GUEST), "add each to WITH_GUEST in test/lib/tiers.py")
+        self.assertEqual(without, set(COVERED_BY), "mark a case of each @in_ci")
         self.assertFalse(without & set(COVERED_BY.values()))
 
     def test_the_listed_programs_exist(self):
-        listed = {*tiers.TABLE, *tiers.ON_MESOS, *tiers.WITH_GUEST, *COVERED_BY.values()}
+        listed = {*tiers.ON_MESOS, *tiers.WITH_GUEST, *COVERED_BY.values()}
         listed |= runner.ALONE | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
         with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
             jobs = runner.find_jobs(["build/asan"], ["unit", "e2e"], "", None, ",".join(tiers.TIERS))

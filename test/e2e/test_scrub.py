@@ -7,7 +7,9 @@ import unittest
 
 from cluster import Cluster, wait_until
 from replicas import DEADLINE_S, directory, flip, log_tool, rejected_start, set_flags, write, written
-from tiers import extended
+from tiers import extended, quick
+
+TIER = "full"
 
 # Makes the page at $BAD_OFFSET of the inode $BAD_INODE unreadable: reads fail, and a mapping raises SIGBUS.
 BAD_SECTOR = """
@@ -158,6 +160,7 @@ class Single(unittest.TestCase):
         self.s = self.c.scheduler
         self.roles = write(self.s, "role", 5)
 
+    @quick
     def test_a_snapshot_replaces_a_corrupt_record(self):
         restart(self.s)
         self.c.leader()

@@ -9,6 +9,9 @@ import unittest
 from cluster import Cluster, free_port, wait_until
 from command_line import client_env, run_aurora
 from schedules import NOT_DUE
+from tiers import in_ci
+
+TIER = "full"
 
 VALUE = "correct-horse 'battery' $staple\né"
 DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
@@ -63,6 +66,7 @@ class SecretsTest(unittest.TestCase):
         (self.dir / "www-data/typo").write_text(VALUE)
         self.wait_value("web", VALUE)
 
+    @in_ci
     def test_missing_then_provided_then_replaced(self):
         s, key = self.c.scheduler, {"role": "www-data", "environment": "prod", "name": "web"}
         self.apply("web", secrets={"TOKEN": "db"}, health={"command": 'test -n "$TOKEN"', "delay": "0s"})

@@ -15,6 +15,9 @@ import unittest
 from certs import Authority, openssl
 from cluster import Cluster, free_port, wait_until
 from secured import DEADLINE_S, job, login, manual_block, recording_server, require_logins, run_job, succeed, write
+from tiers import in_ci
+
+TIER = "full"
 
 OWN_NAME = socket.getnameinfo(("127.0.0.1", 0), 0)[0]
 V1_2, V1_3 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
@@ -112,6 +115,7 @@ class SecuritySettingsTest(unittest.TestCase):
             variables = {"HOSTNAME_VALIDATION_SCHEME": scheme, "VERIFY_IPADD": by_ip}
             self.assertEqual({k for k in peers if self.sends_to_master(peers[k], "127.1", **variables)}, accepted)
 
+    @in_ci
     def test_causes_of_refusals(self):
         other = self.ca.issue("other", "DNS:other.test")
         self.assertFalse(self.sends_to_master(other, refusal='reason="hostname or IP address mismatch"'))

@@ -17,6 +17,8 @@ from tree import ROOT
 sys.path.insert(0, f"{ROOT}/admin")
 from setup import credentials, machine, settings  # noqa: E402
 
+TIER = "ci"
+
 OPTIONS = f"--email ops@example.com --acme-directory https://{OUTSIDE}:14000/dir --offsite ~ops/restic.env"
 FILES = "/etc/aurora* /etc/default /etc/systemd/system /var/lib/aurora/*.* ~ops"
 # Answers on a port that it was not given, by TCP and UDP, on all addresses.

@@ -14,6 +14,8 @@ from engines import PROGRAM, root_file_system
 from restored_shop import Shop, serve_repository
 from setup_cluster import AGENTS, SERVERS, SetupCluster, lend
 
+TIER = "mesos"
+
 PAGE = [command for where, block in test_docs.steps(test_docs.WITH_SETUP) if where for command in block]
 INIT, ADD_AGENTS, HELLO, ADD_SERVERS, LIST_REPLICAS, STOP, STATUS, START = (command.text for command in PAGE)
 SITE = "curl -sSfm 30 -H 'Host: site.test' http://{}/"

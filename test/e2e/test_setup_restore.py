@@ -16,6 +16,8 @@ sys.path.append(f"{ROOT}/admin")
 from setup import restore_copies, restore_plan, restore_settings
 from setup.machine import Failure
 
+TIER = "ci"
+
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
 RESTIC = "aurora-scheduler restic /srv/restic.env"
 NOTES = "www-data/production/notes"

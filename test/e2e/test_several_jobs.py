@@ -7,7 +7,9 @@ import unittest
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from schedules import NOT_DUE
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 
 def service(name, cpus=0.1, **fields):
@@ -40,6 +42,7 @@ class SeveralJobs(Case):
         self.c.rpc("setQuota", ownerRole="www",
                    quota={"resources": [{"numCpus": cpus}, {"ramMb": 1000}, {"diskMb": 1000}]})
 
+    @in_ci
     def test_each_job_begins_after_the_one_before(self):
         marker = f"{self.c.dir}/migrated"
         jobs = [{"job": "www/prod/migrate", "command": f"sleep 1; touch {marker}", "service": False},

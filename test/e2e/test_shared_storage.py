@@ -17,6 +17,8 @@ from test_containers import DEADLINE_S, IS_REAL, SHELL, archive
 from test_launch_table import IDLE, ROWS
 from tiers import extended, older_release
 
+TIER = "ci"
+
 setUpModule = test_launch_table.setUpModule
 
 RELEASE_0_5 = "a42172af"

@@ -17,6 +17,8 @@ from secured import require_logins
 from tiers import extended
 from transfers import DEADLINE_S, FLAGS, TransferCase, archive, install_on_agents, service, tree
 
+TIER = "ci"
+
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 IDLE = "exec sleep 9999"
 

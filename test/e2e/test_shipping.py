@@ -7,9 +7,11 @@ import unittest
 
 from cluster import Process, free_port, wait_until
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
-from tiers import extended
+from tiers import extended, in_ci
 from tree import ROOT
 from trimming import LINE, append, numbered, trim
+
+TIER = "full"
 
 PACKAGE = pathlib.Path(ROOT, "build/syslog-ng")
 
@@ -36,6 +38,7 @@ def defaults(example):
     return dict(re.findall(r'@define aurora_(\w+) "(.*)"', text))
 
 
+@in_ci
 class DefaultsTest(unittest.TestCase):
     """The values that the other tests replace."""
 
@@ -67,6 +70,7 @@ class ShippingTest(TaskClientTest):
         wait_until(lambda: stored().endswith(wanted[-LINE:]), DEADLINE_S, pause=0.2, what="the last line is stored")
         self.assertEqual(stored(), wanted)
 
+    @in_ci
     def test_labels(self):
         self.deploy("web", """echo '<3>"out"'; echo; echo err >&2; exec sleep 999""", instances=2,
                     sidecars={"side": {"command": "echo aside; exec sleep 999"}})

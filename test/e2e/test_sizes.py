@@ -5,7 +5,9 @@ import unittest
 
 from checker import Job, World
 from cluster import Cluster
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 KB = 1 << 10
 THERMOS = ["-thermos_executor_path=/dev/null"]  # its data may be larger than a command
@@ -67,6 +69,7 @@ class SizesTest(unittest.TestCase):
             self.assertEqual(sum(role["jobCount"] for role in summary), len(jobs))
             self.assertEqual(c.scheduler.var("task_store_PENDING"), 4000 * len(jobs))
 
+    @in_ci
     def test_a_kill_with_a_long_message(self):
         with Cluster(simulate=True, flags=THERMOS, agents=10) as c:
             job = World().description(Job("job", 100))

@@ -17,8 +17,10 @@ from command_line import run_aurora
 from dns_client import dig
 from private_network import enter_private_network
 from schedules import MIDDAY_FLAG
-from tiers import extended
+from tiers import extended, in_ci
 from tree import ROOT
+
+TIER = "full"
 
 DEADLINE_S = 240
 AGENTS = {f"agent{n}": f"10.1.0.{n}" for n in (1, 2, 3)}
@@ -225,6 +227,7 @@ class LargeJob(unittest.TestCase):
         time.sleep(45)  # HAProxy's default is to drop them after 30 seconds
         self.assertEqual(self.backends(), 20)
 
+    @in_ci
     def test_haproxy_follows_300_instances(self):
         self.start_20_instances()
         for instances in (30, 300, 299):

@@ -11,7 +11,9 @@ from cluster import wait_until
 from registry import AUTH, Registry
 from test_containers import DEADLINE_S, ENGINE, IS_REAL, SECRET, SHELL, root_processes_of_the_host
 from test_launch_table import IDLE, OnAgents
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 setUpModule = test_containers.setUpModule
 
@@ -81,6 +83,7 @@ class StockImages(OnAgents):
         self.assertFalse(trace.exists())
         self.assertEqual([name for name, variables in root_processes_of_the_host() if b"PLAIN=" in variables], [])
 
+    @in_ci
     def test_a_failing_check_ends_a_docker_task(self):
         check = {"command": "exit 1", "every": "1s", "grace": "0s", "failures": 0}
         self.apply("sick", docker={"image": SHELL}, command=IDLE, health=check, stop="0s")

@@ -18,7 +18,9 @@ from releases import build_release
 from schedules import NOT_DUE
 from secured import USERS, aurora, login, recording_server, require_logins
 from task_client import DEADLINE_S, TaskClientTest
-from tiers import older_release
+from tiers import in_ci, older_release
+
+TIER = "full"
 
 MARK = "correct-horse"
 VALUE = f"{MARK} 'battery' $staple\né".encode()
@@ -125,6 +127,7 @@ class OneSchedulerTest(SecretsTest):
         cls.c.scheduler.argv += [f"-secrets_dir={cls.files.parent}", f"-audit_log={cls.c.dir}/audit"]
         cls.c.start()
 
+    @in_ci
     def test_from_missing_to_deleted(self):
         job = f"{self.ROLE}/prod/db"
         self.use("db", until="PENDING", instances=3)

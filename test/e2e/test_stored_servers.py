@@ -12,6 +12,8 @@ from releases import RELEASES
 from restored_shop import serve_repository
 from stored_server import SERVER, archive_of, contents, served_certificate, visit
 
+TIER = "ci"
+
 WITH_SERVERS = RELEASES[RELEASES.index("0a334dae"):]
 
 

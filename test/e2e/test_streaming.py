@@ -12,6 +12,9 @@ import thrift_api
 from cluster import Cluster, free_port, wait_until
 from thrift.protocol import TBinaryProtocol
 from thrift.transport import TSocket, TTransport
+from tiers import in_ci
+
+TIER = "full"
 
 ttypes, service = thrift_api.generate()
 MB = 1 << 20
@@ -55,6 +58,7 @@ class StreamingTest(HttpTest):
         create(cls.cluster, "medium", 60, "é<" * 3000)
         create(cls.cluster, "large", 1500, "x" * 100000)
 
+    @in_ci
     def test_every_encoding_equals_its_small_pages(self):
         s = self.cluster.scheduler
         pages = [{"role": "medium", "offset": i, "limit": 5} for i in range(0, 60, 5)]

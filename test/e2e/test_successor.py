@@ -5,6 +5,9 @@ import unittest
 
 from cluster import wait_until
 from lab import DEADLINE_S, Lab
+from tiers import in_ci
+
+TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 
@@ -14,6 +17,7 @@ class SuccessorTest(unittest.TestCase):
         self.lab = self.enterContext(Lab(BUILD))
         self.leader = self.lab.start()
 
+    @in_ci
     def test_a_lagging_standby_gives_way(self):
         behind, current = self.lab.leave_behind(self.leader, writes=200)
         self.assertEqual(self.lab.line(), [self.leader, behind, current])

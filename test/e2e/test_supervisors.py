@@ -10,7 +10,9 @@ import urllib.request
 
 from cluster import Process, free_port, wait_until
 from machines import Machines, installed
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
@@ -119,6 +121,7 @@ set httpd unixsocket {self.dir}/socket
         wait_until(self.gone, 30, what="the scheduler has been stopped")
 
 
+@in_ci
 class SystemdTest(unittest.TestCase):
     """With its settings and restrictions as installed, on a machine of its own."""
 

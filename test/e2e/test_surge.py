@@ -11,6 +11,8 @@ from releases import build_release
 from test_maintenance import Coordinator
 from tiers import extended, older_release
 
+TIER = "ci"
+
 KEY = "www/prod/web"
 JOB = {"role": "www", "environment": "prod", "name": "web"}
 SERVER = "echo $VERSION > version; exec python3 -m http.server $PORT_http"

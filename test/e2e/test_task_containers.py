@@ -8,7 +8,9 @@ import unittest
 from cluster import free_port, wait_until
 from engines import BUSYBOX, Engine
 from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with, unique_sleep
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 FLAGS = ("-enable_task_exec", "-enable_mesos_fetcher", "-allowed_container_types=MESOS,DOCKER")
 IDENTITY = 'echo "$(id -u) $COLOUR $PASSWORD $(test -e /etc/debian_version && echo host || echo image)"'
@@ -59,6 +61,7 @@ class ContainersTest(TaskClientTest):
                            status=3)
         self.assertEqual(done.stdout.decode(), expected + "\n")
 
+    @in_ci
     def test_an_image(self):
         self.deploy("image", image=BUSYBOX, **FIELDS)
         self.check_exec("image", "33 a 'b' sword fish image")

@@ -17,6 +17,9 @@ import unittest
 from cluster import wait_until
 from secured import login, require_logins, write
 from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with, unique_sleep
+from tiers import in_ci
+
+TIER = "full"
 
 KEY = "www/prod/web/0"
 HEARTBEAT_S = 5
@@ -74,6 +77,7 @@ class CommandTest(ExecTest):
         done = self.exec("sh", "-c", 'echo "$COLOUR,$PASSWORD,$PORT_http,$AURORA_INSTANCE,${HOME:+home}"; cat own-file')
         self.assertEqual(done.stdout.decode(), f"a 'b',sword fish,{port},0,home\nmine\n")
 
+    @in_ci
     def test_arguments_are_literal(self):
         words = ["$HOME", "a b", "it's", "", "--help", "-t", "--", "*", "é\n\\n", "%host%"]
         self.assertEqual(self.exec("printf", "[%s]", *words).stdout.decode(), "".join(f"[{w}]" for w in words))
@@ -156,6 +160,7 @@ class CommandTest(ExecTest):
                     metadata={f"k{i}": "x" * 60000 for i in range(40)})
         self.assertEqual(self.exec("echo", "works").stdout, b"works\n")
 
+    @in_ci
     def test_a_terminal(self):
         master, slave = os.openpty()
         self.addCleanup(os.close, master)

@@ -11,6 +11,9 @@ import unittest
 from cluster import wait_until
 from secured import write
 from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with, unique_sleep
+from tiers import in_ci
+
+TIER = "full"
 
 
 class ToolsTest(TaskClientTest):
@@ -134,6 +137,7 @@ class ToolsTest(TaskClientTest):
 
     # ---- files ----
 
+    @in_ci
     def test_files_and_download(self):
         data = random.Random(2).randbytes(200_000)
         source = pathlib.Path(self.c.dir, "source")
@@ -301,6 +305,7 @@ class RunOnceTest(TaskClientTest):
         self.assertIn(b"No such user 'nouser'", self.aurora("run", "nouser/test", "id", status=4).stderr)
 
 
+@in_ci
 @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "only mesos-local simulates tasks")
 class ManyInstancesTest(TaskClientTest):
     def test_usage_comes_in_pages(self):

@@ -10,6 +10,8 @@ import unittest
 from checker import CLIENTS, Client, Job, World, check
 from cluster import Cluster
 
+TIER = "full"
+
 TASKS = 1500
 ROUNDS = 2  # each ends with a change of the leader
 ANSWERS = 3  # that each reader gets in a round, at least

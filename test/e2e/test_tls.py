@@ -12,7 +12,10 @@ import unittest
 from certs import Authority
 from checker import SEED, Client, World, check
 from cluster import Cluster, wait_until
+from tiers import in_ci
 from tree import ROOT
+
+TIER = "full"
 
 DEADLINE_S = 60
 # What Mesos accepts unless LIBPROCESS_SSL_CIPHERS says otherwise. All of them need an RSA key.
@@ -183,6 +186,7 @@ class MasterTest(unittest.TestCase):
             self.assertIn(re.search(r"\| `(.*)` \| The master cannot connect", page.read())[1], c.scheduler.log)
         self.assertIn("mismatch", c.master.log)
 
+    @in_ci
     def test_as_mesos_is_configured(self):
         """A server with the versions and ciphers of Mesos hears from the scheduler."""
         c = self.cluster()

@@ -9,7 +9,9 @@ from certs import Authority
 from checker import SEED, Roamer, World, check, check_one_writer
 from cluster import Cluster, wait_until
 from secured import DEADLINE_S, job, manual_block, run_job
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 # The check needs every task that a client has seen, and a slow disk must not cause a failover.
 FLAGS = ["-history_max_per_job_threshold=100000", "-native_log_write_timeout=60secs"]
@@ -116,6 +118,7 @@ class RolloutTest(unittest.TestCase):
     def test_master_first(self):
         self.roll_out(leader_first=False)
 
+    @in_ci
     def test_leader_first(self):
         self.roll_out(leader_first=True)
 

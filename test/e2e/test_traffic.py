@@ -12,6 +12,8 @@ from edges import WEB_SERVER, web_job
 from test_routes import HOST, PLAIN, WEB
 from tiers import extended
 
+TIER = "ci"
+
 KEY = {"role": "www", "environment": "prod", "name": "web"}
 LABELS = '{via="edge",role="www",environment="prod",job_name="web"}'
 ROLLED_BACK = 4

@@ -12,9 +12,11 @@ import test_names
 from container_agents import container_agents
 from engines import BUSYBOX, PROGRAM, Engine, enter_namespaces, root_file_system
 from task_client import processes_with
-from tiers import extended
+from tiers import extended, in_ci
 from transfers import DEADLINE_S, FLAGS, TransferCase, install_on_agents, service, tree
 from trial import Trial
+
+TIER = "full"
 
 GUIDE = "docs/copying-data.md"
 # Only the user 999 can enter its directory, as with a database.
@@ -23,6 +25,7 @@ PRIVATE = ("cd /srv/db; [ -e own ] || { mkdir -m 700 own; echo rows >own/table; 
 DATA = {"size": 50, "mount": "/srv/db"}
 
 
+@in_ci
 @unittest.skipIf(os.geteuid(), "it needs root")
 class GuideTest(TransferCase):
     def starts_are_written(self):

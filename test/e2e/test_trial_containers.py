@@ -13,7 +13,9 @@ from cluster import Process, wait_until
 from command_line import run_aurora
 from engines import BUSYBOX, NO_SHELL, Engine
 from test_local_containers import page
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = os.path.abspath(os.environ["BUILD"])
@@ -156,6 +158,7 @@ class Trial(unittest.TestCase):
             job = {"docker": {"image": BUSYBOX}, "volumes": [f"{self.home}/{volume}"]}
             self.assertIn(expected, self.batch(name, command="echo user $(id -u) $(cat /x)", **job))
 
+    @in_ci
     def test_root_stays_in_its_container(self):
         output = self.batch(
             "root",

@@ -8,7 +8,10 @@ from pathlib import Path
 from cluster import wait_until
 from engines import BUSYBOX, Engine
 from task_client import DEADLINE_S, TaskClientTest
+from tiers import in_ci
 from trial import Trial
+
+TIER = "full"
 
 ENGINE = Engine("podman")
 REFUSED = "warning: the trial will not start the tasks. "
@@ -125,6 +128,7 @@ class Stops(Case):
     def notes(self):
         return sorted(path.name for path in Path(self.c.dir, "notes").iterdir())
 
+    @in_ci
     def test_a_stop_and_the_next_start(self):
         self.c = Trial(env={"CONTAINERS_CONF": "/nowhere", "DOCKER_HOST": "unix:///nowhere"})
         self.addCleanup(self.c.close)

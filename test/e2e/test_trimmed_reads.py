@@ -20,6 +20,8 @@ from task_client import DEADLINE_S, TaskClientTest, new_cluster
 from tiers import extended, older_release
 from trimming import HEAD, LINE, append, mark, numbered, trim
 
+TIER = "ci"
+
 BEFORE_TRIMMING = "a42172af"  # 0.5.0
 HEAD_LINES = HEAD // LINE
 MANY = 240000  # lines: more than the buffers between the agent and a reader hold

@@ -13,6 +13,8 @@ from cluster import die_with_parent, wait_until
 from examples import one_at_a_time
 from tree import ROOT
 
+TIER = "ci"
+
 READS = r"aurora (job status|cron show|status)"
 
 

@@ -12,6 +12,9 @@ from browser import Browser, axe_source, violations
 from cluster import wait_until
 from scene import EVIL, LONG, Scene
 from schedules import NOT_DUE
+from tiers import in_ci
+
+TIER = "full"
 
 PICTURES = os.path.join(os.environ["BUILD"], "screenshots")
 DOCS = "docs/images"
@@ -92,6 +95,7 @@ class Pages(Case):
         browser.wait("of the CPU quota is requested")
         self.check("/scheduler/ads/prod", "click-log")
 
+    @in_ci
     def test_job(self):
         self.check(JOB, "allocation of 268435456 bytes failed", "ui-job")
 
@@ -155,6 +159,7 @@ class Pages(Case):
 class Strings(Case):
     """Names that users choose are text, however they look."""
 
+    @in_ci
     def test_html(self):
         scene.create("ads/devel/markup", 1, f"printf '%s %s' campaign '{EVIL}'; sleep 1000", metadata=[{"key": "note", "value": EVIL}],
                      taskLinks={"evil": "javascript:alert(3)"})
@@ -266,6 +271,7 @@ class UserActions(Case):
         self.confirm("Put it back")
         browser.wait("are reserved")
 
+    @in_ci
     def test_submit(self):
         """A new job, and then a change of it."""
         browser.open("/scheduler?view=submit", "Nothing has been changed yet")

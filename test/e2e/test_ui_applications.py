@@ -9,7 +9,9 @@ from command_line import client_env, run_aurora
 from kdc import Realm
 from scene import key
 from secured import DEADLINE_S, require_logins, succeed, write
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 FILE = """application: www/{{env}}/store
 jobs:
@@ -92,6 +94,7 @@ class Case(unittest.TestCase):
 
 
 class ApplicationTest(Case):
+    @in_ci
     def test_release_and_revert(self):
         self.release(1)
         figures = {"requests": 100, "errors": 5, "responseMs": 20}

@@ -8,7 +8,9 @@ from browser import Browser
 from cluster import Cluster, wait_until
 from scene import key
 from schedules import NOT_DUE
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 OLD, NEW = "exec sleep 998", "exec sleep 999"
 INTERNALS = r"UNSECURE|\d{4} ms|undefined|NaN|TypeError|\.cpp:|(?i:all 1 )|\b1 (instances|tasks)"
@@ -117,6 +119,7 @@ class CommandsTest(unittest.TestCase):
             self.act(way, path, "Start…")
             self.assertIn(name, self.c.scheduler.get("/cron").decode())
 
+    @in_ci
     def test_kill(self):
         for way, name in self.both_ways():
             self.act(way, self.service(name), "Kill")

@@ -9,7 +9,9 @@ import unittest
 from browser import Browser, axe_source, violations
 from cluster import Cluster, free_port, wait_until
 from scene import key
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 SLEEP = "exec sleep 999"
 QUICK = {"watch": "0s", "batch": 9}
@@ -275,6 +277,7 @@ class DailyTest(unittest.TestCase):
         self.look("down")
         self.b.open("/scheduler/www/devel", "1 of 1 job needs attention")
 
+    @in_ci
     def test_a_job_with_sidecars_files_and_data(self):
         path = self.serve(
             "app", instances=2,

@@ -6,8 +6,10 @@ import unittest
 from browser import Browser
 from certs import Authority
 from cluster import Cluster, free_port, wait_until
-from tiers import extended
+from tiers import extended, in_ci
 from scene import config, key
+
+TIER = "full"
 
 JOB = "ads/prod/hello"
 PAGE = f"/scheduler/{JOB}?config=1"
@@ -43,6 +45,7 @@ class FailOver(unittest.TestCase):
                    what="the page has moved to the new leader")
         self.browser.wait("Its instance runs")
 
+    @in_ci
     def test_scheduler_returns(self):
         self.lose_scheduler(lambda s: f"http://127.0.0.1:{s.http_port}")
         new = self.c.leader()

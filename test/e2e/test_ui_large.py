@@ -5,6 +5,8 @@ from browser import Browser
 from cluster import Cluster
 from scene import config, key
 
+TIER = "full"
+
 N = 10000
 MOST_ELEMENTS = 1500
 JOB = "ads/prod/huge"

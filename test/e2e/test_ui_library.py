@@ -3,6 +3,8 @@ import unittest
 
 from browser import Browser, library
 
+TIER = "ci"
+
 
 class Library(unittest.TestCase):
     @classmethod

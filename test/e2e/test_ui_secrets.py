@@ -10,6 +10,8 @@ import unittest
 from browser import Browser, axe_source, violations
 from cluster import Cluster, wait_until
 
+TIER = "ci"
+
 VALUE = "correct-horse é\nsecond line"
 PAGE = "/scheduler?view=secrets"
 

@@ -18,6 +18,8 @@ from secured import DEADLINE_S, succeed, write
 from transfers import FLAGS
 from tree import ROOT
 
+TIER = "full"
+
 HOST = "shop.example.com"
 FILE = """application: www/prod/store
 jobs:

@@ -9,6 +9,8 @@ from browser import Browser
 from cluster import Cluster, wait_until
 from schedules import NOT_DUE
 
+TIER = "full"
+
 ROLE = "www"
 SERVES, STARTS, STOPS = "sim:kill=0", "sim:running=3600000 kill=0", "sim:kill=3600000"
 CRASHES, FINISHES = "sim:lifetime=50 outcome=failed kill=0", "sim:lifetime=50 outcome=finished"

@@ -16,8 +16,10 @@ from typing import NamedTuple
 from cluster import wait_until
 from releases import RELEASES, build_release
 from schedules import NOT_DUE
-from tiers import older_release
+from tiers import in_ci, older_release
 from transfers import DEADLINE_S, TaskProxy, TransferCase
+
+TIER = "full"
 
 JOB = {"role": "www-data", "environment": "prod", "name": "app"}
 LIFE = ["starting", "up", "stopping", "gone"]
@@ -258,13 +260,19 @@ for name, row in KINDS.items():
 class UpgradeWhileStopping(EveryKind, Case):
     upgrades = True
 
+    @in_ci
+    def test_rollback(self):
+        super().test_rollback()
+
 
 class UpgradeWhileStarting(EveryKind, Case):
     upgrades, step = True, "starting"
 
 
 class ReturnWhileStopping(EveryKind, Case):
-    pass
+    @in_ci
+    def test_drain_with_surge(self):
+        super().test_drain_with_surge()
 
 
 class ReturnWhileStarting(EveryKind, Case):

@@ -16,6 +16,8 @@ from tiers import extended
 from transfers import archive, tree
 from volume_program import BUILD, VolumeProgram
 
+TIER = "ci"
+
 PROGRAM = VolumeProgram()
 
 

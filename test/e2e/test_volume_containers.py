@@ -6,6 +6,8 @@ import test_volumes
 from cluster import Cluster
 from engines import BUSYBOX, Engine
 
+TIER = "ci"
+
 
 class VolumeContainersTest(test_volumes.VolumeCase):
     def test_each_kind_of_launch_returns_to_the_same_volume(self):

@@ -13,7 +13,9 @@ from official_images import add_postgres
 from real_mesos import AGENT_IP
 from test_volume_growth import IS_REAL, filler
 from test_volumes import KEY
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parent
 IMAGE, PASSWORD = "localhost/postgres:test", "password"
@@ -117,6 +119,7 @@ class DatabaseTest(test_volume_growth.GrowthCase):
                                     "ports": {"sql": {"container": 5432}}}, mount="/var/lib/postgresql/data")
 
 
+@in_ci
 class PageTest(test_volume_growth.GrowthCase):
     @unittest.skipIf(IS_REAL, "the page does not depend on the agents")
     def test_the_job_page_shows_use_spares_and_transfers(self):

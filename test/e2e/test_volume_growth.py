@@ -19,6 +19,8 @@ from test_volumes import KEY, database
 from tiers import extended, older_release
 from transfers import install_on_agents
 
+TIER = "ci"
+
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 FLAGS = [*test_volumes.FLAGS, "-allowed_container_types=MESOS,DOCKER"]
 

@@ -7,6 +7,8 @@ from engines import BUSYBOX, Engine
 from tiers import extended
 from transfers import FLAGS, TransferCase, install_on_agents, service
 
+TIER = "ci"
+
 INSTALLS_ONCE = ("cd /srv; [ -e log ] || { busybox chown 1234:4321 .; busybox chmod 755 .; }; "
                  "busybox stat -c %u:%g . >>log; exec sleep 9999")
 

@@ -17,6 +17,8 @@ from secured import login, require_logins, write
 from tiers import extended, older_release
 from transfers import DEADLINE_S, TaskProxy, TransferCase, archive, service, tree
 
+TIER = "ci"
+
 WITHOUT_TRANSFERS = "a42172af"
 JOB = {"role": "www-data", "environment": "prod", "name": "db"}
 LOGS_STARTS = "echo start >>data/log; exec sleep 9999"

@@ -4,6 +4,9 @@ from pathlib import Path
 
 from cluster import wait_until
 from test_volumes import VolumeCase, database
+from tiers import quick
+
+TIER = "full"
 
 JOB = {"role": "www-data", "environment": "prod", "name": "db.v1"}
 
@@ -12,6 +15,7 @@ class VolumeUpdatesTest(VolumeCase):
     def status(self):
         return self.c.rpc("getJobStatus", job=JOB)["result"]["jobStatusResult"]
 
+    @quick
     def test_a_retired_volume_stays_unused(self):
         self.start()
         self.run_client("job run KEY", database(1, instances=3))

@@ -7,7 +7,9 @@ import unittest
 import releases
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from tiers import extended, older_release
+from tiers import extended, in_ci, older_release
+
+TIER = "full"
 
 KEY = "www-data/prod/db.v1"
 WITHOUT_VOLUMES = "679e382"
@@ -126,6 +128,7 @@ class VolumesTest(VolumeCase):
                 self.assertEqual(self.run_client(f"task download KEY {d}/sub/file -"), f"in {d}\n")
         self.assertRegex(self.run_client("task files --sidecar a KEY shared"), r"(?m)^sub/ ")
 
+    @in_ci
     def test_data_outlives_everything_but_its_deletion(self):
         self.start()
         self.run_client("job run KEY", database(1, instances=2))

@@ -15,6 +15,9 @@ from kazoo.security import make_acl, make_digest_acl
 
 from cluster import Cluster, Master, Process, Scheduler, free_port, wait_until
 from network import Network, both
+from tiers import quick
+
+TIER = "full"
 
 logging.disable(logging.CRITICAL)  # kazoo logs each attempt to connect
 PATH, LOG = "/aurora/scheduler", "/aurora/log"
@@ -219,6 +222,7 @@ class RivalTest(Cleaned):
         wait_until(rival.elected, DEADLINE_S, what="Curator is elected")
         self.assertEqual(rival.resign(), 0)
 
+    @quick
     def test_a_rival_in_curators_form(self):
         """No scheduler leads while Curator's candidate is first in line. Afterwards it joins at the end."""
         c = self.cluster(zk=True, simulate=True)

@@ -16,7 +16,9 @@ from pathlib import Path
 
 from cluster import Master, Scheduler, ZooKeeper, free_port, wait_until
 from command_line import run_aurora
-from tiers import extended
+from tiers import extended, quick
+
+TIER = "full"
 
 BUILD = os.environ["BUILD"]
 DEADLINE_S = 60
@@ -153,6 +155,7 @@ class AddressTest(unittest.TestCase):
         self.assertFalse(self.s.leads())
         self.assertEqual(self.s.popen.wait(DEADLINE_S), 0)
 
+    @quick
     def test_every_address_is_tried(self):
         """Only one is open at a time."""
         ports = [free_port() for _ in range(4)]

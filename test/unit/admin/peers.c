@@ -1,4 +1,5 @@
 /* Whole logs of three and five members on one loop, each with its own libprocess port on loopback, disk and stream. */
+/* TIER = "ci" */
 #include "admin/server/cluster/peers.h"
 
 #include "admin/server/cluster/messenger.h"

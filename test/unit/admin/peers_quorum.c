@@ -2,6 +2,7 @@
  * other, and a random choice of those among four and five: real logs, peers and ZooKeeper, all groups at once on one
  * loop. Whoever may lead tries to; who is refused is told what to set. Never do two write at once, and what was
  * acknowledged is there for every later leader. */
+/* TIER = "ci" */
 #include "admin/server/cluster/peers.h"
 
 #include "core/base/err.h"

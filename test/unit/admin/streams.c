@@ -1,4 +1,5 @@
 /* Clients that follow the events: very many of them, slow ones, and ones that have missed something. */
+/* TIER = "ci" */
 #include "admin/api/events/streams.h"
 
 #include "core/base/limits.h"

@@ -1,4 +1,5 @@
 /* A stop reaches the command of a Docker task, after whichever system call of the script it arrives. */
+/* TIER = "full" */
 #include "core/launch/script.h"
 
 #include <setjmp.h>

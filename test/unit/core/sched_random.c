@@ -1,5 +1,6 @@
 /* Random events from a seed; after each step the rig's checks and the invariants below hold, and when at last every
  * task is killed and every answer given, nothing is left over. */
+/* TIER = "ci" */
 #include "core/placement/placement.h"
 #include "core/placement/queue/pending_groups.h"
 #include "test/lib/sched_rig.h"

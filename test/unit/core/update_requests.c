@@ -1,4 +1,5 @@
 /* startJobUpdate, getJobUpdateDiff, the queries for updates, and how long updates are remembered. */
+/* TIER = "ci" */
 #include "core/base/limits.h"
 #include "core/store/task.h"
 #include "test/lib/sched_rig.h"
