@@ -400,14 +400,16 @@ reference: all ## write docs/reference/ from the tables in the sources and the c
 	@$(PYTHON) docs/reference/generate.py docs/reference $(B)
 tidy: compile_commands.json ## check format, headers, language, and run clang-tidy
 	@clang-format --dry-run --Werror $(FORMATTED)
-	@WITH_LINT=$(if $(FILES),,$(filter lint,$(MAKECMDGOALS))) SKIP_UNCHANGED=$(if $(CHANGED),$(RELEASE_COMMIT)) \
+	@WITH_LINT=$(if $(FILES),,$(filter lint,$(MAKECMDGOALS))) SKIP_UNCHANGED=$(CHANGED) \
 	    $(PYTHON) -B test/tidy.py $(CPPFLAGS)
 LINT_TOOLS := build/lint/tools
-.PHONY: lint deps-lint
+.PHONY: lint lint-record deps-lint
 deps-lint: $(LINT_TOOLS)/installed
 lint: $(GEN_H) deps-lint ## lint and type-check new files, or some: make lint FILES="a.c b.py"
 	@$(PYTHON) test/lint/lint.py --cflags="$(CPPFLAGS) -std=gnu11" $(if $(SINCE_RELEASE),--analyzed=$(RELEASE_COMMIT)) \
-	    $(if $(CHANGED),--skip-unchanged=$(RELEASE_COMMIT)) $(if $(QUICK_LINT),--quick) $(FILES)
+	    $(if $(CHANGED),--changed) $(if $(QUICK_LINT),--quick) $(LINT_OPTIONS) $(FILES)
+lint-record: ## lint every file, and record the commit, so that CI lints only what changes after it
+	+@$(MAKE) --no-print-directory -j1 tidy lint QUICK_LINT=1 CHANGED= FILES= LINT_OPTIONS=--record
 $(LINT_TOOLS)/installed: test/lint/requirements.txt test/lint/package.json
 	@$(call install_missing,clang-tidy shellcheck python3-venv $(if $(shell command -v npm),,npm))
 	@$(PYTHON) -m venv $(@D) && $(@D)/bin/pip install --quiet -r test/lint/requirements.txt

@@ -1,16 +1,14 @@
 """The checks of `make tidy`, apart from clang-format: each header compiles alone, clang-tidy finds nothing, no file contains a banned
-word, and comments and documents avoid phrases that are hard to read.
-build/tidy/ remembers which files clang-tidy has passed."""
+word, and comments and documents avoid phrases that are hard to read."""
 import concurrent.futures
 import glob
-import hashlib
 import json
 import os
 import re
 import subprocess
 import sys
 
-from lint.lint import BASELINE, header_filter, new_files, passed_by_clang_tidy
+from lint.lint import BASELINE, findings_of, header_filter, new_files, passed_by_clang_tidy
 
 MODULES = ["core", "net", "log", "zk", "mesos", "admin"]
 FLAGS = [*sys.argv[1:], "-std=gnu11"]
@@ -56,29 +54,17 @@ for f in filter(None, tracked):
         for m in phrase.finditer(re.sub(r"\n[ \t]*(?:\*|#)?[ \t]*", " ", text)):
             bad.append(f"{f}: \"{m[0]}\" is hard to read; better: {better}")
 
-os.makedirs("build/tidy", exist_ok=True)
-headers = "".join(open(h, encoding="utf-8").read()
-                  for h in HEADERS + [".clang-tidy"])
-
 
 def tidy(source):
-    key = hashlib.sha256((headers + open(source, encoding="utf-8").read()).encode()).hexdigest()
-    mark = f"build/tidy/{source.replace('/', '_')}.{key}"
-    if os.path.exists(mark):
-        return ""
-    p = subprocess.run(["clang-tidy", "--quiet", header_filter(), "-p", ".", source], capture_output=True, text=True)
-    if p.returncode == 0:
-        open(mark, "w").close()
-        return ""
-    return p.stdout + p.stderr
+    return findings_of(["clang-tidy", "--quiet", header_filter(), "-p", ".", source])
 
 
 sources = [e["file"] for e in json.load(open("compile_commands.json")) if not e["file"].startswith("test/")]
 # `make lint` runs the same checks, and more, on the new files.
 if os.environ.get("WITH_LINT"):
     sources = sorted(set(sources) - set(new_files(BASELINE)))
-if release := os.environ.get("SKIP_UNCHANGED"):
-    sources = sorted(set(sources) - passed_by_clang_tidy(release))
+if os.environ.get("SKIP_UNCHANGED"):
+    sources = sorted(set(sources) - passed_by_clang_tidy())
 with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
     bad += [out for out in pool.map(tidy, sources) if out]
 print("\n".join(bad), file=sys.stderr)
