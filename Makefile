@@ -38,7 +38,7 @@ endif
 # If a run of tsan or fuzz is shorter than its build, SANITIZED_OPT=-O0 halves the time.
 SANITIZED_OPT ?= -O1
 ifeq ($(MODE),asan)
-override CFLAGS += -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override CFLAGS += -O0 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
 override LDFLAGS += -fsanitize=address,undefined
 endif
 ifeq ($(MODE),tsan)
@@ -188,8 +188,10 @@ ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
 $(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
 $(call lib,core): $(OBJ)/test/lib/work.o
-# These take longer to compile than to run, and -Og halves that time. The release build checks their warnings.
-$(OBJ)/test/unit/%.o $(OBJ)/admin/client/%.o $(OBJ)/mesos/local/%.o: override CFLAGS += -Og -w
+# Optimize only the code that runs for longer than it compiles, and the counted code, whose limits assume -O1.
+$(foreach d,core admin/api log gen test/lib test/sim,$(OBJ)/$(d)/%.o): override CFLAGS += -O1
+# The release build checks the warnings.
+WARN := -w
 endif
 
 # ---- programs ----
@@ -232,10 +234,12 @@ $(B)/aurora_admin: $(B)/aurora
 # ---- tests: a unit test is linked with the modules that the module in its path may use ----
 $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
 	@$(archive)
+# There are hundreds of these programs, and gold links them faster.
+UNIT_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 define unit_rule
 $(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(LLHTTP_ARCHIVE)
 	@mkdir -p $$(@D)
-	@$$(CC) $$(CFLAGS) $$(LDFLAGS) $$(filter %.o,$$^) $$(TESTLIB) $$(LIBS_$(2)) -lcmocka \
+	@$$(CC) $$(CFLAGS) $$(UNIT_LINKER) $$(LDFLAGS) $$(filter %.o,$$^) $$(TESTLIB) $$(LIBS_$(2)) -lcmocka \
 	    $$(if $$(filter core,$(2)),$$(LIBS_core_deps),$$(if $$(filter client,$(2)),$$(LDLIBS_client),$$(LDLIBS))) -o $$@
 endef
 $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(dir $(s)))))))
@@ -282,6 +286,9 @@ $(B)/test/fuzz_%: $(OBJ)/test/fuzz/%.o $(LIBS_admin)
 .PRECIOUS: $(OBJ)/%.o $(OBJ)/gen/%.o
 
 unit: $(UNIT) $(SIM) $(TOOLS) all
+# What CI runs under sanitizers. The simulations do so only in the tier "full".
+.PHONY: ci-programs
+ci-programs: $(UNIT) $(B)/test/tool_metered all
 check: ## run only the unit tests, under sanitizers (quick)
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build/asan --only unit
@@ -297,7 +304,7 @@ last-release: deps-test
 	@$(PYTHON) -B test/lib/releases.py $(RELEASE_COMMIT)
 test-ci: last-release build/syslog-ng/installed ## run the tests that CI adds to `make test`; needs the git history
 	+@$(SUBMAKE) unit
-	+@$(SUBMAKE) MODE=asan unit
+	+@$(SUBMAKE) MODE=asan ci-programs
 	@$(PYTHON) test/run.py --build build --build build/asan --tier ci $(TEST_OPTIONS)
 test-all: last-release build/syslog-ng/installed ## run everything that needs no real Mesos; with TEST_OPTIONS, only the tests
 	+@$(SUBMAKE) unit
