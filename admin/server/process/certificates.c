@@ -31,11 +31,6 @@ static const struct {
     [CERTIFICATE_NOT_YET_VALID] = { "is not valid before", "certificate-not-yet-valid" },
 };
 
-const char *certificate_use_name(enum certificate_use use)
-{
-    return uses[use].name;
-}
-
 const char *certificate_advice(enum certificate_use use)
 {
     return uses[use].advice;

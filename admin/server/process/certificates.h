@@ -37,8 +37,6 @@ struct certificates {
     struct certificate_status of[CERTIFICATE_USES];
 };
 
-/* The metric's label: "https", "libprocess", "task_files" or "peer". */
-const char *certificate_use_name(enum certificate_use use);
 /* What an operator does about it, as a whole sentence. */
 const char *certificate_advice(enum certificate_use use);
 /* Call it regularly. `source` is the certificate's file, or the address of its server. */
