@@ -1,5 +1,6 @@
 #include "admin/client/job/backends.h"
 #include "core/thrift/reported_lost.h"
+#include "net/file_draft.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -127,17 +128,6 @@ static void copy_access(int fd, const char *path, const struct stat *old)
         warn("Cannot keep the access control list of %s: %s", path, strerror(errno));
 }
 
-/* Returns 0 or an errno. */
-static int write_durably(int fd, const struct buf *text, mode_t mode)
-{
-    for (size_t done = 0; done < text->len;) {
-        ssize_t n = write(fd, text->data + done, text->len - done);
-        if (n < 0) return errno;
-        done += (size_t)n;
-    }
-    return fchmod(fd, mode) != 0 || fsync(fd) != 0 ? errno : 0;
-}
-
 enum status backends_write(const char *path, const struct buf *text)
 {
     struct stat old;
@@ -150,12 +140,11 @@ enum status backends_write(const char *path, const struct buf *text)
     buf_addf(&temporary, "%s.XXXXXX", target);
     (void)buf_cstr(&temporary);
 
-    int fd = mkstemp((char *)temporary.data);
-    if (fd >= 0 && exists) copy_access(fd, target, &old);
-    int err = fd < 0 ? errno : write_durably(fd, text, exists ? old.st_mode & 0777 : 0644);
-    if (fd >= 0 && close(fd) != 0 && !err) err = errno;
-    if (!err && rename(buf_cstr(&temporary), target) != 0) err = errno;
-    if (err && fd >= 0) (void)unlink(buf_cstr(&temporary));
+    struct file_draft draft = file_draft_create((char *)temporary.data);
+    if (!draft.error && exists) copy_access(draft.fd, target, &old);
+    file_draft_add(&draft, text->data, text->len);
+    if (!draft.error && fchmod(draft.fd, exists ? old.st_mode & 0777 : 0644) != 0) draft.error = errno;
+    int err = file_draft_publish(&draft, target, DURABLE_CONTENT);
 
     buf_release(&temporary);
     free(resolved);

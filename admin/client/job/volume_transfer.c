@@ -3,10 +3,10 @@
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
+#include "net/file_draft.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +35,7 @@ static enum status fail_on_file(const char *action)
 /* ---- export ---- */
 
 /* An earlier archive is replaced only by a whole one, so a regular file is first written as *ret_draft. */
-static int open_output(char **ret_draft)
+static int open_output(struct file_draft *ret_draft)
 {
     struct stat st;
     char resolved[PATH_MAX];
@@ -43,21 +43,8 @@ static int open_output(char **ret_draft)
     if (stat(o.file, &st) == 0 && !S_ISREG(st.st_mode)) return open(o.file, O_WRONLY | O_CLOEXEC);
     if (lstat(o.file, &st) == 0 && S_ISLNK(st.st_mode) && realpath(o.file, resolved))
         o.file = arena_str(&client.arena, str_c(resolved)).p;
-    *ret_draft = (char *)arena_strf(&client.arena, "%s.partial-XXXXXX", o.file).p;
-    return mkostemp(*ret_draft, O_CLOEXEC);
-}
-
-/* The name must be durable too: a script may delete older copies next. */
-static bool publish_draft(int fd, const char *draft)
-{
-    if (fsync(fd) != 0 || rename(draft, o.file) != 0) return false;
-
-    /* A drop box cannot be read, and some file systems sync no directory. */
-    int directory = open(dirname((char *)arena_str(&client.arena, str_c(o.file)).p), O_RDONLY | O_CLOEXEC);
-    if (directory < 0) return syncfs(fd) == 0;
-    bool ok = fsync(directory) == 0 || errno == EINVAL;
-    close(directory);
-    return ok;
+    *ret_draft = file_draft_create((char *)arena_strf(&client.arena, "%s.partial-XXXXXX", o.file).p);
+    return ret_draft->fd;
 }
 
 static enum status export_volume(void)
@@ -68,7 +55,7 @@ static enum status export_volume(void)
     if (uses_standard_stream() && (client.json || isatty(STDOUT_FILENO)))
         return usage_error(&volume_export, "'-' needs a pipe or a file as standard output, and excludes --json");
 
-    char *draft = NULL;
+    struct file_draft draft = { .fd = -1 };
     int fd = open_output(&draft);
     if (fd < 0) return fail_on_file("write");
 
@@ -81,9 +68,14 @@ static enum status export_volume(void)
         transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard output" : o.file, 0);
         st = transfer_watch_end(&watch);
     }
-    if (!st && draft && !publish_draft(fd, draft)) st = fail_on_file("write");
-    if (st && draft) (void)unlink(draft);
-    if (st) return st;
+    if (st) {
+        file_draft_discard(&draft);
+        return st;
+    }
+
+    /* The name must be durable too: a script may delete older copies next. */
+    errno = draft.path ? file_draft_publish(&draft, o.file, DURABLE_NAME_IF_POSSIBLE) : 0;
+    if (errno) return fail_on_file("write");
 
     if (client.json) print_json(&api_volume_transfer_desc, &watch.transfer);
     say("Exported %s of %s.", transfer_bytes_text(watch.transfer.bytes), target_name(&watch));

@@ -3,7 +3,9 @@
 #include "admin/client/lib/http.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "net/file_draft.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -32,12 +34,10 @@ void known_schedulers_save(const char *endpoints, const char *path, const char *
 {
     const char *file = cache_file(endpoints, path, true);
     if (!file) return;
-    const char *draft = arena_strf(&client.arena, "%s.%d", file, (int)getpid()).p;
-    FILE *f = fopen(draft, "wx");
-    if (!f) return;
 
-    bool written = fputs(urls, f) >= 0;
-    if (fclose(f) != 0 || !written || rename(draft, file) != 0) (void)unlink(draft);
+    struct file_draft draft = file_draft_open(arena_strf(&client.arena, "%s.%d", file, (int)getpid()).p, O_EXCL, 0666);
+    file_draft_add(&draft, urls, strlen(urls));
+    (void)file_draft_publish(&draft, file, DURABLE_NOTHING);
 }
 
 bool known_schedulers_find_leader(const char *endpoints, const char *path, const char *ca_file, struct buf *ret_url)

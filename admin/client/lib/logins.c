@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/input_file.h"
 #include "core/tokens/token_text.h"
+#include "net/file_draft.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,26 +90,23 @@ const char *logins_find(const struct cluster *c)
     return token;
 }
 
-/* The file is replaced atomically, and mkstemp() lets only its owner read it. */
+static void add_login(struct file_draft *draft, const char *address, const char *token)
+{
+    struct str line = arena_strf(&client.arena, "%s %s\n", address, token);
+    file_draft_add(draft, line.p, line.n);
+}
+
+/* The file is replaced atomically, and only its owner may read it. */
 static enum status write_file(const char *address, const char *token)
 {
     const char *path = in_home(".aurora/logins");
-    char *draft = (char *)in_home(".aurora/logins.XXXXXX");
-    int fd = mkstemp(draft);
-    if (fd < 0) return fail(STATUS_FAILED, "%s: %s", path, strerror(errno));
-
-    bool is_written = true;
+    struct file_draft draft = file_draft_create((char *)in_home(".aurora/logins.XXXXXX"));
     for (const struct stored_login *l = logins; l; l = l->next)
-        if (strcmp(l->address, address) != 0) is_written &= dprintf(fd, "%s %s\n", l->address, l->token) > 0;
-    if (token) is_written &= dprintf(fd, "%s %s\n", address, token) > 0;
+        if (strcmp(l->address, address) != 0) add_login(&draft, l->address, l->token);
+    if (token) add_login(&draft, address, token);
 
-    enum status st = STATUS_OK;
-    if (!is_written || fsync(fd) != 0 || rename(draft, path) != 0) {
-        st = fail(STATUS_FAILED, "%s: %s", path, strerror(errno));
-        (void)unlink(draft);
-    }
-    close(fd);
-    return st;
+    int error = file_draft_publish(&draft, path, DURABLE_CONTENT);
+    return error ? fail(STATUS_FAILED, "%s: %s", path, strerror(error)) : STATUS_OK;
 }
 
 enum status logins_save(const struct cluster *c, const char *token)

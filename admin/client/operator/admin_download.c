@@ -6,6 +6,7 @@
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
 #include "log/entry/backup.h"
+#include "net/file_draft.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -105,16 +106,6 @@ static enum status fetch(struct download *d, struct cluster *c, int fd)
     return st;
 }
 
-static enum status rename_durably(const char *from, const char *to, const char *directory)
-{
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return fail_to_write();
-    enum status st = STATUS_OK;
-    if (rename(from, to) != 0 || fsync(fd) != 0) st = fail_to_write();
-    (void)close(fd);
-    return st;
-}
-
 /* When the backup in this file was made. 0 if there is no file, or if it does not begin as a backup. */
 static int64_t time_of_file(const char *path)
 {
@@ -194,20 +185,22 @@ static enum status download(void)
 
     const char *directory = destination;
     if (!is_directory) directory = dirname((char *)arena_str(&client.arena, str_c(destination)).p);
-    char *partial = (char *)arena_strf(&client.arena, "%s/.partial-backup-XXXXXX", directory).p;
-    int fd = mkstemp(partial);
-    if (fd < 0) return fail_to_write();
+    char *pattern = (char *)arena_strf(&client.arena, "%s/.partial-backup-XXXXXX", directory).p;
+    struct file_draft draft = file_draft_create(pattern);
+    if (draft.error) return fail_to_write();
 
     struct download d = { 0 };
     const char *path = destination;
-    st = fetch(&d, c, fd);
+    st = fetch(&d, c, dup(draft.fd));
     if (!st && is_directory) path = arena_strf(&client.arena, "%s/%s", directory, d.name.p).p;
     if (!st) st = keep_newer(&d, path);
-    if (!st) st = rename_durably(partial, path, directory);
     if (st) {
-        (void)unlink(partial);
+        file_draft_discard(&draft);
         return st;
     }
+
+    errno = file_draft_publish(&draft, path, DURABLE_NAME);
+    if (errno) return fail_to_write();
     print_result(&d, path);
     return STATUS_OK;
 }

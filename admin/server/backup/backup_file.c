@@ -3,8 +3,8 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "log/entry/backup.h"
+#include "net/file_draft.h"
 
-#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -70,27 +70,16 @@ bool backup_name_valid(struct str name)
 /* ---------------- writing ---------------- */
 
 struct out {
-    int fd;
+    struct file_draft draft;
     struct buf bytes;
     const atomic_bool *cancel;
-    int number; /* errno */
 };
 
 static int flush(struct out *o)
 {
-    const uint8_t *p = o->bytes.data;
-    for (size_t left = o->bytes.len; left;) {
-        ssize_t n = write(o->fd, p, left);
-        if (n < 0 && errno == EINTR) continue;
-        if (n < 0) {
-            o->number = errno;
-            return ERR_IO;
-        }
-        p += n;
-        left -= (size_t)n;
-    }
+    file_draft_add(&o->draft, o->bytes.data, o->bytes.len);
     buf_reset(&o->bytes);
-    return 0;
+    return o->draft.error ? ERR_IO : 0;
 }
 
 static int put(const void *data, size_t n, void *arg)
@@ -101,52 +90,33 @@ static int put(const void *data, size_t n, void *arg)
     return o->bytes.len < WRITE_BYTES ? 0 : flush(o);
 }
 
-/* Encodes into the open file and syncs it. */
-static int write_image(int fd, const struct image *image, int64_t rank, const atomic_bool *cancel, struct buf *err_text)
-{
-    struct out o = { .fd = fd, .cancel = cancel };
-    int err = backup_encode(image, rank, put, &o);
-    if (!err) err = flush(&o);
-    if (!err && fsync(fd) != 0) {
-        o.number = errno;
-        err = ERR_IO;
-    }
-    buf_release(&o.bytes);
-    if (o.number) return backup_fail(o.number, err_text);
-    if (err) buf_adds(err_text, err_str(err));
-    return err;
-}
-
-static int write_file(const char *dir, const char *temp, const struct image *image, int64_t rank,
-                      const atomic_bool *cancel, struct buf *err_text)
-{
-    /* ThreadSanitizer does not see openat(), and would take the descriptor for a socket that libuv has closed. */
-    char path[PATH_MAX];
-    if (snprintf(path, sizeof(path), "%s/%s", dir, temp) >= (int)sizeof(path))
-        return backup_fail(ENAMETOOLONG, err_text);
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
-    if (fd < 0) return backup_fail(errno, err_text);
-    int err = write_image(fd, image, rank, cancel, err_text);
-    if (close(fd) != 0 && !err) err = backup_fail(errno, err_text);
-    return err;
-}
-
 int backup_write(const char *dir, const char *name, const struct image *image, int64_t rank, const atomic_bool *cancel,
                  struct buf *err_text)
 {
-    char temp[NAME_MAX + 1];
-    int n = snprintf(temp, sizeof(temp), BACKUP_TEMP_PREFIX "%s", name);
-    assert(n > 0 && n < (int)sizeof(temp));
-    int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) return backup_fail(errno, err_text);
-    int err = write_file(dir, temp, image, rank, cancel, err_text);
-    if (!err && renameat(folder, temp, folder, name) != 0) err = backup_fail(errno, err_text);
-    if (err)
-        (void)unlinkat(folder, temp, 0);
-    else if (fsync(folder) != 0)
-        err = backup_fail(errno, err_text);
-    (void)close(folder);
-    return err;
+    char temp[PATH_MAX], path[PATH_MAX];
+    if (snprintf(temp, sizeof(temp), "%s/" BACKUP_TEMP_PREFIX "%s", dir, name) >= (int)sizeof(temp) ||
+        snprintf(path, sizeof(path), "%s/%s", dir, name) >= (int)sizeof(path))
+        return backup_fail(ENAMETOOLONG, err_text);
+
+    struct out o = { .draft = file_draft_open(temp, O_TRUNC | O_NOFOLLOW, 0644), .cancel = cancel };
+    if (o.draft.error) {
+        (void)unlink(temp); /* it may be a link, which would also stop the next attempt */
+        return backup_fail(o.draft.error, err_text);
+    }
+
+    int err = backup_encode(image, rank, put, &o);
+    if (!err) err = flush(&o);
+    buf_release(&o.bytes);
+
+    /* The backup was cancelled, or cannot be encoded. */
+    if (err && !o.draft.error) {
+        file_draft_discard(&o.draft);
+        buf_adds(err_text, err_str(err));
+        return err;
+    }
+
+    int number = file_draft_publish(&o.draft, path, DURABLE_NAME);
+    return number ? backup_fail(number, err_text) : 0;
 }
 
 /* ---------------- listing ---------------- */

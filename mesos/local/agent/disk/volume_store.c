@@ -5,6 +5,7 @@
 #include "mesos/output/paths.h"
 
 #include "core/base/logline.h"
+#include "net/file_draft.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -109,11 +110,10 @@ const volume_list *volume_store_recover(const struct volume_store *s, uint32_t a
 
 static bool replace_file(const char *path, const struct buf *content, struct arena *a)
 {
-    const char *draft = arena_strf(a, "%s.new", path).p;
-    FILE *f = fopen(draft, "we");
-    if (!f) return false;
-    bool ok = fwrite(content->data, 1, content->len, f) == content->len && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    return fclose(f) == 0 && ok && rename(draft, path) == 0;
+    struct file_draft draft = file_draft_open(arena_strf(a, "%s.new", path).p, O_TRUNC, 0666);
+    file_draft_add(&draft, content->data, content->len);
+    errno = file_draft_publish(&draft, path, DURABLE_CONTENT);
+    return errno == 0;
 }
 
 static bool sync_directory(const char *path)
