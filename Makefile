@@ -190,6 +190,7 @@ $(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=tra
 $(call lib,core): $(OBJ)/test/lib/work.o
 # Optimize only the code that runs for longer than it compiles, and the counted code, whose limits assume -O1.
 $(foreach d,core admin/api log gen test/lib test/sim,$(OBJ)/$(d)/%.o): override CFLAGS += -O1
+$(OBJ)/test/unit/%.o: override CFLAGS += -Og
 # The release build checks the warnings.
 WARN := -w
 endif
