@@ -321,7 +321,7 @@ slow-checks:
 	+@$(SUBMAKE) test-previous ONLY= TEST_OPTIONS="--quick --pairings today"
 test-older: releases ## run the tests that need the programs of releases before the last: make test-older [ONLY=test_restore]
 	+@$(SUBMAKE) unit
-	@$(PYTHON) test/run.py --build build --tier older --match "$(ONLY)"
+	@$(PYTHON) test/run.py --build build --tier older --match "$(ONLY)" $(TEST_OPTIONS)
 test-previous: $(if $(filter --quick,$(TEST_OPTIONS)),last-release,releases) build/syslog-ng/installed ## run the last release's end-to-end tests on today's programs: make test-previous [ONLY=test_api] [PREVIOUS=COMMIT]
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
@@ -332,10 +332,12 @@ modules_of = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'import tiers; print(",
 MESOS_TESTS = $(call modules_of,ON_MESOS)
 GUEST_TESTS = ,$(call modules_of,WITH_GUEST)
 CGROUPS_TESTS = $(call modules_of,ON_CGROUPS_V2)
-test-mesos: has-mesos releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
+.PHONY: mesos-programs release-programs
+mesos-programs: releases
 	@$(call install_missing,user-mode-linux kmod mmdebstrap)
 	+@$(SUBMAKE) all
 	@BUILD=build $(PYTHON) -B test/lib/setup_cluster.py
+test-mesos: has-mesos mesos-programs ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
 	    $(PYTHON) test/run.py --build build --only e2e --tier all,older,mesos --jobs 1 \
 	    --match "$(or $(ONLY),$(if $(filter v2,$(CGROUPS)),$(CGROUPS_TESTS),$(MESOS_TESTS)$(GUEST_TESTS)))"
@@ -347,11 +349,15 @@ has-mesos:
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
+# All that the parts of release-check would otherwise build or install side by side.
+release-programs: deps-deb deps-lint mesos-programs build/syslog-ng/installed compile_commands.json
+	+@$(SUBMAKE) unit
+	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 # A recipe that names MAKE itself would also run under `make -n`, and record passes.
 CHECK_MAKE = $(MAKE)
-release-check: has-mesos has-aurora ## what a release must pass beyond test-all, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR [AT_ONCE=3]
+release-check: has-mesos has-aurora ## what a release must pass beyond test-all, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR [AT_ONCE=N]
 	@test "$$(id -u)" = 0 || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
-	@$(PYTHON) -B test/release_check.py --make "$(CHECK_MAKE)" --records $(B)/release-check \
+	@$(PYTHON) -B test/release_check.py --make "$(CHECK_MAKE)" --records $(B)/release-check --compiler "$(CC) $(CFLAGS) $(LDFLAGS)" \
 	    --version $(VERSION) --mesos-bin "$(MESOS_BIN)" --aurora-bin "$(AURORA_BIN)" $(if $(AT_ONCE),--at-once $(AT_ONCE))
 .PHONY: tsan-build
 tsan-build: deps-test

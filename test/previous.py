@@ -1,20 +1,22 @@
-"""Runs the end-to-end tests of the last release, unchanged, against today's programs (`make test-previous`).
+"""Runs end-to-end tests of the last release, unchanged, against today's programs (`make test-previous`).
 
-A test that fails is a break, unless data/previous.toml lists it. A listed test that does not fail is an error too.
+The pairing "today" runs the cases that today's tests no longer contain (changed_cases.py). The mixed pairings run the
+modules test_client_*, and the cases of the release's CI in the other modules that use the client.
 
---quick, for `make test-all`, runs the release's quick tier, in the modules that have changed since.
-`make test` runs the others.
+A test that fails is a break, unless data/previous.toml lists it. A listed test that passes is an error too.
 """
 import argparse
-import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 import tomllib
+from changed_cases import EVERY_CASE, changed_cases
 from releases import RELEASES, build_release
 from run import COUNTING_E2E, Job, count_unittest, failed_cases, run_jobs
 from tree import ROOT
@@ -27,6 +29,43 @@ USES_CLIENT = re.compile(r"command_line|task_client|client_replay|/aurora(_admin
 WHOLE_MODULE = "module"  # in place of a test: the program failed without naming one
 
 
+class Selection(NamedTuple):
+    """Of the cases of one module in one pairing."""
+    methods: list[str]  # or EVERY_CASE
+    tiers: str = ""  # empty: all
+
+
+def unpack_tests(release, tree):
+    """With the release's manual, whose commands and jobs its tests run."""
+    paths = ["test", "docs", "README.md", "CHANGELOG.md", "CONTRIBUTING.md"]
+    archive = subprocess.check_output(["git", "archive", release, *paths], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+
+
+def select(module, pairing, tree, wants_all=False):
+    """None if no case of the module runs in this pairing."""
+    if not PAIRINGS[pairing]:
+        methods = [EVERY_CASE] if wants_all else sorted(changed_cases(module, tree, Path(ROOT)))
+        return Selection(methods) if methods else None
+
+    # Without a client, the run would repeat "today" or the release's own.
+    if not USES_CLIENT.search((tree / f"test/e2e/{module}.py").read_text()):
+        return None
+    return Selection([EVERY_CASE], "" if wants_all or module.startswith("test_client_") else "quick,ci")
+
+
+def plan(release):
+    """By module: all that decides which of its cases run, and which must fail. Omits modules that do not run."""
+    listed = read_expected(release)
+    with tempfile.TemporaryDirectory() as directory:
+        tree = Path(directory)
+        unpack_tests(release, tree)
+        modules = sorted(path.stem for path in tree.glob("test/e2e/test_*.py"))
+        selections = {module: [select(module, pairing, tree) for pairing in PAIRINGS] for module in modules}
+    return {module: repr([release, own, [entry for entry in listed.items() if entry[0].startswith(f"{module}.")]])
+            for module, own in selections.items() if any(own)}
+
+
 def link_entries(source, target):
     """Gives the directory `target` a link to each entry of `source` that it lacks."""
     for entry in Path(source).iterdir():
@@ -35,11 +74,9 @@ def link_entries(source, target):
 
 
 def make_tree(release, pairing, tree):
-    """Today's tree, with the tests of the release, and with its manual, whose commands and jobs they run."""
+    """Today's tree, with the tests of the release."""
     tree.mkdir(parents=True)
-    paths = ["test", "docs", "README.md", "CHANGELOG.md", "CONTRIBUTING.md"]
-    archive = subprocess.check_output(["git", "archive", release, *paths], cwd=ROOT)
-    subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+    unpack_tests(release, tree)
 
     # The trial and the demos come with the scheduler, whose flags they set.
     source = Path(build_release(release)).parent if "aurora-scheduler" in PAIRINGS[pairing] else ROOT
@@ -70,35 +107,22 @@ def make_build(release, build, pairing, directory):
     return directory
 
 
-def is_unchanged(module):
-    today = Path(ROOT, "test/e2e", module.name)
-    return today.exists() and today.read_bytes() == module.read_bytes()
-
-
-def quick_jobs(jobs, tree):
-    """The jobs of the changed modules, each with only the tests of the release's `make test`."""
-    ask = "import json, run; print(json.dumps([j[:3] for j in run.find_jobs(['build'], ['e2e'], '', None, 'quick')]))"
-    listed = subprocess.check_output([sys.executable, "-Bc", ask], cwd=tree, env=dict(os.environ, PYTHONPATH="test"))
-    quick = {name: (command, env) for name, command, env in json.loads(listed)}
-    for job in jobs:
-        module = job.name.split()[0]
-        if module in quick and not is_unchanged(tree / f"test/e2e/{module}.py"):
-            command, env = quick[module]
-            yield job._replace(command=["env", "-C", str(tree), *command], env=env | job.env)
-
-
-def jobs_of(pairing, tree, build, wanted):
+def jobs_of(pairing, tree, build, options):
     for path in sorted(tree.glob("test/e2e/test_*.py")):
-        if wanted and path.stem not in wanted:
+        if options.only and path.stem not in options.only:
             continue
-        # Without a client, the run would repeat "today" or the release's own.
-        if PAIRINGS[pairing] and not USES_CLIENT.search(path.read_text()):
+        selection = select(path.stem, pairing, tree, options.all)
+        if not selection:
             continue
+
         env = {"BUILD": str(build), "PYTHONPATH": str(tree / "test/lib"), "PYTHONDONTWRITEBYTECODE": "1"}
         if path.stem in COUNTING_E2E:
             env["BUILD"] += "/asan"
-        command = ["env", "-C", str(tree), sys.executable, str(path), "-v"]
-        yield Job(f"{path.stem} [{pairing}]", command, env, count_unittest)
+        command = [str(path), "-v", *(f"-k*.{method}" for method in selection.methods)]
+        if tiers := "quick" if options.quick else selection.tiers:
+            env["TEST_TIER"] = tiers
+            command.insert(0, "test/lib/tiers.py")
+        yield Job(f"{path.stem} [{pairing}]", ["env", "-C", str(tree), sys.executable, *command], env, count_unittest)
 
 
 def failures(result):
@@ -141,11 +165,6 @@ def further_failures(test, jobs, runs):
     return failed
 
 
-def is_selected(test, options):
-    module, pairing = module_and_pairing(test)
-    return pairing in options.pairings and (not options.only or module in options.only)
-
-
 def parse_options():
     def words(text):
         return text.split(",")
@@ -155,7 +174,8 @@ def parse_options():
     parser.add_argument("--release", choices=RELEASES, default=RELEASES[-1])
     parser.add_argument("--only", type=words, default=[], help="modules, with commas between")
     parser.add_argument("--pairings", type=words, default=list(PAIRINGS), help="some of " + ",".join(PAIRINGS))
-    parser.add_argument("--quick", action="store_true", help="only the quick tier of the modules that have changed")
+    parser.add_argument("--quick", action="store_true", help="only the cases of the release's `make test`")
+    parser.add_argument("--all", action="store_true", help="every case in every pairing")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() + 2, help="programs that run side by side")
     options = parser.parse_args()
     if not set(options.pairings) <= set(PAIRINGS):
@@ -163,13 +183,7 @@ def parse_options():
     return options
 
 
-def main():
-    options = parse_options()
-    runs = read_expected(options.release)
-    expected = {test for test in runs if is_selected(test, options)}
-
-    home = Path(options.build, "previous", options.release)
-    shutil.rmtree(home, ignore_errors=True)
+def make_jobs(options, home):
     jobs = []
     for pairing in options.pairings:
         tree = home / f"{pairing}-tree"
@@ -177,19 +191,26 @@ def main():
         for module in options.only:
             if not (tree / f"test/e2e/{module}.py").exists():
                 sys.exit(f"{options.release} has no module {module}")
+        jobs += jobs_of(pairing, tree, make_build(options.release, options.build, pairing, home / pairing), options)
+    return jobs
 
-        build = make_build(options.release, options.build, pairing, home / pairing)
-        own = jobs_of(pairing, tree, build, options.only)
-        jobs += quick_jobs(own, tree) if options.quick else own
 
-    results = run_jobs(jobs, options.jobs)
-    failed = set().union(*map(failures, results))
-    if options.quick:
-        # There is no time to repeat a test that fails only now and then.
-        ran = set().union(*map(started, results))
-        expected = {test for test in expected if test in failed or (test in ran and runs[test] == 1)}
-    for test in sorted(expected - failed):
-        failed |= further_failures(test, jobs, runs[test] - 1)
+def main():
+    options = parse_options()
+    runs = read_expected(options.release)
+
+    # Each run has a directory of its own, because the release check starts several at once.
+    with tempfile.TemporaryDirectory(prefix="previous-", dir=options.build) as home:
+        os.chmod(home, 0o755)
+        jobs = make_jobs(options, Path(home))
+        results = run_jobs(jobs, options.jobs)
+        failed, ran = (set().union(*map(tests, results)) for tests in (failures, started))
+
+        # With --quick there is no time to repeat a test that fails only now and then.
+        expected = {test for test in runs if test in failed or (test in ran and (runs[test] == 1 or not options.quick))}
+        for test in sorted(expected - failed):
+            failed |= further_failures(test, jobs, runs[test] - 1)
+
     for test in sorted(failed - expected):
         print(f"BREAK {test}")
     for test in sorted(expected - failed):
@@ -198,7 +219,7 @@ def main():
     passed, wrong = sum(r.passed for r in results), len(failed ^ expected)
     print(f"{len(failed & expected)} failed as {EXPECTED.name} says")
     print(f"{passed} passed, {wrong} failed, {sum(r.skipped for r in results)} skipped")
-    sys.exit(1 if wrong or (not passed and not options.quick) else 0)
+    sys.exit(1 if wrong else 0)
 
 
 if __name__ == "__main__":

@@ -225,7 +225,8 @@ def find_jobs(builds, only, match, seeds, tier):
     cases = [word.split(".", 1) for word in match.split(",") if "." in word]
 
     def is_wanted(name):
-        return any(word in name for word in wanted)
+        """The whole name of an end-to-end module selects no other."""
+        return any(word == name if os.path.exists(f"test/e2e/{word}.py") else word in name for word in wanted)
 
     e2e, sims, units = [], [], []
     for i, build in enumerate(builds):
@@ -287,7 +288,7 @@ def main():
     ap.add_argument("--build", action="append", required=True, help="a folder with a build; may be given several times")
     ap.add_argument("--only", choices=KINDS, action="append", help="may be given several times")
     ap.add_argument("--match", default="", help="only tests whose names contain this, or one of these, with commas between; "
-                    "MODULE.CLASS or MODULE.CLASS.TEST selects end-to-end cases")
+                    "MODULE, MODULE.CLASS or MODULE.CLASS.TEST selects end-to-end cases")
     ap.add_argument("--tier", default="all", help=f"some of {', '.join([*TIERS, *TIER_GROUPS])}, with commas between")
     ap.add_argument("--seeds", help="runs of each simulation")
     ap.add_argument("--jobs", type=int, help="programs that run side by side, apart from COMPUTING")

@@ -4,6 +4,7 @@ import importlib.util
 import io
 import itertools
 import os
+import pkgutil
 import re
 import socket
 import subprocess
@@ -120,6 +121,11 @@ class RunnerTest(unittest.TestCase):
             names = [j.name for j in runner.find_jobs(["build"], runner.KINDS, "core_store,test_api,sim_log_cluster", None, "all")]
         self.assertEqual([kind for kind, _ in itertools.groupby(n.split("_")[0] for n in names)], ["core", "test", "sim"])
 
+    def test_the_name_of_a_module_selects_no_other(self):
+        with tree({"e2e/test_ui.py": "", "e2e/test_ui_large.py": ""}):
+            for match, names in (("test_ui", ["test_ui"]), ("_ui", ["test_ui", "test_ui_large"])):
+                self.assertEqual([job.name for job in runner.find_jobs(["build"], ["e2e"], match, None, "all")], names)
+
     def test_the_tiers_divide_the_tests(self):
         """Each test, program and seed of the whole is in exactly one tier."""
         def contents(tier):
@@ -180,7 +186,12 @@ class RunnerTest(unittest.TestCase):
         self.assertFalse(without & set(COVERED_BY.values()))
 
     def test_the_listed_programs_exist(self):
-        listed = {*tiers.ON_MESOS, *tiers.WITH_GUEST, *COVERED_BY.values()}
+        on_mesos = [name.split(".")[0] for name in tiers.ON_MESOS + tiers.ON_CGROUPS_V2 + tiers.WITH_GUEST]
+        self.assertEqual(len(on_mesos), len(set(on_mesos)), "a module runs twice on a real Mesos")
+        for case in tiers.DECISIONS:
+            self.assertTrue(callable(pkgutil.resolve_name(case)), case)
+
+        listed = {*on_mesos, *COVERED_BY.values()}
         listed |= runner.ALONE | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
         with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
             jobs = runner.find_jobs(["build/asan"], ["unit", "e2e"], "", None, ",".join(tiers.TIERS))

@@ -24,17 +24,23 @@ from typing import Any
 QUICK, CI, FULL, OLDER, MESOS = TIERS = ("quick", "ci", "full", "older", "mesos")
 NO_CASE = "no case of this module is in the tiers"
 
-# `make test-mesos` runs these again, on a real Mesos. What an agent does for the first ones depends on its cgroups: it
-# starts nested containers and engines, signals process trees, and enforces and measures limits.
-ON_CGROUPS_V2 = ["test_check_probes", "test_command_contract", "test_commands", "test_containers",
-                 "test_launch_commands", "test_launch_table", "test_lifecycle", "test_task_exec", "test_task_tools"]
-ON_MESOS = [*ON_CGROUPS_V2, "test_availability", "test_client_follow", "test_compose", "test_daily_work",
-            "test_full_cluster", "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
+# `make test-mesos` runs these again, on a real Mesos, and with CGROUPS=v2 the first ones instead. For them an agent
+# starts containers, signals process trees, and enforces and measures limits. Modules that need sessions or the checks
+# of task groups are not among them, because clusterd has neither on cgroups v2.
+ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools"]
+# These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
+DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",
+             "test_full_cluster.FullCluster.test_an_update_and_a_drain_complete_while_batch_jobs_keep_arriving",
+             "test_replacements.Replacements.test_a_forced_drain_without_room_awaits_a_slow_stop",
+             "test_traffic.TrafficTest.test_a_release_that_fails_requests_is_rolled_back"]
+ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch_commands", "test_task_exec",
+            "test_client_follow", "test_compose", "test_daily_work",
+            "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since",
             "test_shared_transfers", "test_offsite",
-            "test_volume_owners", "test_replacements",
+            "test_volume_owners",
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
-            "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes", "test_traffic",
+            "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",
             "test_health_headers", "test_token_tasks"]
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2.
 WITH_GUEST = ["test_agent_year", "test_edge_cluster", "test_first_cluster", "test_locked_cluster", "test_rotation",
@@ -49,7 +55,8 @@ def mark(tier: str) -> Callable[[Any], Any]:
     return put_in_tier
 
 
-quick, in_ci, extended, older_release = map(mark, (QUICK, CI, FULL, OLDER))
+MARKS = {"quick": QUICK, "in_ci": CI, "extended": FULL, "older_release": OLDER}
+quick, in_ci, extended, older_release = map(mark, MARKS.values())
 
 
 def file_tier(path: str | Path) -> str:
@@ -61,11 +68,10 @@ def file_tier(path: str | Path) -> str:
 
 
 def possible_tiers(path: str | Path) -> set[str]:
-    """The tiers in which a module may have cases. It may inherit the later ones from another module's class."""
-    marks = re.findall(r"^ *@(quick|in_ci)$", Path(path).read_text(encoding="utf-8"), re.M)
-    own = file_tier(path)
-    later = set() if own == MESOS else {FULL, OLDER}
-    return {own, *later, *(QUICK if name == "quick" else CI for name in marks)}
+    """The tiers in which a module may have cases. It may inherit @extended with another module's class."""
+    text, own = Path(path).read_text(encoding="utf-8"), file_tier(path)
+    marked = {tier for name, tier in MARKS.items() if re.search(rf"^ *@{name}$", text, re.M)}
+    return {own} | marked | (set() if own == MESOS else {FULL})
 
 
 def tier_of(of_file: str, case: type[unittest.TestCase], method: str) -> str:

@@ -26,7 +26,7 @@ DATA = ("test/data/", "test/fuzz/corpus/")
 CLANG_TIDY_CONFIG = (".clang-tidy", f"{CONFIG}/cmocka.h")
 PASSED = f"{CONFIG}/passed.txt"
 MARKS = "build/lint/passed"
-TYPED_TESTS = ("test/release_check.py",)
+TYPED_TESTS = ("test/release_check.py", "test/part_inputs.py", "test/changed_cases.py")
 # Added to the checks of .clang-tidy. The excluded one demands the functions of C11's Annex K, which glibc lacks.
 ANALYZER = "clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling"
 # A function with too many paths takes the analyzer's whole budget, by default 225,000 nodes.
