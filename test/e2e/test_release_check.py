@@ -212,8 +212,8 @@ class A(Case):
     def test_pages_and_removed_modules(self) -> None:
         write_files(self.dir / "release", self.FILES)
         for page, cases in (("docs/other_page.md", set()), ("docs/read_page.md", {"test_page"})):
-            write_files(self.tree / page, self.FILES | {page: "b"})
-            self.assertEqual(changed_cases("test_a", self.dir / "release", self.tree / page), cases)
+            write_files(self.dir / Path(page).stem, self.FILES | {page: "b"})
+            self.assertEqual(changed_cases("test_a", self.dir / "release", self.dir / Path(page).stem), cases)
         self.assertEqual(changed_cases("test_a", self.dir / "release", self.tree), {EVERY_CASE})
 
 
