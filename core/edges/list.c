@@ -44,6 +44,8 @@ static struct api_route_status describe_route(struct sched *s, const struct rout
 
     const struct api_job_key *rival = route_rival(s, route, job->key);
     if (rival) status.served_by = thrift_clone(&api_job_key_desc, rival, a);
+    const struct api_job_key *loser = route_takes_from(s, route, job->key);
+    if (loser) status.takes_from = thrift_clone(&api_job_key_desc, loser, a);
     if (j && !rival && !route->redirect.p) status.traffic = traffic_recent(s, j->text, a);
     if (route->certificate != API_ROUTE_CERTIFICATE_NONE) status.certificate = certificate_status(s, route->host, a);
     return status;

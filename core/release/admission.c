@@ -19,7 +19,7 @@ struct admission {
     struct api_release_request *request; /* each job is replaced by its validated form */
     struct str user;
     int64_t digest;
-    bool is_plan;
+    bool is_plan, deploys_whole_role;
     int32_t compared;         /* the application's release when the call began */
     struct api_release found; /* the jobs that have been checked */
     bool has_changes;
@@ -213,6 +213,7 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
     struct own_command own;
     struct command *c = own_command_init(&own, s, m->user);
     own.event.command.options.dry_run = true;
+    own.event.command.options.deploys_whole_role = m->deploys_whole_role;
     c->quota_taken = m->quota_taken;
     try_job(c, m, at);
 
@@ -304,6 +305,7 @@ static void make_release(struct command *c, struct admission *m, const struct ap
     struct api_stored_release *draft = release_draft(c->s, app, m->request, m->user);
     struct api_release *r = draft->info;
     draft->digest = m->digest;
+    THRIFT_SET(draft, deploys_whole_role, m->deploys_whole_role);
     r->jobs = m->found.jobs;
     r->n_jobs = m->found.n_jobs;
     if (app->queued)
@@ -370,6 +372,7 @@ static void admit(struct command *c, const struct api_release_request *request, 
     m->request = thrift_clone(&api_release_request_desc, request, a);
     m->user = arena_str(a, command_author(c));
     m->digest = digest_of(request);
+    m->deploys_whole_role = c->ev->command.options.deploys_whole_role;
     m->is_plan = is_plan || command_is_dry(c, "make a release if the file changes something.");
     m->compared = application_load(c->s, request->application)->current;
     m->found.jobs = ARENA_ARRAY(a, struct api_release_job, request->n_jobs);

@@ -94,6 +94,7 @@ static bool restore(struct sched *s, struct execution *x, struct api_release_job
 
     struct own_command own;
     struct command *c = own_command_init(&own, s, x->release->user);
+    own.event.command.options.deploys_whole_role = true; /* the job returns to the routes that it had */
     if (j->previous_instances)
         redeploy(c, x, j, previous);
     else if (job_is_live(s, j->key))

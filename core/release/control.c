@@ -90,6 +90,7 @@ static int32_t enqueue_revert(struct command *c, const struct api_stored_applica
     struct api_stored_release *draft = release_draft(c->s, app, &request, command_author(c));
     struct api_release *r = draft->info;
     r->reverts_to = target->info->number;
+    THRIFT_SET(draft, deploys_whole_role, c->ev->command.options.deploys_whole_role);
 
     /* A second revert goes further back, and not to the release that this one undoes. */
     draft->predecessor = target->predecessor;

@@ -159,6 +159,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
 
     struct own_command own;
     struct command *c = own_command_init(&own, s, x->release->user);
+    own.event.command.options.deploys_whole_role = x->stored->deploys_whole_role;
     note_previous(s, j);
     if (x->release->reverts_to)
         submit_revert(c, x, j, wanted);

@@ -17,6 +17,26 @@ static bool wildcard_allows(struct command *c, const struct api_route *route, co
                   domain);
 }
 
+/* A login for staging must not take the requests of production. */
+static bool environment_allows(struct command *c, const struct api_route *route, const struct api_job_key *job,
+                               enum route_claim claim)
+{
+    const struct api_route_claim *loser = claim_of_loser(c->s, route, job);
+    if (!loser || c->ev->command.options.deploys_whole_role) return true;
+
+    /* A version that is resumed waits in line behind a job with the same host and path, and so takes nothing. */
+    if (claim == ROUTES_RESUME && route_rival(c->s, route, job)) return true;
+
+    const char *text = route_text(route, c->a), *other = job_key_text(loser->job, c->a).p;
+    if (!is_earlier_owner(c->s, route, job, loser))
+        return REJECT(c,
+                      "Route %s belongs to %s. Taking requests from another environment needs the permission for the "
+                      "whole role.",
+                      text, other);
+    if (claim == ROUTES_TAKE) return true;
+    return REJECT(c, "Route %s belongs to %s. To take it back, use 'aurora job run --take-routes'.", text, other);
+}
+
 static bool owner_allows(struct command *c, const struct api_route *route, const struct api_job_key *job,
                          enum route_claim claim)
 {
@@ -27,14 +47,6 @@ static bool owner_allows(struct command *c, const struct api_route *route, const
     if (!str_eq(rival->role, job->role))
         return REJECT(c, "Host %s belongs to the role %.*s until its jobs, such as %.*s, drop it or are forgotten.",
                       route->host.p, STR_ARG(rival->role), STR_ARG(other));
-
-    /* A login for staging must not take the requests of production. */
-    bool changes_environment = claim == ROUTES_TAKE && !str_eq(rival->environment, job->environment);
-    if (changes_environment && !c->ev->command.options.deploys_whole_role)
-        return REJECT(c,
-                      "Route %s belongs to %.*s. Taking it from another environment needs the permission for the whole "
-                      "role, and a file without \"application\". Otherwise remove it there first.",
-                      route_text(route, c->a), STR_ARG(other));
 
     if (claim == ROUTES_TAKE || job_yields_routes(c->s, rival, job)) return true;
     return REJECT(c, "Route %s belongs to %.*s. To move it, use 'aurora job run --take-routes'.",
@@ -90,6 +102,7 @@ bool routes_admit(struct command *c, const struct api_task_config *task, enum ro
     struct route_list present = present_routes(c->s, task->job);
     struct route_list added = { ARENA_ARRAY(c->a, struct api_route, routes.n), 0 };
     for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
+        if (!environment_allows(c, r, task->job, claim)) return false;
         bool is_allowed =
             claim == ROUTES_RESUME ? wildcard_allows(c, r, task->job) : owner_allows(c, r, task->job, claim);
         if (!is_allowed) return false;
@@ -122,6 +135,20 @@ static void warn_of_missing_secret(struct command *c, const struct api_job_key *
                                r->host.p, STR_ARG(job->role), STR_ARG(r->secret)));
 }
 
+/* Either case is usually a file that was run for another environment with the same host. */
+static void warn_of_other_environment(struct command *c, const struct api_job_key *job, const struct api_route *r)
+{
+    const struct api_route_claim *loser = route_rival(c->s, r, job) ? NULL : claim_of_loser(c->s, r, job);
+    if (loser)
+        command_warn(c, arena_strf(c->a, "route %s takes requests from %s, which is in another environment",
+                                   route_text(r, c->a), job_key_text(loser->job, c->a).p));
+
+    const struct api_route_claim *below = foreign_claim_below(c->s, r, job);
+    if (below)
+        command_warn(c, arena_strf(c->a, "requests for %s%.*s go to %s, which is in another environment", r->host.p,
+                                   STR_ARG(below->path), job_key_text(below->job, c->a).p));
+}
+
 void routes_warn(struct command *c, const struct api_task_config *task, enum route_claim claim)
 {
     struct route_list routes = task_routes(task, c->a);
@@ -140,6 +167,8 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
             command_warn(c, arena_strf(c->a, "route %s moves here from %.*s", text, STR_ARG(owner)));
         else if (rival && claim == ROUTES_RESUME)
             command_warn(c, arena_strf(c->a, "route %s stays with %.*s, which has it now", text, STR_ARG(owner)));
+
+        warn_of_other_environment(c, task->job, r);
 
         const struct api_route *before = route_find(present, r->host, r->path);
         warn_of_missing_secret(c, task->job, r, before);

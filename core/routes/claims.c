@@ -27,8 +27,7 @@ const struct api_route *claimed_route(const struct sched *s, struct str host, co
     return job ? route_find(job->routes, host, claim->path) : NULL;
 }
 
-/* The role's first claim of the path, or of any path if that is unset. NULL: it has none. */
-static struct api_route_claim *serving_claim(const struct api_route_host *h, struct str path)
+struct api_route_claim *serving_claim(const struct api_route_host *h, struct str path)
 {
     for (uint32_t i = 0; i < h->n_claims; i++)
         if ((!path.p || str_eq(h->claims[i].path, path)) && str_eq(h->claims[i].job->role, h->role))
@@ -97,13 +96,15 @@ static void save_host(struct sched *s, struct str host, struct api_route_host *h
 }
 
 /* A new claim goes to the end of the line. */
-static struct api_route_claim *ensure_claim(struct api_route_host *h, const struct api_job_key *job, struct str path)
+static struct api_route_claim *ensure_claim(const struct sched *s, struct str host, struct api_route_host *h,
+                                            const struct api_job_key *job, struct str path)
 {
     for (uint32_t i = 0; i < h->n_claims; i++)
         if (str_eq(h->claims[i].path, path) && job_key_eq(h->claims[i].job, job)) return &h->claims[i];
 
     h->claims[h->n_claims] =
         (struct api_route_claim){ .path = path, .job = (struct api_job_key *)job, .has_takes_over = true };
+    THRIFT_SET(&h->claims[h->n_claims], since_ms, claim_since_ms(s, host, h, path, job));
     return &h->claims[h->n_claims++];
 }
 
@@ -157,9 +158,9 @@ static void drop_unwanted(const struct sched *s, struct str host, struct api_rou
 bool claims_review(struct sched *s, struct str host, const struct routed_job *job)
 {
     struct api_route_host *h = edit_host(s, host, job->routes.n);
-    drop_unwanted(s, host, h, job->key);
     for (uint32_t i = 0; i < job->routes.n; i++)
-        if (str_eq(job->routes.v[i].host, host)) (void)ensure_claim(h, job->key, job->routes.v[i].path);
+        if (str_eq(job->routes.v[i].host, host)) (void)ensure_claim(s, host, h, job->key, job->routes.v[i].path);
+    drop_unwanted(s, host, h, job->key);
     advance_claims(s, h);
     save_host(s, host, h);
 
@@ -177,7 +178,7 @@ void claims_take(struct sched *s, struct str host, const struct api_job_key *job
         /* The latest order counts, so it cancels a move that has not happened yet. */
         for (uint32_t i = 0; i < h->n_claims; i++)
             if (str_eq(h->claims[i].path, r->path)) h->claims[i].takes_over = false;
-        if (route_rival(s, r, job)) ensure_claim(h, job, r->path)->takes_over = true;
+        if (route_rival(s, r, job)) ensure_claim(s, host, h, job, r->path)->takes_over = true;
     }
     advance_claims(s, h);
     save_host(s, host, h);

@@ -8,6 +8,10 @@
  * role's first claim of a path *serves* it. Admission (admit.c) rejects a second claim unless the user takes the route
  * over. The claim that loses stays in line, so the route returns if the job that took it is rolled back.
  *
+ * A route can also take requests with a longer path, or with a host that a wildcard matches. Taking them from another
+ * environment in any of these ways needs the permission for the whole role, unless the job's environment is their
+ * earlier owner (environments.c).
+ *
  * The leader has a table of the jobs with routes, in the order of their last change (table.c). Edges follow that. */
 #ifndef AURORA_CORE_ROUTES_ROUTES_H
 #define AURORA_CORE_ROUTES_ROUTES_H
@@ -62,6 +66,12 @@ struct host_tls {
 };
 /* Valid until the end of the step. While the host's jobs disagree, the first one with a certificate decides. */
 struct host_tls routes_host_tls(const struct sched *s, struct str host);
+
+/* ---------------- environments.c ---------------- */
+
+/* The job of another environment that would get the requests if `job` did not serve the route. NULL: none. */
+const struct api_job_key *route_takes_from(const struct sched *s, const struct api_route *route,
+                                           const struct api_job_key *job);
 
 /* ---------------- the leader's table: table.c ---------------- */
 

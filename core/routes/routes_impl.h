@@ -29,6 +29,8 @@ void routes_note_change(struct sched *s, const struct api_job_key *key);
 
 /* An empty one if none is stored. */
 const struct api_route_host *route_host(const struct sched *s, struct str host);
+/* The role's first claim of the path, or of any path if that is unset. NULL: it has none. */
+struct api_route_claim *serving_claim(const struct api_route_host *h, struct str path);
 /* What the claim's job wants there; NULL if the table does not have it. */
 const struct api_route *claimed_route(const struct sched *s, struct str host, const struct api_route_claim *claim);
 /* Makes the job's claims on the host match its routes. Returns whether one still waits to take over. */
@@ -37,6 +39,21 @@ bool claims_review(struct sched *s, struct str host, const struct routed_job *jo
 void claims_take(struct sched *s, struct str host, const struct api_job_key *job, struct route_list routes);
 /* Removes the claims that no job in the table wants. Returns whether the host remains. */
 bool claims_drop_stale(struct sched *s, struct str host);
+
+/* ---- environments.c ---- */
+
+/* The claim of another environment of the job's role that gets requests which the route asks for. NULL: none. */
+const struct api_route_claim *claim_of_loser(const struct sched *s, const struct api_route *route,
+                                             const struct api_job_key *job);
+/* Whether the job's environment claimed the route's requests before that claim, and still does. */
+bool is_earlier_owner(const struct sched *s, const struct api_route *route, const struct api_job_key *job,
+                      const struct api_route_claim *loser);
+/* A claim by which another environment serves a longer path within the route's. NULL: none. */
+const struct api_route_claim *foreign_claim_below(const struct sched *s, const struct api_route *route,
+                                                  const struct api_job_key *job);
+/* RouteClaim.sinceMs for a claim that is about to be added to `h`, the record of the host. */
+int64_t claim_since_ms(const struct sched *s, struct str host, const struct api_route_host *h, struct str path,
+                       const struct api_job_key *job);
 
 /* Whether no earlier route has the host of routes.v[i]. */
 static inline bool is_first_of_host(struct route_list routes, uint32_t i)

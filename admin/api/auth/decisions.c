@@ -281,15 +281,36 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
     return AUTH_ALLOWED;
 }
 
+/* The method whose permission counts when a call admits routes. NULL: it admits none. */
+static const struct method *deploying_method(const struct method *m)
+{
+    switch (method_id(m)) {
+    case API_METHOD_PLAN_JOB:
+        return &method_table[API_METHOD_APPLY_JOB];
+    case API_METHOD_PLAN_RELEASE:
+        return &method_table[API_METHOD_START_RELEASE];
+    case API_METHOD_APPLY_JOB:
+    case API_METHOD_CREATE_JOB:
+    case API_METHOD_START_JOB_UPDATE:
+    case API_METHOD_REVERT_JOB:
+    case API_METHOD_START_RELEASE:
+    case API_METHOD_REVERT_APPLICATION:
+        return m;
+    default:
+        return NULL;
+    }
+}
+
 bool auth_deploys_whole_role(const struct auth *a, struct str user, const struct method *m, const void *args)
 {
-    if (method_id(m) != API_METHOD_APPLY_JOB && method_id(m) != API_METHOD_PLAN_JOB) return false;
+    const struct method *deploying = deploying_method(m);
+    if (!deploying) return false;
 
     /* Only a plan gets here without a login, and it changes nothing. */
     if (!auth_is_on(a) || !user.p) return true;
 
     struct subject who = auth_subject(a, user);
-    return may_call(a, &who, &method_table[API_METHOD_APPLY_JOB], (struct api_job_key){ .role = method_role(m, args) });
+    return may_call(a, &who, deploying, (struct api_job_key){ .role = method_role(m, args) });
 }
 
 struct api_login *auth_describe(const struct auth *a, struct str user, struct api_job_key scope, struct arena *arena)

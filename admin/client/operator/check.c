@@ -201,6 +201,7 @@ static enum status run(void)
         find_in_agents(&c);
         find_in_access(&c);
         if (!hosts.n) find_in_backups(&c);
+        if (!hosts.n) check_environments(&c);
         if (!o.probe)
             check_add_finding(&c, LEVEL_NOTE, NULL,
                               "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "

@@ -4,6 +4,7 @@
  *   check_read.c        asks the schedulers
  *   check_probe.c       chooses agents and features to probe
  *   probe_run.c         runs their jobs, and removes them
+ *   check_environments.c  routes and secrets that cross environments
  *   check.c             the subcommand, and the findings that follow from the table
  *   check_print.c       text and JSON
  *
@@ -88,6 +89,8 @@ bool check_read(struct check *c, const struct hosts *only);
 void check_read_problems(struct check *c, const struct hosts *only);
 /* Only waits for the leader's report, and takes the schedulers and agents. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
+
+void check_environments(struct check *c);
 
 struct probe_options {
     const char *role, *environment;

@@ -2199,6 +2199,8 @@ struct RouteStatus {
   5: i32 instances
   /** Set if another job has the route, so that this one gets no requests. */
   6: optional JobKey servedBy
+  /** Set if the requests would go to this job of another environment, were it not for this route. */
+  7: optional JobKey takesFrom
   /** Unset for plain HTTP. */
   10: optional CertificateStatus certificate
 

@@ -292,6 +292,8 @@ struct StoredRelease {
   2: i64 digest
   /** What a revert restores while this is the application's release. */
   3: i32 predecessor
+  /** Its author may deploy every job of the role, and so take requests from another environment. */
+  15: optional bool deploysWholeRole
 }
 
 struct ApplicationMember {
@@ -305,6 +307,8 @@ struct RouteClaim {
   2: api.JobKey job
   /** It moves to the front when the job can serve it. */
   3: optional bool takesOver
+  /** Since when the job's environment has claimed these requests. Unset in claims of releases up to 0.7.0. */
+  4: optional i64 sinceMs
 }
 
 /** See core/routes/routes.h. */

@@ -4,6 +4,7 @@
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
+#include "core/thrift/job_key.h"
 #include "test/lib/small_cluster.h"
 
 #include <setjmp.h>
@@ -18,6 +19,10 @@ enum { ROUTE_WORK = 40000 }; /* what a step may spend on each route of one job, 
 #define EDGE "'edge':{'name':'e1','httpPort':80,'httpsPort':443}"
 #define WEB "role/prod/web"
 #define NEXT "role/prod/next"
+#define STAGING "role/staging/web"
+#define LOGIN "routes: {host: a.test, path: /login}"
+#define WILDCARD "routes: {host: '*.w.test', certificate: none}"
+#define BELOW_WILDCARD "routes: {host: x.w.test, certificate: none}"
 
 static struct small_cluster *m;
 static int least_available;
@@ -274,6 +279,161 @@ static void a_taken_route_moves_when_it_can_be_served_and_may_return(void **stat
     assert_string_equal(served(NEXT), "a.test 1");
 }
 
+/* The other calls of these tests are those of a token for one environment. */
+static const char *apply_for_role(const char *key, const char *fields, bool takes)
+{
+    m->rig.options.deploys_whole_role = true;
+    const char *answer = small_text(m, "%s", apply(key, fields, takes));
+    m->rig.options.deploys_whole_role = false;
+    small_run(m, 5 * MINUTE);
+    return answer;
+}
+
+/* "a.test/login from role/prod/web;" for each route that takes requests from another environment. */
+static const char *crossings(void)
+{
+    assert_has(small_call(m, "listRoutes", "{}"), "OK");
+    const struct api_routes_result *all = m->rig.reply->result->routes_result;
+    const char *text = "";
+    for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++)
+        if (r->takes_from)
+            text = small_text(m, "%s%s from %s;", text, route_text(r->route, &m->texts),
+                              job_key_text(r->takes_from, &m->texts).p);
+    return text;
+}
+
+static void no_route_takes_requests_from_another_environment(void **state)
+{
+    (void)state;
+    static const char *const taking[] = {
+        "routes: a.test",
+        LOGIN,
+        "routes: {host: a.test, path: /pay, redirect: evil.test}",
+        "routes: {host: b.test, path: /api/v1}",
+        BELOW_WILDCARD,
+        "routes: {host: x.w.test, path: /x, certificate: none}",
+        "routes: {host: '*.w.test', path: /x, certificate: none}",
+        "routes: {host: x.v.test, path: /other, certificate: none}",
+    };
+    CLUSTER(8);
+    deploy(WEB, "routes: [a.test, {host: b.test, path: /api}, {host: '*.w.test', certificate: none}, "
+                "{host: '*.v.test', path: /v, certificate: none}]");
+    for (size_t i = 0; i < sizeof(taking) / sizeof(*taking); i++) {
+        assert_has(apply(STAGING, taking[i], false), "permission for the whole role");
+        assert_has(apply(STAGING, taking[i], true), "permission for the whole role");
+        struct api_create_job_args created = { .description = request_for(STAGING, taking[i])->description };
+        assert_has(call("createJob", &created), "permission for the whole role");
+    }
+
+    /* Production gets none of these requests. */
+    deploy(STAGING, "routes: [{host: b.test, path: /apis}, b.test, {host: y.x.w.test, certificate: none}, "
+                    "{host: '*.test', certificate: none}]");
+    assert_string_equal(crossings(), "a.test from role/staging/web;b.test/api from role/staging/web;");
+    assert_has(apply(STAGING, LOGIN, true), "permission for the whole role");
+    deploy(NEXT, LOGIN);
+}
+
+static void the_earlier_owner_takes_a_route_back(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = { { "routes: a.test", LOGIN },
+                                            { LOGIN, LOGIN },
+                                            { WILDCARD, BELOW_WILDCARD } };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const char *taken = cases[i][1];
+        if (i) small_cluster_free(m);
+        CLUSTER(8);
+        deploy(WEB, cases[i][0]);
+        assert_has(apply_for_role(STAGING, taken, true), "from role/prod/web");
+        assert_has(served(STAGING), " 1");
+        assert_has(crossings(), " from role/prod/web;");
+
+        /* A route that exists needs no permission. */
+        small_fail_over(m);
+        small_run(m, MINUTE);
+        deploy(STAGING, small_text(m, "%s\nenv: {V: 2}", taken));
+
+        assert_has(apply(NEXT, taken, false), "To take it back, use");
+        assert_has(apply(NEXT, taken, true), "OK");
+        small_run(m, MINUTE);
+        assert_string_equal(served(STAGING), "0");
+        assert_has(apply(STAGING, taken, true), "permission for the whole role");
+    }
+}
+
+static void the_first_claim_wins_whatever_the_clock_says(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    m->rig.clock_set_ms = HOUR;
+    deploy(STAGING, LOGIN);
+    m->rig.clock_set_ms = 0;
+    assert_has(apply(WEB, "routes: a.test", false), "requests for a.test/login go to role/staging/web");
+    assert_has(apply(NEXT, LOGIN, true), "permission for the whole role");
+}
+
+static void claims_of_release_0_7_count_in_their_order(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    deploy(WEB, "routes: a.test");
+    assert_has(apply_for_role(STAGING, LOGIN, false), "OK");
+
+    struct api_feature_record *r = thrift_clone(
+        &api_feature_record_desc, store_record(m->rig.s->store, API_RECORD_KIND_ROUTE_HOST, STR("a.test")), &m->texts);
+    for (struct api_route_claim *c = r->route_host->claims; c < r->route_host->claims + 2; c++)
+        *c = (struct api_route_claim){ .path = c->path, .job = c->job, .has_takes_over = true };
+    rig_step(&m->rig, &(struct sched_event){ .type = EV_RECORD, .record = r });
+
+    assert_has(apply(NEXT, LOGIN, true), "OK");
+    small_run(m, MINUTE);
+    assert_string_equal(served(NEXT), "a.test/login 1");
+    assert_has(apply(STAGING, LOGIN, true), "permission for the whole role");
+}
+
+static void a_revert_takes_no_requests_from_another_environment(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    deploy(STAGING, LOGIN);
+    deploy(STAGING, "routes: b.test");
+    deploy(WEB, "routes: a.test");
+    assert_has(small_call(m, "revertJob", "{'job':{'role':'role','environment':'staging','name':'web'}}"),
+               "permission for the whole role");
+}
+
+static const char *release_staging(const char *fields)
+{
+    struct api_release_request request = { .application =
+                                               &(struct api_job_key){ STR("role"), STR("staging"), STR("app") },
+                                           .has_jobs = true,
+                                           .jobs = request_for(STAGING, fields),
+                                           .n_jobs = 1 };
+    return call("startRelease", &(struct api_start_release_args){ &request });
+}
+
+static void a_release_has_the_permission_of_its_author(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    deploy(WEB, "routes: a.test");
+    assert_has(release_staging(LOGIN), "permission for the whole role");
+
+    /* This release is queued, and production gets the host before it begins. */
+    assert_has(release_staging("routes: c.test"), "OK");
+    assert_has(release_staging("routes: {host: b.test, path: /login}"), "OK");
+    deploy(NEXT, "routes: b.test");
+    assert_string_equal(served(STAGING), "c.test 1");
+
+    assert_has(release_staging("routes: d.test\nenv: {V: 2}"), "OK");
+    m->rig.options.deploys_whole_role = true;
+    assert_has(release_staging(LOGIN), "OK");
+    m->rig.options.deploys_whole_role = false;
+    small_fail_over(m);
+    small_run(m, 10 * MINUTE);
+    assert_string_equal(served(STAGING), "a.test/login 1");
+}
+
 static void the_default_surge_covers_updates_restarts_and_drains(void **state)
 {
     (void)state;
@@ -414,6 +574,12 @@ int main(void)
         TEST(old_routes_last_until_an_update_succeeds),
         TEST(a_host_has_one_role_and_a_path_one_job),
         TEST(a_taken_route_moves_when_it_can_be_served_and_may_return),
+        TEST(no_route_takes_requests_from_another_environment),
+        TEST(the_earlier_owner_takes_a_route_back),
+        TEST(the_first_claim_wins_whatever_the_clock_says),
+        TEST(claims_of_release_0_7_count_in_their_order),
+        TEST(a_revert_takes_no_requests_from_another_environment),
+        TEST(a_release_has_the_permission_of_its_author),
         TEST(the_default_surge_covers_updates_restarts_and_drains),
         TEST(the_default_surge_needs_no_room),
         TEST(an_edge_that_fails_or_falls_silent_is_a_problem),

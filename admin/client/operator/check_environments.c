@@ -1,0 +1,38 @@
+/* aurora_admin check: where one environment reaches into another. These are notes, since an operator may intend each. */
+#include "admin/client/operator/check.h"
+
+#include "core/thrift/job_key.h"
+
+enum { MOST_SHOWN = 50 };
+
+/* NULL if the call fails, or the scheduler is too old for it. */
+static const struct api_result *ask(const struct check *c, enum api_method method, const void *args)
+{
+    struct api_response *r;
+    struct arena *a = &client.arena;
+    if (rpc_call(c->cluster, method, args, RPC_IF_KNOWN, a, &r) || !r) return NULL;
+    return r->response_code == API_RESPONSE_CODE_OK ? r->result : NULL;
+}
+
+static void find_in_routes(struct check *c)
+{
+    const struct api_result *result = ask(c, API_METHOD_LIST_ROUTES, &(struct api_list_routes_args){ 0 });
+    if (!result || !result->routes_result) return;
+
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < result->routes_result->n_routes; i++) {
+        const struct api_route_status *r = &result->routes_result->routes[i];
+        if (!r->job || !r->takes_from || ++n > MOST_SHOWN) continue;
+        check_add_finding(c, LEVEL_NOTE, NULL, "environments: %s takes the requests for %.*s from %s.",
+                          job_key_text(r->job, &client.arena).p, STR_ARG(r->url),
+                          job_key_text(r->takes_from, &client.arena).p);
+    }
+    if (n > MOST_SHOWN)
+        check_add_finding(c, LEVEL_NOTE, NULL, "environments: 'aurora route list --json' shows %u more such routes.",
+                          n - MOST_SHOWN);
+}
+
+void check_environments(struct check *c)
+{
+    find_in_routes(c);
+}
