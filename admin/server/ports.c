@@ -6,6 +6,7 @@
 #include "admin/api/rpc/exchange.h"
 #include "admin/server/certificate_calls.h"
 #include "admin/server/offsite_runner.h"
+#include "admin/server/exposed_secrets.h"
 #include "admin/server/job_warnings.h"
 #include "admin/server/problem_watch.h"
 #include "admin/server/notifications.h"
@@ -127,6 +128,7 @@ void ports_on_reply(uint64_t cookie, const struct api_response *response, struct
     if (method_id(rpc_call_request(call)->method) == API_METHOD_REVOKE_TOKEN)
         token_watch_wake(((struct app *)app)->token_watch);
     certificate_calls_add_keys(app, rpc_call_request(call), response, held_arena(h));
+    exposed_secrets_mark(app, response);
     response = job_warnings_add(app, rpc_call_request(call), response, held_arena(h));
     held_pin(h);
     trial_advice_respond(app, call, &(struct rpc_result){ response, held_update(h)->answer, unpin, h }, held_arena(h));

@@ -32,7 +32,38 @@ static void find_in_routes(struct check *c)
                           n - MOST_SHOWN);
 }
 
+/* A monitor's login may not, and each of its checks would count as a denied request. */
+static bool may_list_secrets(const struct check *c)
+{
+    const struct api_result *result = ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 });
+    for (uint32_t i = 0; result && result->login && i < result->login->n_methods; i++)
+        if (str_eq(result->login->methods[i], STR("listSecrets"))) return true;
+    return false;
+}
+
+static void find_in_secrets(struct check *c)
+{
+    if (!may_list_secrets(c)) return;
+    const struct api_result *result = ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 });
+    if (!result || !result->secrets_result) return;
+
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < result->secrets_result->n_secrets; i++) {
+        const struct api_secret_summary *s = &result->secrets_result->secrets[i];
+        if (!s->exposed_job || ++n > MOST_SHOWN) continue;
+        check_add_finding(c, LEVEL_NOTE, NULL,
+                          "environments: %s uses the secret %.*s/%.*s, which a token of another environment could "
+                          "read. Set a new value with 'aurora secret set --environment %.*s %.*s/%.*s'.",
+                          job_key_text(s->exposed_job, &client.arena).p, STR_ARG(s->role), STR_ARG(s->name),
+                          STR_ARG(s->exposed_job->environment), STR_ARG(s->role), STR_ARG(s->name));
+    }
+    if (n > MOST_SHOWN)
+        check_add_finding(c, LEVEL_NOTE, NULL, "environments: 'aurora secret list --json' shows %u more such secrets.",
+                          n - MOST_SHOWN);
+}
+
 void check_environments(struct check *c)
 {
     find_in_routes(c);
+    find_in_secrets(c);
 }

@@ -1070,6 +1070,8 @@ struct SecretSummary {
   8: optional bool moreJobs
   /** Set if only the jobs of this environment get it. */
   9: optional string environment
+  /** Set if a token of another environment could read it: one of the production jobs that use it. */
+  15: optional JobKey exposedJob
 }
 
 struct SecretsResult {
