@@ -142,7 +142,7 @@ class LifeTest(ProductionTest):
 
     def is_idle(self, since_ms: float) -> bool:
         """The hourly copy of the state must be over, or the next jump could hit its time limit."""
-        response = json.loads(self.type("curl -sn http://127.0.0.1:8081/api/v1/listVolumes"))
+        response = json.loads(self.type("curl -s --netrc-file .aurora/passwords http://127.0.0.1:8081/api/v1/listVolumes"))
         (result,) = response["result"].values()
         items = result["offsite"]["items"]
         self.assertEqual([item for item in items if "error" in item], [])

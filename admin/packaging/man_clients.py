@@ -141,8 +141,8 @@ scheduler_zk_path locate the leader through ZooKeeper.
 .I ~/.aurora/logins
 The tokens that aurora login has stored.
 .TP
-.I ~/.netrc
-Credentials for a scheduler that requires authentication.
+.I ~/.aurora/passwords
+Passwords for schedulers, in the form of ~/.netrc, which is used where this file has none.
 """
 
 AURORA_EXAMPLES = """

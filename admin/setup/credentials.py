@@ -58,13 +58,30 @@ def with_logins(netrc: bytes, hosts: Sequence[str], password: str) -> bytes:
     return b"".join(prefix + password.encode() + b"\n" for prefix in prefixes) + netrc
 
 
-def login_step(hosts: Sequence[str]) -> Step:
-    """The caller becomes `operator` at 127.0.0.1 and the hosts. Unlike a token, that user can create tokens."""
-    home, user = Home(), caller()
-    path = os.path.realpath(f"{user.pw_dir}/.netrc")
+def login_file(account: Machine) -> str:
+    """The client's own file. Releases up to 0.7.0 wrote ~/.netrc, which scripts may rely on, so a login stays there
+    until its user moves it. `aurora_admin check` says how."""
+    netrc = account.sh("realpath -m ~/.netrc")
+    if re.search(rb"(?m)^machine 127\.0\.0\.1 login operator password ", account.read(netrc) or b""):
+        return netrc
+    return account.sh("realpath -m ~/.aurora/passwords")
+
+
+def account_login_step(account: Machine, user: str, hosts: Sequence[str]) -> Step:
+    """The user becomes `operator` at 127.0.0.1 and the hosts. Unlike a token, that login can create tokens.
+
+    account: runs commands as the user."""
+    path = login_file(account)
 
     def wanted() -> bytes:
-        return with_logins(home.read(path) or b"", ["127.0.0.1", *hosts], operator_password(Machine()))
+        return with_logins(account.read(path) or b"", ["127.0.0.1", *hosts], operator_password(Machine()))
 
-    return Step(home, f"log {user.pw_name} in, with {path}", lambda: home.write(path, wanted(), owner=user.pw_name),
-                lambda: home.read(path) == wanted())
+    def log_in() -> None:
+        account.sh('umask 077; mkdir -p "$(dirname "$1")"', path)
+        account.write(path, wanted(), owner=user)
+
+    return Step(account, f"log {user} in, with {path}", log_in, lambda: account.read(path) == wanted())
+
+
+def login_step(hosts: Sequence[str]) -> Step:
+    return account_login_step(Home(), caller().pw_name, hosts)

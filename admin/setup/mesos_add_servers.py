@@ -149,14 +149,7 @@ class Account(Machine):
 
 def login_step(machine: Machine, hosts: list[str]) -> Step:
     account = Account(machine)
-    path = account.sh("realpath -m ~/.netrc")
-
-    def wanted() -> bytes:
-        password = credentials.operator_password(Machine())
-        return credentials.with_logins(account.read(path) or b"", ["127.0.0.1", *hosts], password)
-
-    return Step(machine, f"log {account.user} in, with {path}",
-                lambda: account.write(path, wanted(), owner=account.user), lambda: account.read(path) == wanted())
+    return credentials.account_login_step(account, account.user, hosts)
 
 
 def credential_steps(cluster: Cluster, machine: Machine) -> Iterator[Step]:

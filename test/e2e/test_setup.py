@@ -1,5 +1,7 @@
 """`aurora-setup init` for one server, under systemd and without Docker. test/server.py tries it in a new Debian."""
+import argparse
 import json
+import re
 import shlex
 import sys
 import tempfile
@@ -28,6 +30,18 @@ udp = socket(AF_INET6, SOCK_DGRAM)
 udp.bind(("", 20000))
 while True: udp.sendto(*udp.recvfrom(99))
 """
+RECEIVER = """from http.server import *
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.rfile.read(int(self.headers["Content-Length"] or 0))
+        print(self.command, self.path, file=open("/srv/received", "a"), flush=True)
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+    do_POST = do_GET
+HTTPServer(("", 8000), Handler).serve_forever()
+"""
+PASSWORDS = ".aurora/passwords"
 # Kills a command and its children a moment after it has printed a number of lines.
 INTERRUPT = """import os, random, subprocess, sys, time
 p = subprocess.Popen(sys.argv[2:], stdout=subprocess.PIPE, text=True, start_new_session=True)
@@ -74,8 +88,10 @@ class InitTest(ServerTest):
         self.assertRegex(output, r"files +passed")
         self.assertIn("without -dlog_config_references", self.type("aurora_admin check --rollback-to=0.6.0", 1))
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
-        self.assertEqual(self.type("stat -c '%a %U' .netrc"), "600 ops\n")
-        self.assertIn("flag_cluster_name local\n", self.type("curl -sn http://127.0.0.1:8081/vars"))
+        self.assertRegex(output, "Warning: .*--notify.\nWarning: .*--heartbeat")
+        self.assertEqual(self.type(f"stat -c '%a %U' .aurora {PASSWORDS}; test ! -e .netrc"), "700 ops\n600 ops\n")
+        self.assertIn("flag_cluster_name local\n",
+                      self.type(f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081/vars"))
         self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
 
         self.server.run("systemd-run -q --socket-property=ListenStream=31500 sleep infinity")
@@ -109,7 +125,7 @@ class InitTest(ServerTest):
         shown = self.init(OPTIONS, under="strace -f --seccomp-bpf -e execve -s 9999")
         shown += self.server.run("journalctl; ps axww").stdout
         secrets = self.server.run("cat /etc/aurora-edge.token /var/lib/aurora/secrets.key").stdout.split()
-        for secret in *secrets, RESTIC_PASSWORD, self.type("cat .netrc").split()[5]:
+        for secret in *secrets, RESTIC_PASSWORD, self.type(f"cat {PASSWORDS}").split()[5]:
             self.assertNotIn(secret, shown)
 
         self.run_listener()
@@ -126,6 +142,19 @@ class InitTest(ServerTest):
         for host in SERVER, "aurora.example.com":
             listed = self.outside.run(f"AURORA_URL=https://{host}:8443 AURORA_TOKEN={token} aurora job list").stdout
             self.assertIn("production/listen", listed)
+
+    @extended
+    def test_a_login_in_netrc_stays_until_its_user_moves_it(self) -> None:
+        self.init()
+        other = "machine ftp.example.com login operator password oats\n"
+        self.type(f"mv {PASSWORDS} .netrc; rmdir .aurora; printf %s '{other}' >>.netrc")
+        self.assertIn("/.netrc", self.init())
+
+        findings = json.loads(self.type("aurora_admin check --json"))["findings"]
+        (command,) = re.findall(r"~/.netrc, .*run: (.*)", "\n".join(f["message"] for f in findings))
+        self.type(command)
+        self.assertEqual(self.type(f"cat .netrc; stat -c %a {PASSWORDS}"), f"{other}600\n")
+        self.assertNotIn("netrc", self.type("aurora_admin check"))
 
     @extended
     def test_each_step_is_interrupted(self) -> None:
@@ -170,12 +199,12 @@ class InitTest(ServerTest):
     @extended
     def test_new_credentials_and_a_new_name(self) -> None:
         self.init()
-        old = self.type("head -1 .netrc")
+        old = self.type(f"head -1 {PASSWORDS}")
         self.server.run("hostname renamed")
         (_, commands), = steps("docs/reference/one-server.md")
         for command in commands:
             self.server.run(command.text.replace("sudo ", "SUDO_USER=ops "))
-        self.assertNotEqual(self.type("head -1 .netrc"), old)
+        self.assertNotEqual(self.type(f"head -1 {PASSWORDS}"), old)
         self.run_listener()
         self.until("the edge follows", lambda: "server" in self.type("aurora route list --json"))
         for path in "/run/aurora-local/own.pem", "/run/aurora-scheduler/https.pem", "/etc/aurora-bundles/ca.pem":

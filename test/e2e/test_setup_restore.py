@@ -21,7 +21,7 @@ TIER = "ci"
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
 RESTIC = "aurora-scheduler restic /srv/restic.env"
 NOTES = "www-data/production/notes"
-SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.netrc -type f -exec md5sum {} + | sort"
+SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.aurora/passwords -type f -exec md5sum {} + | sort"
 # Runs a command, and kills it with its children in the first step that /srv/seen lacks. The steps that take long are
 # killed several times, each time later.
 INTERRUPT = """
@@ -51,7 +51,7 @@ def shown(option: str) -> str:
 
 def statuses(server: PlainServer, key: str) -> list[str]:
     url = f"127.0.0.1:8081/api/v1/getTasksWithoutConfigs?jobKeys={key}"
-    result = json.loads(eventually(server, f"curl -sfn '{url}'"))["result"]
+    result = json.loads(eventually(server, f"curl -sf --netrc-file ~/.aurora/passwords '{url}'"))["result"]
     return [task["status"] for task in result["scheduleStatusResult"]["tasks"]]
 
 

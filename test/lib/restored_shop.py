@@ -111,7 +111,7 @@ class Shop:
         self.old.run(f"aurora secret set www-data/db <<<{DB_PASSWORD} && aurora job run /srv/shop.yaml")
 
         self.token = self.old.run("aurora token create --read '*' support 2>/dev/null").stdout.strip()
-        self.password = self.old.run("head -1 ~/.netrc").stdout.split()[-1]
+        self.password = self.old.run("head -1 ~/.aurora/passwords").stdout.split()[-1]
         self.ca = self.old.run("cat /etc/aurora-bundles/ca.pem").stdout
         self.sql(self.old, f"create table orders as select n, md5(random()::text) from generate_series(1, {ROWS}) n")
         eventually(self.old, f"""for i in $(seq {FILES}); do

@@ -4,6 +4,7 @@
 #include "admin/client/lib/input_file.h"
 #include "admin/client/lib/leader.h"
 #include "admin/client/lib/logins.h"
+#include "admin/client/lib/passwords.h"
 #include "core/base/alloc.h"
 #include "core/base/mask.h"
 #include "core/base/str.h"
@@ -76,6 +77,7 @@ enum status clusters_load(void)
     enum status st = load_file(arena_strf(&client.arena, "%s/clusters.json", root ? root : "/etc/aurora").p);
     if (!st && home) st = load_file(arena_strf(&client.arena, "%s/.aurora/clusters.json", home).p);
     if (!st) st = logins_load();
+    if (!st) st = passwords_load();
     if (!clusters.n && !url) url = logins_default_url();
     if (!clusters.n || url) {
         struct cluster *c = cluster_named(DEFAULT_CLUSTER);

@@ -1,5 +1,6 @@
 #include "admin/client/lib/http.h"
 
+#include "admin/client/lib/passwords.h"
 #include "admin/client/lib/token_ca.h"
 #include "core/base/alloc.h"
 #include "core/tokens/token_text.h"
@@ -48,26 +49,40 @@ static CURL *handle(bool for_stream)
     return h;
 }
 
-static void set_credentials(CURL *h, const struct cluster *c)
+/* Returns the line of ~/.aurora/passwords that it has used, or NULL. */
+static const struct password *set_password(CURL *h, const char *url)
+{
+    curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_BASIC);
+    const struct password *p = passwords_find(url);
+    if (!p) {
+        curl_easy_setopt(h, CURLOPT_NETRC, (long)CURL_NETRC_OPTIONAL);
+        return NULL;
+    }
+
+    /* It follows a standby's redirect. check_redirect() stops at an address that the file does not list. */
+    curl_easy_setopt(h, CURLOPT_USERNAME, p->user);
+    curl_easy_setopt(h, CURLOPT_PASSWORD, p->value);
+    curl_easy_setopt(h, CURLOPT_UNRESTRICTED_AUTH, 1L);
+    return p;
+}
+
+/* Returns the same. */
+static const struct password *set_credentials(CURL *h, const struct cluster *c, const char *url)
 {
     /* A token works on every scheduler, so it follows a standby's redirect. check_redirect() stops at others. */
     if (c->token) {
         curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
         curl_easy_setopt(h, CURLOPT_XOAUTH2_BEARER, c->token);
         curl_easy_setopt(h, CURLOPT_UNRESTRICTED_AUTH, 1L);
-        return;
+        return NULL;
     }
-
-    bool kerberos = c->auth_mechanism && strcmp(c->auth_mechanism, "KERBEROS") == 0;
-    curl_easy_setopt(h, CURLOPT_HTTPAUTH, kerberos ? CURLAUTH_NEGOTIATE : CURLAUTH_BASIC);
-    if (!kerberos) {
-        curl_easy_setopt(h, CURLOPT_NETRC, (long)CURL_NETRC_OPTIONAL);
-        return;
-    }
+    if (!c->auth_mechanism || strcmp(c->auth_mechanism, "KERBEROS") != 0) return set_password(h, url);
 
     /* A standby redirects to the leader. Each host gets a ticket that is valid only for itself. */
+    curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_NEGOTIATE);
     curl_easy_setopt(h, CURLOPT_USERPWD, ":");
     curl_easy_setopt(h, CURLOPT_UNRESTRICTED_AUTH, 1L);
+    return NULL;
 }
 
 /* A web proxy cannot reach this machine's loopback addresses, and few people list them in no_proxy. */
@@ -167,9 +182,32 @@ struct transfer {
     CURL *handle;
     char *downgrade; /* the http:// URL to which an https:// URL redirects; NULL: none */
     const struct http_exchange *x;
-    bool is_diverted; /* a request with a token was redirected to another page */
+    bool is_diverted;                /* a request with a token was redirected to another page */
+    const struct password *password; /* that the request carries; NULL: none from ~/.aurora/passwords */
+    const char *unlisted; /* the address, not listed with that password, to which it was redirected; or NULL */
     char error[CURL_ERROR_SIZE];
 };
+
+/* Sets t->unlisted unless ~/.aurora/passwords has the request's login for the target of a redirect too. */
+static void check_target_of_password(struct transfer *t, struct str location)
+{
+    char *present = NULL, *target = NULL;
+    curl_easy_getinfo(t->handle, CURLINFO_EFFECTIVE_URL, &present);
+    CURLU *url = curl_url();
+    if (!url) abort();
+
+    /* The location may be relative. */
+    t->unlisted = "an invalid URL";
+    if (present && curl_url_set(url, CURLUPART_URL, present, CURLU_GUESS_SCHEME) == CURLUE_OK &&
+        curl_url_set(url, CURLUPART_URL, arena_str(&client.arena, str_trim(location)).p, 0) == CURLUE_OK &&
+        curl_url_get(url, CURLUPART_URL, &target, 0) == CURLUE_OK) {
+        const struct password *p = passwords_find(target);
+        bool has_same_login = p && strcmp(p->user, t->password->user) == 0 && strcmp(p->value, t->password->value) == 0;
+        t->unlisted = has_same_login ? NULL : arena_str(&client.arena, str_c(target)).p;
+    }
+    curl_free(target);
+    curl_url_cleanup(url);
+}
 
 /* A standby keeps the path, unlike a proxy that sends its users to a page for logging in. */
 static bool keeps_path(struct str location, struct str target)
@@ -178,7 +216,8 @@ static bool keeps_path(struct str location, struct str target)
     return to.n >= path.n && memcmp(to.p + to.n - path.n, path.p, path.n) == 0;
 }
 
-/* Stops at a redirect from HTTPS to HTTP, where libcurl would send the login, and at one that diverts a token. */
+/* Stops at a redirect from HTTPS to HTTP, where libcurl would send the login, and at one that diverts a token or a
+ * password. */
 static size_t check_redirect(char *data, size_t size, size_t n, void *arg)
 {
     struct transfer *t = arg;
@@ -192,7 +231,8 @@ static size_t check_redirect(char *data, size_t size, size_t n, void *arg)
     if (status / 100 != 3) return size * n;
 
     t->is_diverted = t->x->cluster->token && !keeps_path(value, str_c(t->x->path));
-    if (t->is_diverted) return 0;
+    if (t->password) check_target_of_password(t, value);
+    if (t->is_diverted || t->unlisted) return 0;
     if (!scheme || strcasecmp(scheme, "https") != 0) return size * n;
 
     while (value.n && (unsigned char)*value.p <= ' ') value.p++, value.n--;
@@ -207,7 +247,7 @@ static CURLcode perform(struct transfer *t, struct http_exchange *x, const char 
     CURL *h = t->handle = handle(x->on_piece != NULL);
     curl_easy_setopt(h, CURLOPT_URL, url);
     if (!t->downgrade) {
-        set_credentials(h, x->cluster);
+        t->password = set_credentials(h, x->cluster, url);
         curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, check_redirect);
         curl_easy_setopt(h, CURLOPT_HEADERDATA, t);
     }
@@ -236,7 +276,7 @@ static bool trust_token_ca(const struct transfer *t, struct cluster *c, struct s
     return c->token_ca_file != NULL;
 }
 
-/* Returns false, with an error that no retry would end, if the cluster's token cannot be sent. */
+/* Returns false, with an error that no retry would end, if the cluster's login cannot be sent. */
 static bool perform_with_login(struct transfer *t, struct http_exchange *x, const char *base, CURLcode *ret)
 {
     struct token_value token = { 0 };
@@ -253,7 +293,11 @@ static bool perform_with_login(struct transfer *t, struct http_exchange *x, cons
     buf_release(&url);
 
     if (t->is_diverted) buf_addf(&x->error, "%s redirects to another page. The token is not sent there.", base);
-    return !t->is_diverted;
+    if (t->unlisted)
+        buf_addf(&x->error,
+                 "%s redirects to %s, for which ~/.aurora/passwords lacks this login. The password is not sent there.",
+                 base, t->unlisted);
+    return !t->is_diverted && !t->unlisted;
 }
 
 /* For responses whose body has no place for a warning. */

@@ -1,5 +1,4 @@
-/* HTTP for the client, by libcurl: it brings tokens, passwords from ~/.netrc, Kerberos, TLS, proxies, and redirects
- * to the leader. */
+/* HTTP for the client, by libcurl: it brings tokens, passwords, Kerberos, TLS, proxies, and redirects to the leader. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_HTTP_H
 #define AURORA_ADMIN_CLIENT_LIB_HTTP_H
 

@@ -78,7 +78,8 @@ static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct 
     }
     if (x->status == 401 || x->status == 403) {
         buf_addf(&x->error,
-                 "%s denied access: HTTP status %ld. Check its credentials in ~/.netrc. For a token, use 'aurora "
+                 "%s denied access: HTTP status %ld. Check its credentials in ~/.aurora/passwords or ~/.netrc. For a "
+                 "token, use 'aurora "
                  "login' or AURORA_TOKEN.",
                  x->cluster->url, x->status);
         return FORBIDDEN;

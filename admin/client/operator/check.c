@@ -3,6 +3,7 @@
 
 #include "admin/client/job/backup_ages.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/passwords.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/operator/check_rollback.h"
 #include "admin/client/verbs.h"
@@ -133,6 +134,12 @@ static bool is_open(const char *access)
 /* These are notes: an open cluster runs jobs, and monitors rely on its exit status. */
 static void find_in_access(struct check *c)
 {
+    const char *move = c->cluster->url ? passwords_move_command(c->cluster->url) : NULL;
+    if (move)
+        check_add_finding(c, LEVEL_NOTE, NULL,
+                          "access: the operator's password is in ~/.netrc, from where other programs send it to any "
+                          "port of the host, such as a job's. To move it, run: %s",
+                          move);
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++)
         if (is_open(s->access))
             check_add_finding(c, LEVEL_NOTE, NULL, "access: scheduler %s can be read without a login.", s->address);

@@ -102,9 +102,10 @@ static const struct node *fetch_report(struct check *c)
     else if (*page.error)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
     else if (page.status == 401 || page.status == 403)
-        check_add_finding(c, LEVEL_UNKNOWN, NULL,
-                          "The scheduler denied access (HTTP status %ld). Check its credentials in ~/.netrc.",
-                          page.status);
+        check_add_finding(
+            c, LEVEL_UNKNOWN, NULL,
+            "The scheduler denied access (HTTP status %ld). Check its credentials in ~/.aurora/passwords or ~/.netrc.",
+            page.status);
     else
         check_add_finding(c, LEVEL_UNKNOWN, NULL,
                           "The scheduler has no check (HTTP status %ld). Is it Java Aurora, or an older release?",

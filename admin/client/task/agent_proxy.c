@@ -82,7 +82,7 @@ enum status proxy_fail(long http_status, struct buf *body, const char *cause)
     const struct node *error = node_member(node_parse(str_c(buf_cstr(body)), &client.arena, &at, &why), "error");
     if (error && error->kind == NODE_STRING) return fail(st, "%.*s.", STR_ARG(error->string));
     return fail(st, "The scheduler responded with HTTP status %ld.%s", http_status,
-                http_status == 401 ? " Check its credentials in ~/.netrc." : "");
+                http_status == 401 ? " Check its credentials in ~/.aurora/passwords or ~/.netrc." : "");
 }
 
 struct transfer {
