@@ -6,6 +6,10 @@
 
 #include "core/base/buf.h"
 
+/* What the agent of one server offers: more than any tasks can use up, because `cpus` is only a weight there. The web
+ * interface has the same number in lib/agents.ts. */
+enum { UNLIMITED_CPUS = 1000000 };
+
 /* agent_facts.c has the flag of each. */
 enum agent_setting {
     NEED_MESOS_CONTAINERIZER = 1 << 0,

@@ -150,8 +150,21 @@ static void review_container(struct review *r)
     }
 }
 
+static void review_cpus(struct review *r)
+{
+    const struct api_task_config *task = r->plan->task;
+    double cpus = 0;
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].has_num_cpus) cpus = task->resources[i].num_cpus;
+    if (cpus > uv_available_parallelism())
+        buf_addf(&r->lines,
+                 "a task asks for %g CPUs, and the server has %u. It will run, since \"cpus\" is a weight here\n", cpus,
+                 uv_available_parallelism());
+}
+
 static void review_limits(struct review *r)
 {
+    review_cpus(r);
     if (r->config->cgroup_root || needs_engine(r->plan)) return;
     buf_adds(&r->why, "mesos-local has no cgroups v2; see \"no-cgroups\" in its log");
     add_line(r, "the server will not limit the processes of the tasks, and only polls their memory");

@@ -1,5 +1,6 @@
 #include "mesos/local/machine.h"
 
+#include "core/launch/agent_facts.h"
 #include "mesos/output/paths.h"
 
 #include <math.h>
@@ -17,8 +18,7 @@ bool machine_measure(const char *work_dir, struct machine *ret)
 
     uint64_t memory = uv_get_total_memory(), limit = uv_get_constrained_memory();
     if (limit && limit < memory) memory = limit;
-    *ret = (struct machine){ .cpus = uv_available_parallelism(),
-                             .mem_mb = (double)memory / MEGABYTE,
+    *ret = (struct machine){ .mem_mb = (double)memory / MEGABYTE,
                              .disk_mb = (double)fs.f_blocks * (double)fs.f_frsize / MEGABYTE };
     return true;
 }
@@ -40,7 +40,7 @@ static void add_unless_given(const char *given, const char *name, double amount,
 void machine_write_resources(const struct machine *m, uint32_t agents, const char *given, struct buf *out)
 {
     double parts = fmax(agents, 1);
-    add_unless_given(given, "cpus", less_reserve(m->cpus, 0) / parts, out);
+    add_unless_given(given, "cpus", UNLIMITED_CPUS, out);
     add_unless_given(given, "mem", floor(less_reserve(m->mem_mb, MIN_RESERVED_MEM_MB) / parts), out);
     add_unless_given(given, "disk", floor(less_reserve(m->disk_mb, MIN_RESERVED_DISK_MB) / parts), out);
     buf_adds(out, given);

@@ -5,13 +5,14 @@
 #include "core/base/buf.h"
 
 struct machine {
-    double cpus, mem_mb;
+    double mem_mb;
     double disk_mb; /* the size of the file system: its free space would shrink as the volumes fill */
 };
 
 /* False, with errno, if that fails. */
 bool machine_measure(const char *work_dir, struct machine *ret);
-/* Appends the resources of one of `agents`: those that are given, and an equal share of the machine for the others. */
+/* Appends the resources of one of `agents`: those that are given, and otherwise UNLIMITED_CPUS and an equal share of the
+ * memory and the disk. */
 void machine_write_resources(const struct machine *m, uint32_t agents, const char *given, struct buf *out);
 
 #endif

@@ -86,9 +86,14 @@ class Commands(Case):
     def test_it_offers_the_machine_less_a_reserve(self):
         (agent,) = json.loads(self.c.get_from_mesos("/slaves"))["slaves"]
         offered, disk = agent["resources"], os.statvfs(self.c.dir)
-        self.assertAlmostEqual(offered["cpus"], len(os.sched_getaffinity(0)) * 0.9)
         self.assertLessEqual(offered["mem"] * 2**20, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") * 0.9)
         self.assertTrue(0.49 < offered["disk"] * 2**20 / (disk.f_blocks * disk.f_frsize) <= 0.9, offered)
+
+    def test_cpus_are_no_reason_to_wait(self):
+        self.deploy("heavy", cpus=len(os.sched_getaffinity(0)))
+        output = self.batch("heavier", "echo ran $?", cpus=5000)
+        self.assertIn("ran 0", output)
+        self.assertIn("asks for 5000 CPUs", output)
 
     @in_ci
     def test_no_control_over_the_server(self):

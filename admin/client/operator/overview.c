@@ -6,6 +6,7 @@
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
+#include "core/launch/agent_facts.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -172,7 +173,7 @@ static int64_t maintenance_start_ms(const struct overview *o, const struct node 
 static const char *amount_text(const struct node *n, const char *resource, bool in_gb)
 {
     if (!n) return "?";
-    if (strcmp(resource, "cpus") == 0) return arena_strf(&client.arena, "%g", n->number).p;
+    if (strcmp(resource, "cpus") == 0) return arena_strf(&client.arena, "%.7g", n->number).p;
     return arena_strf(&client.arena, "%.0f %s", in_gb ? n->number / 1024 : n->number, in_gb ? "GB" : "MB").p;
 }
 
@@ -181,6 +182,9 @@ static const char *usage_text(const struct node *agent, const char *resource)
 {
     const struct node *used = node_member(node_member(agent, "used"), resource);
     const struct node *total = node_member(node_member(agent, "total"), resource);
+    if (strcmp(resource, "cpus") == 0 && total && total->number >= UNLIMITED_CPUS && output_is_for_people())
+        return arena_strf(&client.arena, "%s (weights)", amount_text(used, resource, false)).p;
+
     bool in_gb = used && total && total->number > 0 && fmod(used->number, 1024) == 0 && fmod(total->number, 1024) == 0;
     return arena_strf(&client.arena, "%s/%s", amount_text(used, resource, in_gb), amount_text(total, resource, in_gb))
         .p;

@@ -1,5 +1,6 @@
 // The agents: how full each is, and taking them out of service.
 import { useState } from "react";
+import { hasUnlimitedCpus } from "../lib/agents";
 import { call, get } from "../lib/api.js";
 import { count, megabytes, moment, number, percent } from "../lib/format.js";
 import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
@@ -132,6 +133,15 @@ const Use = ({ a, r, text }) =>
         "–"
     );
 
+function fullness(a) {
+    if (!a.total) return "It is in service.";
+    if (hasUnlimitedCpus(a)) return `${percent(a.used.ramMb, a.total.ramMb)} of its memory is reserved.`;
+    return `${percent(a.used.cpus, a.total.cpus)} of its CPUs are reserved.`;
+}
+
+const freeCpus = (a) =>
+    hasUnlimitedCpus(a) ? "no limit" : `${number(a.total.cpus - a.used.cpus)} of ${number(a.total.cpus)}`;
+
 const State = ({ a }) => {
     const [, icon, words] = special(a) ?? ["", "running", "in service"];
     return (
@@ -204,7 +214,7 @@ export function AgentTable({ first = "" }) {
                         </td>
                         <td className="num opt">{number(a.tasks)}</td>
                         <td className="opt">
-                            <Use a={a} r="cpus" text={number} />
+                            {hasUnlimitedCpus(a) ? "no limit" : <Use a={a} r="cpus" text={number} />}
                         </td>
                         <td className="opt mid">
                             <Use a={a} r="ramMb" text={megabytes} />
@@ -241,7 +251,7 @@ function Agent({ host }) {
         (special(a) ? (
             <b>It is {special(a)[2]}.</b>
         ) : (
-            <b>{a.total ? `${percent(a.used.cpus, a.total.cpus)} of its CPUs are reserved.` : "It is in service."}</b>
+            <b>{fullness(a)}</b>
         ));
     return (
         <>
@@ -286,10 +296,7 @@ function Agent({ host }) {
                         {a && (
                             <Facts
                                 facts={[
-                                    [
-                                        "Free CPUs",
-                                        a.total && `${number(a.total.cpus - a.used.cpus)} of ${number(a.total.cpus)}`,
-                                    ],
+                                    ["Free CPUs", a.total && freeCpus(a)],
                                     [
                                         "Free memory",
                                         a.total &&

@@ -1,5 +1,6 @@
 // The cluster's page as long as nothing has ever run: what do I do first?
 import { useState } from "react";
+import { hasUnlimitedCpus } from "../lib/agents";
 import { looksLikeApplication } from "../lib/applications";
 import { count, megabytes, number } from "../lib/format.js";
 import { Choice, Name, Panel, Quota } from "../parts/basics.jsx";
@@ -86,7 +87,8 @@ function First({ onApplication }) {
     );
 }
 
-const free = (a) => `${number(a.total.cpus - a.used.cpus)} CPUs, ${megabytes(a.total.ramMb - a.used.ramMb)} free`;
+const freeCpus = (a) => (hasUnlimitedCpus(a) ? "" : `${number(a.total.cpus - a.used.cpus)} CPUs, `);
+const free = (a) => `${freeCpus(a)}${megabytes(a.total.ramMb - a.used.ramMb)} free`;
 
 function WhatYouHave({ cluster }) {
     const agents = cluster.agents.filter((a) => a.total);

@@ -1,5 +1,6 @@
 // The agents as a map of how full they are.
 import { useState } from "react";
+import { hasUnlimitedCpus } from "../lib/agents";
 import { count, percent } from "../lib/format.js";
 import { agentUrl } from "../lib/jobs.js";
 import { go } from "../lib/route.js";
@@ -89,7 +90,8 @@ const Rack = ({ rack, agents, what }) => (
 );
 
 export function Heat({ agents }) {
-    const [what, setWhat] = useState("cpus");
+    const [chosen, setWhat] = useState(null);
+    const what = chosen ?? (agents.some(hasUnlimitedCpus) ? "ramMb" : "cpus");
     const known = agents.filter((a) => a.total);
     const sum = (member) => known.reduce((n, a) => n + a[member][what], 0);
     const specials = new Map();

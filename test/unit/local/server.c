@@ -21,10 +21,10 @@ static void assert_offers(struct machine machine, uint32_t agents, const char *g
 static void test_resources(void **state)
 {
     (void)state;
-    assert_offers((struct machine){ 1, 2000, 25000 }, 1, "", "cpus:0.90;mem:1488.00;disk:20904.00;");
-    assert_offers((struct machine){ 1, 500, 2000 }, 1, "", "cpus:0.90;mem:250.00;disk:1000.00;");
-    assert_offers((struct machine){ 10, 10000, 100000 }, 2, "", "cpus:4.50;mem:4500.00;disk:45000.00;");
-    assert_offers((struct machine){ 1, 2000, 25000 }, 1, "cpus:8; disk(a):5", "mem:1488.00;cpus:8; disk(a):5");
+    assert_offers((struct machine){ 2000, 25000 }, 1, "", "cpus:1000000.00;mem:1488.00;disk:20904.00;");
+    assert_offers((struct machine){ 500, 2000 }, 1, "", "cpus:1000000.00;mem:250.00;disk:1000.00;");
+    assert_offers((struct machine){ 10000, 100000 }, 2, "", "cpus:1000000.00;mem:4500.00;disk:45000.00;");
+    assert_offers((struct machine){ 2000, 25000 }, 1, "cpus:8; disk(a):5", "mem:1488.00;cpus:8; disk(a):5");
 }
 
 static void test_port_lists(void **state)

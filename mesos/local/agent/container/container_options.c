@@ -19,6 +19,7 @@ enum {
     CPU_PERIOD_US = 100000,
     CPU_SHARES_PER_CPU = 1024,
     CPU_SHARES_MIN = 2,
+    CPU_SHARES_MAX = 1 << 18,
     MEMORY_MIN_BYTES = 32 << 20, /* of a cgroup in Mesos */
     SAME_PORTS_MAX = 64,         /* ports that a confined container publishes under their own numbers */
 };
@@ -90,7 +91,8 @@ static void add_limits(const struct translation *t)
     }
     /* Many systems do not delegate the CPU controller to users, and the weight is not worth a failure. */
     if (!t->engine->is_rootless)
-        words_addf(options, "--cpu-shares=%.0f", fmax(limits->requested_cpus * CPU_SHARES_PER_CPU, CPU_SHARES_MIN));
+        words_addf(options, "--cpu-shares=%.0f",
+                   fmin(fmax(limits->requested_cpus * CPU_SHARES_PER_CPU, CPU_SHARES_MIN), CPU_SHARES_MAX));
 }
 
 /* The container runs as the owner of its sandbox, and cannot gain privileges. */
