@@ -10,6 +10,7 @@
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobs/storage_changes.h"
 #include "core/jobs/surge_preview.h"
+#include "core/jobs/unplaceable.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/names.h"
 #include "core/placement/queue/secret_warnings.h"
@@ -324,6 +325,7 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
     /* An earlier version returns to the files that it had. */
     bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;
     if (!d->request->start_empty && !is_known_version && !storage_keeps_files(c, d->job->task_config)) return false;
+    if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
     return audit_message_ok(c, d->request->message) && deployment_may_begin(c, d->job->key);

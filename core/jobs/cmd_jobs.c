@@ -5,6 +5,7 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
+#include "core/jobs/unplaceable.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
@@ -69,6 +70,7 @@ void cmd_create_job(struct command *c)
                      "Cron jobs may only be created/updated by calling scheduleCronJob.");
         return;
     }
+    if (!job_can_be_placed(c, job)) return;
     if (routes_admit(c, job->task_config, ROUTES_ASK)) job_create(c, job, &(struct change_terms){ 0 });
 }
 
