@@ -66,7 +66,7 @@ static void set_headers(struct post *p, struct str host, struct str login)
             (struct http_header){ arena_str(&p->arena, w->headers[i].name), arena_str(&p->arena, w->headers[i].value) };
         typed = typed || strcasecmp(h[n - 1].name.p, "Content-Type") == 0;
     }
-    if (!typed) h[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
+    if (!typed && !w->is_get) h[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
     if (!http_header_find(h, n, "User-Agent").p) /* web firewalls reject a request without one */
         h[n++] = (struct http_header){ STR("User-Agent"), STR("aurora-scheduler") };
     if (login.p && !http_header_find(h, n, "Authorization").p)
@@ -215,7 +215,7 @@ void http_post(struct http_poster *owner, const struct http_post *wanted)
     p->call = (struct http_call){ .data = p,
                                   .cb = on_answer,
                                   .ip = p->ip,
-                                  .method = "POST",
+                                  .method = wanted->is_get ? "GET" : "POST",
                                   .body = arena_str(&p->arena, wanted->body),
                                   .timeout_ms = wanted->timeout_ms,
                                   .max_body_bytes = wanted->max_answer_bytes };

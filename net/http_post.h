@@ -12,6 +12,7 @@ struct tls;
 
 struct http_post {
     struct str url, body; /* copied */
+    bool is_get;          /* a GET without a body instead */
     /* Copied, too. Content-Type is application/json, and User-Agent aurora-scheduler, unless among them. */
     const struct http_header *headers;
     uint32_t n_headers;

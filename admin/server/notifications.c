@@ -1,8 +1,23 @@
 #include "admin/server/notifications.h"
 
+#include "core/status/problems.h"
+
 static bool leads(void *app)
 {
     return steps_run(app) && steps_may_release(app);
+}
+
+static bool can_run_tasks(void *app)
+{
+    const struct app *a = app;
+
+    /* A new leader must first have had the time to miss its agents. */
+    if (!problems_are_complete(a->sched, PROBLEM_NO_USABLE_AGENT, (int64_t)uv_now(a->loop))) return false;
+    if (problems_count(a->sched, PROBLEM_NO_USABLE_AGENT) || problems_count(a->sched, PROBLEM_DATA_DISK_MISSING))
+        return false;
+
+    /* A master that hangs keeps its connection, but does not respond to the survey. */
+    return driver_connected(a->driver) && survey_results(a->survey)->master.outcome != SURVEY_UNREACHABLE;
 }
 
 static void store(struct api_notified_problems *notified, void *app)
@@ -25,6 +40,7 @@ void notifications_open(struct app *a)
                                  .sender = { .cluster = a->settings->sched.cluster_name,
                                              .origin = arena_str(&a->settings->arena, str_c(buf_cstr(&origin))) },
                                  .leads = leads,
+                                 .can_run_tasks = can_run_tasks,
                                  .store = store,
                                  .now_ms = app_now_ms,
                                  .arg = a };

@@ -5,14 +5,14 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from . import checks, client, restore_calls, settings
-from .machine import Failure, Machine, bash, text_of
-from .paths import HTTP_PORT, HTTPS_PORT, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
+from . import checks, client, credentials, receivers, restore_calls, settings
+from .machine import Failure, Home, Machine, bash, text_of
+from .paths import HTTP_PORT, HTTPS_PORT, NOTIFY_FILE, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, file_step, say
 
 MAX_OFFSITE_BYTES = 64 << 10
 BACKUP_TIMEOUT_S = 7 * 86400
-SCHEDULER_READS = [SCHEDULER_SETTINGS, SCHEDULER_BUNDLE, OFFSITE_FILE]
+SCHEDULER_READS = [SCHEDULER_SETTINGS, SCHEDULER_BUNDLE, OFFSITE_FILE, NOTIFY_FILE]
 
 # Opens the repository of the file on the input, as the scheduler will. It writes nothing there.
 OPEN_REPOSITORY = """
@@ -54,6 +54,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         help="order them from this CA instead")
     add("--offsite", type=offsite_content, metavar="FILE",
         help="keep backups in the restic repository that the variables in this file describe")
+    receivers.add_options(parser)
     add("--host", type=matching(r"[A-Za-z0-9][A-Za-z0-9.-]{0,252}", "aurora.example.com"), metavar="NAME",
         help="the name or IPv4 address by which users reach this machine, for the scheduler's certificate")
 
@@ -78,6 +79,9 @@ def is_rehearsal(machine: Machine) -> bool:
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     if (options.email or options.offsite is not None) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --email nor --offsite. Restore onto a new machine."
+    if receivers.are_given(options) and is_rehearsal(machine):
+        yield "this is a rehearsal, which takes neither --notify nor --heartbeat. Restore onto a new machine."
+    yield from receivers.problems(machine, options)
     if options.email:
         yield from checks.programs(machine, {"lego": "lego"})
     elif options.acme_directory and "acme_email" not in settings.flags(machine):
@@ -103,6 +107,9 @@ def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
     if options.offsite is not None:
         yield file_step(machine, OFFSITE_FILE, options.offsite, owner="aurora")
         flags["offsite_file"] = OFFSITE_FILE
+    if receivers.are_given(options):
+        yield receivers.write_step(machine, options)
+        flags["notify_config"] = NOTIFY_FILE
     if given := {name: value for name, value in flags.items() if value}:
         yield settings.flags_step(machine, given)
 
@@ -134,5 +141,6 @@ def print_summary(machine: Machine, address: str = "") -> None:
         say("Keep a copy of the file of --offsite elsewhere. No backup can be read without it.")
     else:
         say("No backup leaves this machine. To change that, run this again with --offsite.")
-    say("Log in to the web interface as operator, with the password in ~/.netrc:")
+    receivers.print_warnings(machine)
+    say(f"Log in to the web interface as operator, with the password in {credentials.login_file(Home())}:")
     say(f"https://{host or machine.name}:{HTTPS_PORT}/scheduler")

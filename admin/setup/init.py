@@ -2,7 +2,7 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, features, mesos_init, server
+from . import checks, features, mesos_init, receivers, server
 from .machine import Machine
 from .steps import Step, perform
 
@@ -17,6 +17,7 @@ def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step
     yield from features.steps(machine, options)
     yield from server.start_steps(machine)
     yield from features.backup_steps(machine, options)
+    yield from receivers.test_steps(machine, options)
     yield server.probe_step(machine)
 
 

@@ -2,7 +2,7 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, credentials, edge, features, mesos_checks, mesos_growth, server, services, settings
+from . import checks, credentials, edge, features, mesos_checks, mesos_growth, receivers, server, services, settings
 from .machine import Failure
 from .mesos_cluster import MASTER, Cluster, has_log, urls_of
 from .paths import DNS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
@@ -67,6 +67,7 @@ def steps(cluster: Cluster, ip: str, options: argparse.Namespace) -> Iterator[St
     yield credentials.login_step(cluster.server_names())
     yield from edge.steps(here, urls_of(cluster.server_names()))
     yield from features.backup_steps(here, options)
+    yield from receivers.test_steps(here, options)
 
 
 def run(options: argparse.Namespace) -> None:

@@ -25,10 +25,16 @@ class Receiver:
     """Responds with `status`, and repeats the path in the body, as error pages do. None: it does not respond."""
 
     def __init__(self, test, status=200, certificate=None):
-        self.status, self.messages, self.attempts = status, [], []
+        self.status, self.messages, self.attempts, self.heartbeats = status, [], [], []
         receiver, over = self, threading.Event()
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                receiver.heartbeats.append(time.monotonic())
+                self.send_response_only(receiver.status)
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
             def do_POST(self):
                 body, status = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), receiver.status
                 receiver.attempts.append(time.monotonic())
@@ -70,7 +76,8 @@ class NotificationsTest(unittest.TestCase):
         return self.c
 
     def configure(self, *receivers):
-        return write(self.c.dir, "notify.json", json.dumps([{"after": "1s"} | r for r in receivers]))
+        return write(self.c.dir, "notify.json", json.dumps([
+            r if r.get("format") == "heartbeat" else {"after": "1s"} | r for r in receivers]))
 
     def aurora(self, *words, **options):
         return run_aurora(*words, env=client_env(self.c.scheduler.http_port), **options).stdout
@@ -120,6 +127,29 @@ class NotificationsTest(unittest.TestCase):
         self.assertEqual([(m["test"], "Sent by root." in m["text"]) for m in good.messages], [(True, True)])
         self.assertEqual(untrusted.attempts, [])
         self.assertRegex(c.scheduler.log, "audit user=root .*method=testNotifications outcome=OK\n")
+        self.assert_url_is_secret()
+
+    @extended
+    def test_heartbeats_stop_with_the_agents(self):
+        monitor, chat = Receiver(self, 503), Receiver(self)
+        self.prepare({"url": monitor.url, "format": "heartbeat"}, {"url": chat.url}, simulate=True).start()
+        chat.wait_for("began", "notify_failing")
+        monitor.status = 200
+        chat.wait_for("ended", "notify_failing")
+        n = len(monitor.heartbeats)
+        wait_until(lambda: len(monitor.heartbeats) > n, 120, pause=0.5)
+        self.assertGreater(monitor.heartbeats[n] - monitor.heartbeats[n - 1], 50)
+
+        hosts = [line.split()[0] for line in self.aurora("agent", "list").splitlines()[1:]]
+        succeed(self.c, "drainHosts", hosts={"hostNames": hosts})
+        chat.wait_for("began", "no_usable_agent")
+        n = len(monitor.heartbeats)
+        wait_until(lambda: time.monotonic() > monitor.heartbeats[n - 1] + 63, 120, pause=0.5)
+        self.assertEqual(len(monitor.heartbeats), n)
+
+        succeed(self.c, "endMaintenance", hosts={"hostNames": hosts})
+        wait_until(lambda: len(monitor.heartbeats) > n, pause=0.5)
+        self.assertEqual(monitor.attempts, [])
         self.assert_url_is_secret()
 
     def test_formats_and_patterns(self):

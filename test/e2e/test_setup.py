@@ -17,7 +17,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import credentials, machine, settings  # noqa: E402
+from setup import credentials, machine, receivers, settings  # noqa: E402
 
 TIER = "ci"
 
@@ -246,6 +246,19 @@ class FilesTest(unittest.TestCase):
         self.path.write_text("old")
         self.machine.attempt(*machine.bash(machine.WRITE, str(self.path), "600", "", "3"), input=b"ne")
         self.assertEqual([path.read_text() for path in self.path.parent.iterdir()], ["old"])
+
+    def test_a_receiver_replaces_only_the_one_of_its_kind(self) -> None:
+        team, beat = {"url": "http://team", "jobs": ["shop"]}, {"url": "http://beat", "format": "heartbeat"}
+        file = self.path.with_name("notify.json")
+        file.write_text(json.dumps([team, beat, {"url": "http://old", "format": "slack", "after": "5m"}]))
+        self.path.write_text(f"EXTRA_SCHEDULER_ARGS=-notify_config={file}\n")
+        options = argparse.Namespace(notify="https://discord.com/api/webhooks/1", heartbeat=None)
+        self.assertEqual(receivers.wanted(self.machine, options),
+                         [team, beat, {"url": options.notify, "format": "discord", "after": "5m"}])
+
+        for text in "example.com", "ftp://a", "https://", "https://a b", "https://a:0", "https://a:65536", "http://ä", "http://[:":
+            with self.assertRaises(argparse.ArgumentTypeError, msg=text):
+                receivers.url(text)
 
     def test_other_logins_stay(self) -> None:
         old = b"default login me password x\nmachine a login operator password old"

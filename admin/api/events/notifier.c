@@ -14,6 +14,7 @@
 enum {
     ROUND_MS = 500, /* each receiver is served once in this time, in an event-loop iteration of its own */
     TIMEOUT_MS = 10 * 1000,
+    HEARTBEAT_MS = 60 * 1000,
     FIRST_RETRY_MS = 1000,
     LONGEST_RETRY_MS = 60 * 1000,
     LONGEST_RETRY_AFTER_SECS = 60 * 60,
@@ -33,6 +34,7 @@ struct receiver {
     uint64_t post;      /* the id of the one in flight; 0: none */
     int64_t backoff_ms; /* 0: it is not failing */
     int64_t retry_ms;   /* when the next post may leave */
+    int64_t beat_ms;    /* of a heartbeat: when the next one is due */
     struct outcome last;
 };
 
@@ -78,11 +80,14 @@ static struct notify_sender sender_for(const struct notifier *n, const struct re
     return from;
 }
 
-/* `post` has the callback and the id. */
+/* `post` has the callback and the id. For a heartbeat, `body` is unused. */
 static void send_body(struct notifier *n, const struct receiver *r, struct buf *body, struct http_post post)
 {
     post.url = r->settings.url;
-    post.body = str_c(buf_cstr(body));
+
+    /* A heartbeat is a GET, because some monitors accept nothing else. */
+    post.is_get = r->settings.format == NOTIFY_HEARTBEAT;
+    if (!post.is_get) post.body = str_c(buf_cstr(body));
     post.timeout_ms = TIMEOUT_MS;
     post.max_answer_bytes = RESPONSE_BYTES;
     post.arg = n;
@@ -133,9 +138,11 @@ static void on_response(const struct http_post *post, int err, int status, struc
         return;
     }
 
+    r->backoff_ms = 0;
+    if (r->settings.format == NOTIFY_HEARTBEAT) return;
+
     stat_add(n->delivered, 1);
     logline(LOG_INFO, "notification-delivered", "receiver=%u", i + 1);
-    r->backoff_ms = 0;
     notify_ledger_note_delivery(&r->ledger);
     n->has_unstored = true;
     store_deliveries(n);
@@ -171,9 +178,25 @@ static bool is_wanted(const struct receiver *r, const struct problem *p)
     return false;
 }
 
+static void serve_heartbeat(struct notifier *n, struct receiver *r, int64_t now_ms)
+{
+    /* A failed call is retried before the minute is over, so that one lost request raises no alarm. */
+    int64_t due_ms = r->backoff_ms ? r->retry_ms : r->beat_ms;
+    if (now_ms < due_ms || !n->c.can_run_tasks(n->c.arg)) return;
+
+    /* One round earlier, so that two calls are never more than a minute apart. */
+    r->beat_ms = now_ms + HEARTBEAT_MS - ROUND_MS;
+    r->post = ++n->n_posts;
+    send_body(n, r, NULL, (struct http_post){ .cb = on_response, .id = r->post });
+}
+
 static void serve_receiver(struct notifier *n, struct receiver *r, int64_t now_ms)
 {
     if (r->post) return;
+    if (r->settings.format == NOTIFY_HEARTBEAT) {
+        serve_heartbeat(n, r, now_ms);
+        return;
+    }
 
     if (!r->walk.at) problems_walk(n->c.sched, &r->walk);
     const struct problem *p;

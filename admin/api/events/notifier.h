@@ -2,6 +2,7 @@
  *
  * Each receiver has a ledger and one post at a time, which is retried until it is delivered. What was delivered is then
  * stored, so that the next leader neither repeats it nor misses its end; a crash in between repeats one message.
+ * A receiver with the format `heartbeat` gets a call each minute instead, and raises an alarm itself when those stop.
  * Receivers are named by their position in the file, because their URLs are secrets. */
 #ifndef AURORA_ADMIN_API_EVENTS_NOTIFIER_H
 #define AURORA_ADMIN_API_EVENTS_NOTIFIER_H
@@ -22,6 +23,8 @@ struct notifier_config {
     struct notify_sender sender;
     /* Nothing is sent or stored unless this holds. */
     bool (*leads)(void *arg);
+    /* No heartbeat is sent unless this holds too. */
+    bool (*can_run_tasks)(void *arg);
     /* Steps EV_NOTIFIED. */
     void (*store)(struct api_notified_problems *notified, void *arg);
     int64_t (*now_ms)(void *arg);

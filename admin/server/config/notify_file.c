@@ -45,15 +45,15 @@ static int read_after(struct notify_receiver *r, const struct json_file *f, cons
 
 static int read_format(struct notify_receiver *r, const struct json_file *f, const struct node *format)
 {
-    static const char *const names[NOTIFY_FORMATS] = {
-        "json", "slack", "mattermost", "discord", "google-chat", "teams"
-    };
+    static const char *const names[NOTIFY_FORMATS] = { "json",        "slack", "mattermost", "discord",
+                                                       "google-chat", "teams", "heartbeat" };
     if (!format || format->kind == NODE_NULL) return 0;
 
     const char *name = arena_str(f->arena, str_trim(json_file_scalar(format))).p;
     for (r->format = 0; r->format < NOTIFY_FORMATS; r->format++)
         if (strcasecmp(name, names[r->format]) == 0) return 0;
-    return json_file_error(f, format, "\"format\" must be json, slack, mattermost, discord, google-chat or teams");
+    return json_file_error(f, format,
+                           "\"format\" must be json, slack, mattermost, discord, google-chat, teams or heartbeat");
 }
 
 /* Parts that are left out match anything. Returns unset if the text is no pattern. */
@@ -88,6 +88,7 @@ static int32_t identify(const struct notify_receiver *r)
     struct buf text = { 0 };
     buf_add_str(&text, r->url);
     for (uint32_t i = 0; i < r->n_jobs; i++) buf_addf(&text, " %s", r->jobs[i].p);
+    if (r->format == NOTIFY_HEARTBEAT) buf_adds(&text, " heartbeat");
 
     unsigned char digest[SHA256_DIGEST_LENGTH];
     SHA256(text.data, text.len, digest);
@@ -109,6 +110,9 @@ static int add_receiver(struct notify_settings *s, const struct json_file *f, co
     if (!err) err = read_format(&r, f, node_member(n, "format"));
     if (!err) err = read_jobs(&r, f, node_member(n, "jobs"));
     if (err) return err;
+
+    if (r.format == NOTIFY_HEARTBEAT && (node_member(n, "after") || node_member(n, "jobs")))
+        return json_file_error(f, n, "a heartbeat has neither \"after\" nor \"jobs\"");
 
     r.id = identify(&r);
     for (uint32_t i = 0; i < s->n; i++)

@@ -15,6 +15,7 @@ enum notify_format {
     NOTIFY_DISCORD,
     NOTIFY_GOOGLE_CHAT,
     NOTIFY_TEAMS,
+    NOTIFY_HEARTBEAT, /* no messages, but a GET each minute while the cluster can run tasks */
     NOTIFY_FORMATS
 };
 
