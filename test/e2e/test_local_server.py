@@ -134,6 +134,12 @@ class Commands(Case):
         self.assertIn("score 0", self.batch("score", "echo score $(cat /proc/self/oom_score_adj)"))
 
     @extended
+    def test_the_kernel_first_takes_a_task_that_may_exceed_its_reservation(self):
+        output = self.batch("burst", "echo score $(cat /proc/self/oom_score_adj)", limits={"ram": 256})
+        machine_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") >> 20
+        self.assertIn(f"score {int(1000 - 1000 * 64 / machine_mb)}", output)
+
+    @extended
     def test_memory(self):
         command = "python3 -c 'import time; x = b\"x\" * (300 << 20); time.sleep(999)'; sleep 999"
         self.deploy("large", command, until="FAILED", service=False)

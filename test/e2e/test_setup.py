@@ -94,6 +94,10 @@ class InitTest(ServerTest):
                       self.type(f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081/vars"))
         self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
 
+        self.save("web.yaml", "command: date\nports: {http: {host: 80}}\n")
+        self.assertIn("does not offer the host port 80", self.type("aurora job plan www-data/prod/web web.yaml", 10))
+        self.assertEqual(self.server.run("systemctl show --value -p OOMPolicy aurora-scheduler").stdout, "continue\n")
+
         self.server.run("systemd-run -q --socket-property=ListenStream=31500 sleep infinity")
         self.run_listener()
         self.add_ipv6()

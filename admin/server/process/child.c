@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -94,6 +95,19 @@ static pid_t spawn(struct launch *l)
     return pid;
 }
 
+/* Makes the child the kernel's first choice when memory runs out. It has inherited the protection of the scheduler, but
+ * its work is only tried again. The child cannot do this itself, since the value belongs to the memory that it shares
+ * until its exec. */
+static void expose_to_oom_killer(pid_t pid)
+{
+    char path[sizeof("/proc/2147483647/oom_score_adj")];
+    (void)snprintf(path, sizeof(path), "/proc/%d/oom_score_adj", (int)pid);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) return;
+    (void)dprintf(fd, "1000");
+    close(fd);
+}
+
 static void close_if_open(int *fd)
 {
     if (*fd >= 0) close(*fd);
@@ -124,6 +138,7 @@ int child_start(struct child *c, const char *const *argv, char *const *environme
     l.fds[CHILD_FDS - 1] = data[0];
     if (!l.error && c->data != CHILD_READS_DATA) child_end_input(c);
     c->pid = l.error ? -1 : spawn(&l);
+    if (!l.error) expose_to_oom_killer(c->pid);
 
     close_if_open(&messages[1]);
     close_if_open(&data[1]);

@@ -60,7 +60,7 @@ static double executor_resource(const struct run *run, const char *name)
 struct task_limits run_group_limits(const struct run *run)
 {
     double cpus = executor_resource(run, "cpus");
-    struct task_limits sum = { (uint64_t)executor_resource(run, "mem") << 20, cpus, cpus };
+    struct task_limits sum = { (uint64_t)executor_resource(run, "mem") << 20, cpus, cpus, 0 };
     bool limits_memory = true, limits_cpus = true;
     for (const struct run *other = runner_runs(run->r); other; other = other->next) {
         if (other->member.group != run->member.group || !other->task) continue;

@@ -52,6 +52,18 @@ static void closing_the_input_does_not_end_it(void **state)
     }
 }
 
+static void the_kernel_takes_a_child_before_the_scheduler(void **state)
+{
+    (void)state;
+    struct child c = { .data = CHILD_READS_DATA, .is_cancelled = &never, .limit_secs = 60 };
+    const char *const argv[] = { "cat", "-", "/proc/self/oom_score_adj", NULL };
+    assert_int_equal(child_start(&c, argv, environ), 0);
+    child_end_input(&c);
+    assert_true(child_finish(&c));
+    assert_string_equal(buf_cstr(&c.messages), "1000\n");
+    buf_release(&c.messages);
+}
+
 static void errors_show_no_part_of_a_password(void **state)
 {
     (void)state;
@@ -66,6 +78,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(copies_of_format_1_are_sorted_across_zones),
+        cmocka_unit_test(the_kernel_takes_a_child_before_the_scheduler),
         cmocka_unit_test(errors_show_no_part_of_a_password),
         cmocka_unit_test(closing_the_input_does_not_end_it),
     };

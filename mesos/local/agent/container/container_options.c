@@ -82,6 +82,7 @@ static void add_limits(const struct translation *t)
         words_addf(options, "--memory=%llu", bytes);
         words_addf(options, "--memory-swap=%llu", bytes);
     }
+    if (t->run->config->is_server) words_addf(options, "--oom-score-adj=%d", limits->oom_score_adj);
     if (t->run->config->max_processes) words_addf(options, "--pids-limit=%u", t->run->config->max_processes);
     if (t->run->config->cgroup_parent) words_addf(options, "--cgroup-parent=%s", t->run->config->cgroup_parent);
     /* Unlike --cpus, a quota may exceed what the machine has. */

@@ -19,7 +19,7 @@
 #define PREFIX "TASK_"
 
 /* The program and its argv follow the binds. An empty hosts file, isolation or cgroup stands for none. */
-enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_ISOLATION, ARG_CGROUP, ARG_N_BIND_WORDS, ARG_BINDS };
+enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_ISOLATION, ARG_CGROUP, ARG_OOM_SCORE, ARG_N_BIND_WORDS, ARG_BINDS };
 enum { BIND_SOURCE, BIND_NAME, BIND_MODE, BIND_WORDS };
 
 /* The process has the same ids in it, and loses its capabilities with the next exec. */
@@ -82,6 +82,7 @@ int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_opt
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->uid : geteuid()));
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->gid : getegid()));
     WORDS_ADD(&argv, isolation->pids ? "isolated" : "", isolation->cgroup ? isolation->cgroup : "");
+    words_addf(&argv, "%d", isolation->oom_score_adj);
     words_addf(&argv, "%zu", binds->n);
     for (size_t i = 0; i < binds->n; i++) WORDS_ADD(&argv, binds->v[i]);
     WORDS_ADD(&argv, o->file);
@@ -115,7 +116,7 @@ int own_hosts_main(int argc, char **argv)
 
     bool is_mounted = mount_hosts(argv[ARG_HOSTS_FILE]);
     for (long i = ARG_BINDS; is_mounted && i < program; i += BIND_WORDS) is_mounted = mount_bind(argv + i);
-    if (is_mounted && *argv[ARG_ISOLATION]) is_mounted = isolation_enter(argv[ARG_CGROUP]);
+    if (is_mounted && *argv[ARG_ISOLATION]) is_mounted = isolation_enter(argv[ARG_CGROUP], argv[ARG_OOM_SCORE]);
     if (is_mounted && become(uid, gid)) {
         for (char **word = environ; *word; word++)
             if (strncmp(*word, PREFIX, strlen(PREFIX)) == 0) *word += strlen(PREFIX);

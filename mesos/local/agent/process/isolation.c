@@ -74,6 +74,7 @@ bool isolation_begin(struct isolation *i, const struct isolation_config *c, stru
     assert(!i->pids);
     struct pid_namespace *ns = i->pids = c->shared ? c->shared : create_namespace(c);
     ns->n_commands++;
+    i->oom_score_adj = c->limits.oom_score_adj;
     if (ns->fd < 0) {
         buf_addf(why, "Failed to create a PID namespace: %s", strerror(errno));
         return false;
@@ -112,12 +113,12 @@ int isolation_spawn(const struct isolation *i, uv_loop_t *loop, uv_process_t *pr
     return err;
 }
 
-bool isolation_enter(const char *cgroup)
+bool isolation_enter(const char *cgroup, const char *oom_score_adj)
 {
     if (*cgroup && !cgroup_enter(cgroup)) return false;
 
     /* A task must not inherit the protection of mesos-local from the kernel's OOM killer. */
-    (void)kernel_file_write("/proc/self", "oom_score_adj", "0");
+    (void)kernel_file_write("/proc/self", "oom_score_adj", "%s", oom_score_adj);
 
     if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) != 0) return false;
     return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;

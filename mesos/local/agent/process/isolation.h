@@ -12,6 +12,7 @@
 struct isolation {
     struct pid_namespace *pids;
     const char *cgroup; /* NULL: the machine has none for us */
+    int oom_score_adj;
 };
 
 struct isolation_config {
@@ -33,6 +34,6 @@ bool isolation_end(struct isolation *i, void (*cb)(void *arg), void *arg);
 /* As uv_spawn(), in the PID namespace. The new process must call isolation_enter(). */
 int isolation_spawn(const struct isolation *i, uv_loop_t *loop, uv_process_t *process, const uv_process_options_t *o);
 /* For that process, as root and in a mount namespace of its own. The cgroup may be empty. False, with errno. */
-bool isolation_enter(const char *cgroup);
+bool isolation_enter(const char *cgroup, const char *oom_score_adj);
 
 #endif

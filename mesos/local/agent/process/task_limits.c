@@ -6,6 +6,8 @@
 #include "core/base/text.h"
 
 #include <assert.h>
+#include <math.h>
+#include <uv.h>
 
 /* What an agent adds to the limits of a task for its command executor. */
 #define EXECUTOR_CPUS 0.1
@@ -20,6 +22,15 @@ static double limit_of(const Mesos__TaskInfo *info, const char *name, double fal
     return fallback;
 }
 
+/* When the machine runs out of memory, the kernel adds this to the thousandths of it that a process uses, and kills the
+ * one with the highest sum. As on an agent, that is the task that is furthest above its request. */
+static int oom_score_adj(double requested_mb, double limit_mb)
+{
+    if (limit_mb <= requested_mb) return 0;
+    double machine_mb = fmax((double)(uv_get_total_memory() >> 20), 1);
+    return (int)fmax(1000 - 1000 * requested_mb / machine_mb, 1);
+}
+
 struct task_limits task_limits_of(const struct task *t, const Mesos__TaskInfo *info)
 {
     bool in_group = task_parent_container_id(t) != NULL;
@@ -30,6 +41,7 @@ struct task_limits task_limits_of(const struct task *t, const Mesos__TaskInfo *i
         .memory_bytes = ram_mb < UNLIMITED ? ((uint64_t)ram_mb + (in_group ? 0 : EXECUTOR_RAM_MB)) << 20 : 0,
         .cpus = cpus < UNLIMITED ? cpus + executor_cpus : 0,
         .requested_cpus = (double)task_resource(t, "cpus") / 1000 + executor_cpus,
+        .oom_score_adj = oom_score_adj((double)requested_mb, ram_mb),
     };
 }
 

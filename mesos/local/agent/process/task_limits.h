@@ -13,6 +13,7 @@ struct task_limits {
     uint64_t memory_bytes; /* 0: none */
     double cpus;           /* 0: none */
     double requested_cpus;
+    int oom_score_adj;
 };
 
 /* Those of the task's cgroup: its limits or else its request, and what its executor adds. */
