@@ -120,6 +120,22 @@ class InitTest(ServerTest):
             self.assertTrue(self.echoes(SERVER) and self.echoes(SERVER_V6))
 
     @extended
+    def test_the_loss_of_dockers_rules_is_a_problem(self) -> None:
+        def is_reported() -> bool:
+            return "systemctl restart docker" in self.type("aurora status", None)
+
+        # This stands in for a start of Docker.
+        start = """systemd-run -q bash -c 'echo $$$$ >/run/docker.pid; exec sleep infinity'
+            for table in filter nat; do iptables -t $table -N DOCKER; iptables -t $table -A OUTPUT -j DOCKER; done"""
+        self.server.run(start)
+        self.init()
+        self.assertFalse(is_reported())
+        self.server.run("nft flush ruleset")
+        self.until("it is reported", is_reported)
+        self.server.run(start)
+        self.until("it has ended", lambda: not is_reported())
+
+    @extended
     def test_a_second_run_changes_only_what_is_asked(self) -> None:
         self.serve_restic()
         before = self.files()

@@ -92,6 +92,7 @@ void upkeep_expect_output(struct upkeep *u)
     struct words argv = { 0 };
     WORDS_ADD(&argv, "/proc/self/exe", OUTPUT_MODE, "--work_dir", u->config->work_dir, "--links_dir",
               records_links_dir(u->config->work_dir, &a), "--terminated_output=2GB");
+    if (u->config->is_server) WORDS_ADD(&argv, "--notice_file=/run/aurora-firewall.notice");
     if (!u->config->trim_output) WORDS_ADD(&argv, "--no-trim");
     u->trimmer = start_child(u, argv.v, STDERR_FILENO, on_trimmer_end);
     words_release(&argv);
