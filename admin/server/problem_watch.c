@@ -10,9 +10,11 @@
 #include "core/store/volume_records.h"
 #include "core/volumes/restore.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 enum {
     LOOK_MS = 1000,
@@ -35,9 +37,11 @@ struct problem_watch {
 
     /* The file system of the log. Both sizes are 0 while they are unknown. */
     uv_work_t measurement;
-    struct statvfs measured; /* belongs to the pool while is_measuring */
+    struct statvfs measured;   /* belongs to the pool while is_measuring */
+    int measured_marker_error; /* likewise */
     bool is_measuring;
     uint64_t disk_mb, free_mb;
+    int marker_error; /* the errno of a look at -data_disk_marker; 0: it exists, or there is no such flag */
 };
 
 /* ---------------- the cluster ---------------- */
@@ -49,6 +53,17 @@ static struct str find_no_master(const struct problem_watch *w, struct arena *a)
     if (app->phase == PHASE_LEADING && (uv_hrtime() - app->elected_ns) / 1000000 < REGISTRATION_MS) return NO_PROBLEM;
     return arena_strf(a,
                       "The leader is not connected to a Mesos master. Tasks keep running, but none can start or stop.");
+}
+
+static struct str find_missing_data_disk(const struct problem_watch *w, struct arena *a)
+{
+    /* A disk that has failed gives EIO. A lack of permission says nothing about the disk. */
+    if (w->marker_error != ENOENT && w->marker_error != EIO) return NO_PROBLEM;
+    return arena_strf(a,
+                      "The data disk is missing: %s %s. Jobs with volumes or shared directories cannot run. Mount the "
+                      "disk, and run 'systemctl restart aurora-local'. If it is lost, see docs/recovery.md.",
+                      flag_text(w->app->flags, FLAG_data_disk_marker),
+                      w->marker_error == EIO ? "cannot be read" : "does not exist");
 }
 
 static struct str find_mass_failure(const struct problem_watch *w, struct arena *a)
@@ -184,6 +199,9 @@ static void measure_in_pool(uv_work_t *work)
 {
     struct problem_watch *w = work->data;
     if (statvfs(log_directory(w), &w->measured) != 0) w->measured.f_blocks = 0;
+
+    const char *marker = flag_text(w->app->flags, FLAG_data_disk_marker);
+    w->measured_marker_error = marker && *marker && access(marker, F_OK) != 0 ? errno : 0;
 }
 
 static void on_disk_measured(uv_work_t *work, int status)
@@ -193,6 +211,7 @@ static void on_disk_measured(uv_work_t *work, int status)
         w->disk_mb = (uint64_t)w->measured.f_blocks * w->measured.f_frsize >> 20;
         w->free_mb = (uint64_t)w->measured.f_bavail * w->measured.f_frsize >> 20;
     }
+    w->marker_error = w->measured_marker_error;
     w->is_measuring = false;
 }
 
@@ -208,6 +227,7 @@ static void measure_disk(struct problem_watch *w)
 /* Each returns the reason. Only those about this scheduler work on a standby. */
 static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w, struct arena *a) = {
     [PROBLEM_NO_MASTER] = find_no_master,
+    [PROBLEM_DATA_DISK_MISSING] = find_missing_data_disk,
     [PROBLEM_MASS_FAILURE] = find_mass_failure,
     [PROBLEM_DATA_AWAITED] = find_awaited_data,
     [PROBLEM_SCHEDULER_MISSING] = find_missing_scheduler,

@@ -188,6 +188,27 @@ class InitTest(ServerTest):
         self.assertNotIn(".aurora-setup", self.files())
 
     @extended
+    def test_somebody_hears_of_a_missing_data_disk(self) -> None:
+        def received() -> str:
+            return self.outside.run("cat /srv/received", check=False).stdout
+
+        self.outside.run(f"systemd-run -q /usr/bin/python3 -c {shlex.quote(RECEIVER)}")
+        self.until("the receiver listens", lambda: self.outside.run("ss -Hltn sport 8000").stdout)
+        output = self.init(f"--notify http://{OUTSIDE}:8000/barley --heartbeat 'http://{OUTSIDE}:8000/barley?up=1&a'")
+        self.assertNotRegex(output + self.server.run("journalctl").stdout, "barley|Warning: no")
+        self.assertEqual(self.server.run("stat -c '%a %U' /var/lib/aurora/notify.json").stdout, "600 aurora\n")
+        self.until("a heartbeat follows the test", lambda: received().count("GET /barley?up=1&a\n") > 1)
+        self.assertEqual(received().count("POST /barley\n"), 1)
+        self.assertNotIn("data_disk_missing", self.type("aurora status --json"))
+
+        self.server.run("systemctl stop aurora-local; mv /var/lib/aurora-local /srv/disk; systemctl start aurora-local")
+        self.until("it is named", lambda: "The data disk is missing" in self.type("aurora_admin check", None))
+        self.until("the chat hears of it", lambda: received().count("POST /barley\n") > 1)
+        self.server.run("systemctl stop aurora-local; rm -r /var/lib/aurora-local; mv /srv/disk /var/lib/aurora-local; "
+                        "systemctl start aurora-local")
+        self.until("it is back", lambda: "data_disk_missing" not in self.type("aurora status --json"))
+
+    @extended
     def test_an_unfit_machine_stays_as_it_is(self) -> None:
         def rejects(options: str, *messages: str) -> None:
             before = self.files()
