@@ -27,6 +27,7 @@
 #include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
+#include "core/tasks/full_disks.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
 #include "core/tasks/reconcile.h"
@@ -57,6 +58,7 @@ const struct sched_feature *const sched_features[] = {
     &members_feature,
     &downloads_feature,
     &brake_feature,
+    &full_disks_feature,
     &history_feature,
     &reconcile_feature,
     &task_stats_feature,

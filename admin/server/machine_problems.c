@@ -8,6 +8,7 @@ enum {
     BATCH = 200,
     FULL_PERCENT = 90,
     RECOVERED_PERCENT = 85, /* lower, because Mesos frees space as the disk gets full */
+    NO_SPACE_PERCENT = 99,  /* writes fail, or did a moment ago */
     MISSED_ROUNDS = 2,      /* one may skip an agent when the survey gets a new list */
 };
 
@@ -44,6 +45,8 @@ static void examine_agent(struct machine_problems *m, struct sched *s, struct st
 {
     /* An agent that has registered again keeps its problems until its next report. */
     if (report->state != OUTPUT_UNKNOWN) apply_report(s, host, report, now_ms);
+    if (report->blocks_percent >= NO_SPACE_PERCENT || report->inodes_percent >= NO_SPACE_PERCENT)
+        m->on_full_disk(host, m->arg);
 
     struct troubled_host *h = (struct troubled_host *)map_find(&m->hosts, host);
     if (h) forget_host(m, h);

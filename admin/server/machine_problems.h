@@ -6,11 +6,13 @@
 #include "core/base/map.h"
 #include "core/sched/sched.h"
 
-/* Zeroed at first. */
 struct machine_problems {
     struct map hosts; /* that have a problem; the one that the survey has listed least recently comes first */
     uint32_t next_agent;
     uint64_t round;
+    /* Set by the owner. It is called for an agent that has no space left, each time that agent is examined. */
+    void (*on_full_disk)(struct str host, void *arg);
+    void *arg;
 };
 
 /* A leader calls it every second. It examines the next batch of agents. */

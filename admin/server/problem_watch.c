@@ -281,12 +281,20 @@ static void on_timer(uv_timer_t *t)
     problem_watch_refresh(w);
 }
 
+static void report_full_disk(struct str host, void *app)
+{
+    const struct app *a = app;
+    if (a->phase == PHASE_ACTIVE)
+        pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_FULL_DISK, .full_disk = host });
+}
+
 struct problem_watch *problem_watch_start(struct app *a)
 {
     struct problem_watch *w = xcalloc(1, sizeof(*w));
     w->app = a;
     buf_addf(&w->name, "%.*s:%u", STR_ARG(a->settings->hostname), a->http_port);
     w->standbys = standby_problems_new(a);
+    w->machines = (struct machine_problems){ .on_full_disk = report_full_disk, .arg = a };
     measure_disk(w);
     app_start_timer(a, TIMER_PROBLEMS, on_timer, LOOK_MS, LOOK_MS);
     return w;

@@ -197,6 +197,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_TIERS:
     case EV_TRANSFER:
     case EV_VOLUME_USE:
+    case EV_FULL_DISK:
     case EV_STATUS:
     case EV_PREPARED:
         return; /* features handle them */

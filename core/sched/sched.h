@@ -60,6 +60,7 @@ enum sched_event_type {
     EV_RECORD,          /* the server saves a record: core/store/feature_records.h */
     EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/transfer/transfer.h */
     EV_VOLUME_USE,      /* an agent's machine has reported how full its volumes are */
+    EV_FULL_DISK,       /* an agent's machine has reported that its disk is full: core/tasks/full_disks.h */
 };
 
 struct secret_read {
@@ -182,6 +183,7 @@ struct sched_event {
         const struct api_feature_record *record;
         const struct transfer_report *transfer;
         struct str volume_use; /* lines for volume_line_next() */
+        struct str full_disk;  /* the agent's host */
     };
 };
 

@@ -168,6 +168,7 @@ struct sched {
     struct preemption *preemption;
     struct black_holes *black_holes;
     struct brake *brake;
+    struct full_disks *full_disks;
     struct records *records;
     struct routes *routes;
     struct edges *edges;

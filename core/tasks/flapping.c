@@ -2,11 +2,15 @@
  */
 #include "core/tasks/flapping.h"
 
+#include "core/tasks/full_disks.h"
 #include "core/tasks/stop_cause.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_messages.h"
 
 #include <math.h>
+
+/* The wait after a failure on a full disk. Without any, launches would fail in a tight loop. */
+enum { FULL_DISK_WAIT_MS = 5000 };
 
 int64_t truncated_backoff(struct sched *s, int64_t last, int64_t initial, int64_t max)
 {
@@ -31,16 +35,23 @@ bool task_has_flapped(const struct sched *s, const struct task *t)
     return seen && task_last_event_ms(t) - active_ms < s->config.flapping_task_threshold;
 }
 
-/* Walks through the ancestors of t, without t itself, back to the first one that lived long enough. */
+static bool follows_full_disk(const struct task *t)
+{
+    return t->n_events && task_event_facts(&t->events[0])->follows_full_disk;
+}
+
+/* Walks through the ancestors of t, without t itself, back to the first one that lived long enough or failed on a full
+ * disk. */
 static int64_t flapping_penalty(struct sched *s, const struct task *t)
 {
     int64_t penalty = 0;
     const struct task *a = store_task(s->store, t->ancestor_id);
-    while (a && task_has_flapped(s, a)) {
+    while (a && !follows_full_disk(t) && task_has_flapped(s, a)) {
         int64_t next =
             truncated_backoff(s, penalty, s->config.initial_flapping_task_delay, s->config.max_flapping_task_delay);
         if (next == penalty) break;
         penalty = next;
+        t = a;
         a = store_task(s->store, a->ancestor_id);
     }
     return penalty;
@@ -54,12 +65,19 @@ struct throttle throttle_after(struct sched *s, const struct task *ended)
     int32_t delay_ms = config->is_service ? 0 : option_positive(task_option(config, OPTION_RETRY_DELAY));
     if (delay_ms >= MIN_RETRY_DELAY_MS && (is_own_failure || ended->status == API_SCHEDULE_STATUS_FAILED))
         return (struct throttle){ delay_ms, API_TASK_EVENT_NOTE_RETRY_DELAY,
-                                  arena_strf(a, MESSAGE_RETRY_DELAY "%d ms", delay_ms) };
+                                  .message = arena_strf(a, MESSAGE_RETRY_DELAY "%d ms", delay_ms) };
+
+    /* The machine is at fault, so the wait does not grow, and the task returns soon after there is space. */
+    if (task_has_flapped(s, ended) && task_failed_on_full_disk(s, ended))
+        return (struct throttle){ FULL_DISK_WAIT_MS, API_TASK_EVENT_NOTE_PENALTY,
+                                  arena_strf(a, "Rescheduled in %d ms: the disk of %.*s was full", FULL_DISK_WAIT_MS,
+                                             STR_ARG(ended->slave_host)),
+                                  .follows_full_disk = true };
 
     long long penalty_ms = is_own_failure ? flapping_penalty(s, ended) : 0;
     if (penalty_ms <= 0) return (struct throttle){ 0 };
     return (struct throttle){ penalty_ms, API_TASK_EVENT_NOTE_PENALTY,
-                              arena_strf(a, MESSAGE_PENALTY "%lld ms for flapping", penalty_ms) };
+                              .message = arena_strf(a, MESSAGE_PENALTY "%lld ms for flapping", penalty_ms) };
 }
 
 bool throttle_is_retry_delay(const struct task *t)

@@ -8,7 +8,8 @@
 struct throttle {
     int64_t ms; /* 0: the task need not wait, and the other fields are unset */
     enum api_task_event_note note;
-    struct str message; /* in the step's scratch arena */
+    struct str message;     /* in the step's scratch arena */
+    bool follows_full_disk; /* core/tasks/full_disks.h */
 };
 /* For the successor of a terminal task. */
 struct throttle throttle_after(struct sched *s, const struct task *ended);

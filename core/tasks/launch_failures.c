@@ -172,6 +172,15 @@ bool launch_failed_to_fetch(const struct task *t)
     return t->n_events && contains(t->events[t->n_events - 1].message, FETCH_FAILED);
 }
 
+bool launch_lacked_space(const struct task *t)
+{
+    if (!t->n_events || task_has_run(t)) return false;
+
+    /* These are the words for ENOSPC in C and in Go. */
+    struct str message = t->events[t->n_events - 1].message;
+    return contains(message, "No space left on device") || contains(message, "no space left on device");
+}
+
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
     if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return false;

@@ -119,6 +119,7 @@ static struct api_task_event_facts *draft_facts(struct sched *s, struct api_task
     facts.has_note = facts.note != 0;
     facts.has_wait_ms = facts.wait_ms != 0;
     facts.has_is_extra = facts.is_extra;
+    facts.has_follows_full_disk = facts.follows_full_disk;
     return memcpy(ARENA_NEW(&s->step.scratch, struct api_task_event_facts), &facts, sizeof(facts));
 }
 
@@ -260,6 +261,7 @@ static void reschedule(struct sched *s, const struct task *t)
     d->ancestor_id = t->id;
     d->failure_count = t->failure_count;
     struct api_task_event_facts facts = { .note = wait.note, .wait_ms = wait.ms, .is_extra = t->is_extra };
+    facts.follows_full_disk = wait.follows_full_disk;
     struct str message = wait.ms ? wait.message : STR("Rescheduled");
     if (t->is_extra) message = arena_strf(&s->step.scratch, MESSAGE_EXTRA " %s", message.p);
     enum api_schedule_status to = wait.ms ? API_SCHEDULE_STATUS_THROTTLED : API_SCHEDULE_STATUS_PENDING;

@@ -18,7 +18,7 @@ enum {
     FIRST_PAUSE_MS = 1000,            /* between surveys. It doubles, since agents often start with their master */
     LONGEST_PAUSE_MS = 30 * 1000,     /* unless the cluster is large: */
     PAUSE_MS_PER_AGENT = 30,          /* five minutes for 10,000 agents */
-    LOCAL_VOLUMES_PAUSE_MS = 3000,    /* the longest one on a mesos-local with volumes */
+    LOCAL_PAUSE_MS = 3000,            /* the longest one on one server, and on a trial with volumes */
     FAILED_PAUSE_MS = 5 * 60 * 1000,  /* the longest one while the master refuses its list */
     REQUESTED_PAUSE_MS_PER_AGENT = 1, /* before a survey that a caller has requested */
     MAX_AGE_MS = 10 * 60 * 1000,      /* a requested survey asks again, to see that the agent is still reachable */
@@ -182,9 +182,10 @@ static uint32_t count_agents(const struct agent_survey *s)
     return s->results.list ? s->results.list->n : 0;
 }
 
-static bool watches_local_volumes(const struct agent_survey *s)
+static bool watches_local_machine(const struct agent_survey *s)
 {
-    return s->watches_volumes && s->results.master.facts.program == PROGRAM_LOCAL;
+    const struct agent_facts *master = &s->results.master.facts;
+    return master->program == PROGRAM_LOCAL && (s->watches_volumes || master->server_features);
 }
 
 static void start_timer(struct agent_survey *s)
@@ -199,7 +200,7 @@ static void start_timer(struct agent_survey *s)
 static void complete_survey(struct agent_survey *s)
 {
     uint64_t longest_ms = s->results.list_is_stale ? FAILED_PAUSE_MS : LONGEST_PAUSE_MS;
-    if (watches_local_volumes(s) && !s->results.list_is_stale) longest_ms = LOCAL_VOLUMES_PAUSE_MS;
+    if (watches_local_machine(s) && !s->results.list_is_stale) longest_ms = LOCAL_PAUSE_MS;
     uint64_t shortest_ms = (uint64_t)count_agents(s) * PAUSE_MS_PER_AGENT;
     s->pause_ms *= 2;
     if (s->pause_ms > longest_ms) s->pause_ms = longest_ms;

@@ -413,6 +413,8 @@ struct TaskEventFacts {
   /** In the first event: the task is an extra instance of update.surge. */
   3: optional bool isExtra
   4: optional PlannedStop stop
+  /** With PENALTY: the previous task failed on a full disk. The wait is short, and later penalties begin again. */
+  15: optional bool followsFullDisk
 }
 
 struct TaskEvent {
