@@ -186,7 +186,8 @@ class Import(TaskClientTest):
                 "DERIVED": f"?k={PASSWORD}-2",
             },
         )
-        self.assertEqual(set(re.findall(r"\| aurora secret set --environment prod shop/(\S+)", self.notes)), set(job["secrets"].values()))
+        self.assertEqual(set(re.findall(r"\| aurora secret set --environment prod shop/(\S+)", self.notes)),
+                         set(job["secrets"].values()))
         self.assert_noted("11: readers of the job see the password in OWN_PASSWORD")
 
     def test_a_password_that_no_secret_can_hold_is_kept_with_a_note(self):

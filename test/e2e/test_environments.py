@@ -53,8 +53,8 @@ class EnvironmentsTest(unittest.TestCase):
         self.assertEqual(self.notes(), [])
 
         self.assertIn("takes requests from www/prod/web", self.aurora("job run", application))
-        self.assertEqual(self.notes(),
-                         ["environments: www/test/web takes the requests for https://shop.test/login from www/prod/web."])
+        self.assertEqual(self.notes(), [
+            "environments: www/test/web takes the requests for https://shop.test/login from www/prod/web."])
 
         self.aurora("job run --take-routes", service("www/prod/web", routes=["shop.test", login]), prod)
         self.assertIn("served by www/prod/web", self.aurora("route list www/test/web"))

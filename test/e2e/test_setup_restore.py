@@ -21,7 +21,7 @@ TIER = "ci"
 RESTORE = "aurora-setup restore --yes /srv/restic.env"
 RESTIC = "aurora-scheduler restic /srv/restic.env"
 NOTES = "www-data/production/notes"
-SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.aurora/passwords -type f -exec md5sum {} + | sort"
+SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.aurora -type f -exec md5sum {} + | sort"
 # Runs a command, and kills it with its children in the first step that /srv/seen lacks. The steps that take long are
 # killed several times, each time later.
 INTERRUPT = """
