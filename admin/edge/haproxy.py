@@ -5,16 +5,18 @@ import ctypes
 import logging
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 from .config import ADMIN_SOCKET
 
 CONFIG_FILE, MASTER_SOCKET = "haproxy.cfg", "master.sock"
-START_S, COMMAND_S = 120, 10
+START_S, COMMAND_S, STOP_S = 120, 10, 10
 COMMANDS_PER_LINE = 16  # a line must fit into HAProxy's buffer of 16 KB
 PR_SET_PDEATHSIG = 1
 
@@ -33,11 +35,45 @@ def exchange(path: str, command: str) -> str:
         return b"".join(iter(lambda: s.recv(1 << 16), b"")).decode(errors="replace")
 
 
+class Adopted:
+    """The master that an earlier aurora-edge has left running. It has the methods of Popen that HAProxy uses."""
+
+    def __init__(self, pid: int) -> None:
+        self.pid, self.descriptor = pid, os.pidfd_open(pid)
+
+    def poll(self) -> int | None:
+        return 0 if select.select([self.descriptor], [], [], 0)[0] else None
+
+    def wait(self, timeout: float | None = None) -> None:
+        select.select([self.descriptor], [], [], timeout)
+
+    def send_signal(self, number: int) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(self.descriptor, number)
+
+    def runs(self, program: str) -> bool:
+        return Path(f"/proc/{self.pid}/cmdline").read_bytes().split(b"\0")[0] == os.fsencode(program)
+
+
+def find_master() -> Adopted | None:
+    """Waits for a master that is in the middle of a reload, and so closes the connection."""
+    deadline = time.monotonic() + COMMAND_S
+    while time.monotonic() < deadline:
+        try:
+            if master := re.search(r"^(\d+) +master ", exchange(MASTER_SOCKET, "show proc"), re.M):
+                return Adopted(int(master[1]))
+        except (FileNotFoundError, ConnectionRefusedError, ProcessLookupError):
+            return None
+        except OSError:
+            pass
+        time.sleep(0.02)
+    return None
+
+
 class HAProxy:
-    def __init__(self, program: str) -> None:
-        self.program = program
-        self.process: subprocess.Popen[bytes] | None = None
-        self.generation = 0  # grows with each new worker, whose counters begin at zero
+    def __init__(self, program: str, outlives_edge: bool) -> None:
+        self.program, self.outlives_edge = program, outlives_edge
+        self.process: subprocess.Popen[bytes] | Adopted | None = None
 
     @property
     def is_running(self) -> bool:
@@ -69,7 +105,6 @@ class HAProxy:
                 if count >= reloads and has_failed:
                     break
                 if count >= reloads and self.ask("show info"):
-                    self.generation += 1
                     return
             except OSError:
                 pass
@@ -84,18 +119,39 @@ class HAProxy:
         return int(master[1]), master[2] != "0"
 
     def start(self) -> None:
-        """Only for the main thread: HAProxy ends with the thread that has started it, so that none is left behind."""
-        self.kill()
-        prctl = ctypes.CDLL(None).prctl
+        """Only for the main thread: unless it outlives the edge, HAProxy ends with the thread that has started it."""
+        if not self.is_running:
+            self.process = find_master()
+        if self.is_running and self.take_over():
+            return
+
+        self.stop(STOP_S)
+        prctl, at_our_end = ctypes.CDLL(None).prctl, 0 if self.outlives_edge else signal.SIGTERM
         self.process = subprocess.Popen([self.program, "-W", "-S", f"unix@{MASTER_SOCKET}", "-f", CONFIG_FILE],
                                         stdin=subprocess.DEVNULL, start_new_session=True,
-                                        preexec_fn=lambda: prctl(PR_SET_PDEATHSIG, signal.SIGTERM))
+                                        preexec_fn=lambda: prctl(PR_SET_PDEATHSIG, at_our_end))
         self.await_worker(0)
+
+    def take_over(self) -> bool:
+        """Gives a running master the new configuration, and its upgraded program. Returns False if only a new master
+        can help. A configuration that no master would accept raises an error, and leaves the sites up."""
+        self.check()
+        try:
+            if not isinstance(self.process, Adopted) or not self.process.runs(self.program):
+                return False
+            self.replace_worker()
+        except OSError as e:
+            logging.warning("cannot take the running HAProxy over, so it is stopped first: %s", e)
+            return False
+        return True
 
     def reload(self) -> None:
         """Keeps all connections. After an error, the old worker goes on."""
-        assert self.process
         self.check()
+        self.replace_worker()
+
+    def replace_worker(self) -> None:
+        assert self.process
         count, _ = self.count_reloads()
         logging.info("reloading HAProxy")
         self.process.send_signal(signal.SIGUSR2)

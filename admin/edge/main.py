@@ -4,7 +4,9 @@ import contextlib
 import fcntl
 import logging
 import os
+import select
 import signal
+import socket
 import threading
 import time
 from collections.abc import Callable
@@ -14,7 +16,8 @@ from . import certificates, figures, watcher
 from .access_log import AccessLog, make_room_for_start
 from .config import Settings
 from .edge import Edge
-from .haproxy import HAProxy
+from .files import replace_file
+from .haproxy import STOP_S, HAProxy
 from .login import Login
 from .options import parse_options
 from .scheduler import Scheduler
@@ -26,7 +29,8 @@ THREADS: dict[str, Callable[[Edge], None]] = {
     "watcher": watcher.run,
     "figures": figures.run,
 }
-RESTART_S, STOP_S = 5, 10
+RESTART_S, CHECK_S = 5, 0.5
+PID_FILE = Path("edge.pid")  # tells aurora-edge.service that this process takes SIGHUP for a restart
 
 
 def enter_directory(directory: Path) -> None:
@@ -65,13 +69,39 @@ def keep_running(edge: Edge, name: str, run: Callable[[Edge], None]) -> None:
 
 
 def catch_signals() -> int:
-    """Returns a pipe that gets their numbers. SIGHUP has no effect, since there is nothing to read again."""
+    """Returns a pipe that gets their numbers."""
     reader, writer = os.pipe()
     os.set_blocking(writer, False)
     signal.set_wakeup_fd(writer)
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD):
         signal.signal(number, lambda *_: None)
     return reader
+
+
+def announce_readiness(address: str) -> None:
+    """Lets `systemctl restart` return only when HAProxy has the new settings, and a stop would reach it."""
+    if address:
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
+            s.sendto(b"READY=1", "\0" + address[1:] if address.startswith("@") else address)
+
+
+def supervise(edge: Edge, signals: int) -> int:
+    """Starts HAProxy again whenever it has ended. Returns the signal that ends the edge."""
+    endings = {signal.SIGTERM, signal.SIGINT} | ({signal.SIGHUP} if edge.haproxy.outlives_edge else set())
+    while True:
+        # Look at intervals too, because an adopted HAProxy sends no SIGCHLD.
+        if select.select([signals], [], [], CHECK_S)[0] and (received := os.read(signals, 1)[0]) in endings:
+            return received
+        if not edge.haproxy.is_running:
+            logging.error("HAProxy has ended; starting it again")
+            edge.start()
+
+
+def hand_over(edge: Edge) -> None:
+    """Leaves HAProxy to the next edge. The lock is never released, so no thread is in the middle of a change."""
+    edge.stopping.set()
+    edge.lock.acquire()
+    logging.info("leaving HAProxy running for the next start")
 
 
 def stop(edge: Edge, leave_seconds: int, finish_seconds: int) -> None:
@@ -91,7 +121,7 @@ def serve(options: argparse.Namespace) -> None:
     settings = Settings(options.listen, options.http_port, options.https_port, options.access_log_mb > 0,
                         options.proxy_protocol_from)
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
-    edge = Edge(options.name, settings, scheduler, HAProxy(options.haproxy))
+    edge = Edge(options.name, settings, scheduler, HAProxy(options.haproxy, options.keep_haproxy))
     threads = dict(THREADS)
     if settings.has_access_log:
         log = AccessLog(options.access_log_mb << 20)
@@ -99,19 +129,21 @@ def serve(options: argparse.Namespace) -> None:
 
     edge.state = last_state()
     make_room_for_start()
+    if options.keep_haproxy:
+        with contextlib.suppress(OSError):  # a full disk must not keep the sites down
+            replace_file(PID_FILE, f"{os.getpid()}\n", durable=False)
+    notify_address = os.environ.pop("NOTIFY_SOCKET", "")
     edge.start()
+    announce_readiness(notify_address)
     logging.info("listening on ports %d and %d", settings.http_port, settings.https_port)
     for name, run in threads.items():
         threading.Thread(target=keep_running, args=(edge, name, run), daemon=True).start()
 
-    while (received := os.read(signals, 1)[0]) not in (signal.SIGTERM, signal.SIGINT):
-        if not edge.haproxy.is_running:
-            logging.error("HAProxy has ended; starting it again")
-            edge.start()
-
-    # Ctrl-C waits for neither a balancer nor requests.
-    if received == signal.SIGINT:
-        stop(edge, 0, 0)
+    received = supervise(edge, signals)
+    if received == signal.SIGHUP:
+        hand_over(edge)
+    elif received == signal.SIGINT:
+        stop(edge, 0, 0)  # Ctrl-C waits for neither a balancer nor requests
     else:
         stop(edge, options.leave_seconds, STOP_S)
 

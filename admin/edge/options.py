@@ -70,5 +70,7 @@ def parse_options() -> argparse.Namespace:
         help="the most that the access log keeps; 0 turns it off (default: 100)")
     add("--leave-seconds", type=integer(0, 60), default=0, metavar="N",
         help=f"before a stop, go on serving for this long while {HEALTH_PATH} fails (default: 0)")
+    add("--keep-haproxy", action="store_true",
+        help="on SIGHUP or a crash, exit and leave HAProxy serving; the next start takes it over")
     add("--haproxy", type=program, default="haproxy", metavar="PROGRAM", help="version 2.6 or later")
     return ap.parse_args()

@@ -104,6 +104,9 @@ class EdgeTest(unittest.TestCase):
         self.assertIn(b" 101 ", s.recv(1000))
         return lambda: self.assertEqual(b"ping\n", s.sendall(b"ping\n") or s.recv(100))
 
+    def kill_worker(self, edge):
+        os.kill(int(re.search(r"^Pid: (\d+)", edge.ask("show info"), re.M)[1]), signal.SIGKILL)
+
     def many_jobs(self):
         """More than the spare slots."""
         return {f"many{i}": job([route(f"many{i}.test")], self.b) for i in range(150)}
@@ -187,6 +190,46 @@ class EdgeTest(unittest.TestCase):
         idle.request("POST", "/")
         self.assertEqual(b"b", idle.getresponse().read())
 
+    def test_a_restart_closes_no_port_and_ends_no_request(self):
+        edge = self.start("--keep-haproxy")
+        self.publish(web=job([route("a.test")], self.a))
+        check_socket = self.open_socket(edge, "a.test")
+        with SteadyRequests(edge, "a.test") as requests, SteadyRequests(edge, "a.test", path="/sleep/0.3"):
+            for starts, server in ((2, self.b), (3, self.a)):
+                if server is self.a:
+                    edge.kill9()
+                else:
+                    edge.popen.send_signal(signal.SIGHUP)
+                    self.assertEqual(0, edge.popen.wait(60))
+                requests.wait_for_more()
+                edge.start()
+                wait_until(lambda starts=starts: edge.log.count("INFO following") == starts)
+                self.publish(web=job([route("a.test")], server))
+                edge.wait_for("a.test", server.name.encode())
+        check_socket()
+
+        # It also watches a HAProxy that is not its child, and a stop ends that.
+        self.kill_worker(edge)
+        edge.wait_for("a.test", b"a")
+        edge.kill9()
+        edge.start()
+        wait_until(lambda: edge.log.count("INFO following") == 4)
+        self.assertEqual(0, edge.stop())
+        self.assertRaises(ConnectionRefusedError, edge.connect, "a.test")
+
+    @extended
+    def test_a_restart_applies_new_addresses(self):
+        edge = self.start("--keep-haproxy")
+        self.publish(web=job([route("a.test")], self.a))
+        for starts, address in enumerate(("0.0.0.0", "127.0.0.1"), 2):
+            edge.kill9()
+            edge.argv.append(f"--listen={address}")
+            edge.start()
+            wait_until(lambda starts=starts: edge.log.count("INFO following") == starts)
+            self.assertEqual(b"a", edge.get("a.test").body)
+            with socket.socket() as s:
+                self.assertEqual(address == "0.0.0.0", s.connect_ex(("127.0.0.2", edge.http_port)) == 0)
+
     @extended
     def test_what_cannot_be_applied_is_reported_and_holds_up_nothing_else(self):
         program = Path(self.dir, "haproxy")
@@ -218,7 +261,7 @@ class EdgeTest(unittest.TestCase):
         edge = self.start("--leave-seconds=3")
         self.publish(web=job([route("a.test")], self.a))
         self.scheduler.close()
-        os.kill(int(re.search(r"^Pid: (\d+)", edge.ask("show info"), re.M)[1]), signal.SIGKILL)
+        self.kill_worker(edge)
         edge.wait_for("a.test", b"a")
 
         for options, message in [([], "another aurora-edge is using"),

@@ -98,10 +98,7 @@ class EdgeClusterTest(test_first_cluster.OnRealMesos):
         for server in self.servers:
             server.run("systemctl stop aurora-scheduler")
         time.sleep(OUTAGE_S / 2)
-        self.end_requests(self.first)
         self.first.run("systemctl restart aurora-edge")
-        self.wait_for_output(self.first, "curl http://127.0.0.1/.aurora/health", "200")
-        self.begin_requests(self.first)
         time.sleep(OUTAGE_S / 2)
 
         for server in self.servers:

@@ -39,6 +39,8 @@ class Edge(Process):
         argv = ["/usr/bin/python3", f"{build or os.environ['BUILD']}/aurora-edge", f"--name={name}",
                 f"--scheduler={','.join(schedulers)}", f"--directory={self.state}", "--listen=127.0.0.1",
                 f"--http-port={self.http_port}", f"--https-port={self.https_port}", *options]
+        if "HAPROXY" in os.environ:  # to try another version
+            argv.insert(2, f"--haproxy={os.environ['HAPROXY']}")
         self.token_file = Path(directory, f"{name}.token")
         if token:
             self.token_file.write_text(token + "\n", encoding="utf-8")
