@@ -9,6 +9,9 @@
 struct edges {
     struct map contacts; /* by name */
     struct sched_timer review;
+    uint32_t last_serial;  /* each new contact gets the next */
+    int64_t complete_ms;   /* from then on, on the monotonic clock, no edge outside `contacts` has requests open */
+    struct map departures; /* by task id */
 
     int64_t epoch;          /* tells this leader's cursors from those of others; 0: it has made none */
     uint64_t woken_version; /* of the routes, when the waiting calls were last woken */
@@ -17,6 +20,13 @@ struct edges {
 /* roster.c. Returns false with an error in the response. */
 bool edges_note_call(struct command *c, const struct api_edge_request *request);
 void edges_describe(const struct sched *s, struct api_routes_result *result, struct arena *a);
+
+/* departures.c */
+void departures_note_change(struct sched *s, const struct task_changed *change);
+void departures_note_idle(struct sched *s, uint32_t edge_serial, const struct api_edge_request *request);
+/* Whether edges should report when the task is idle. */
+bool departure_awaits_edges(const struct sched *s, const struct task *t);
+void departures_release(struct sched *s);
 
 /* state.c */
 void edges_wake_calls(struct sched *s);

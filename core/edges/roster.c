@@ -11,6 +11,7 @@ enum {
     REVIEW_MS = 5 * 1000,
     SILENCE_MS = 30 * 1000, /* longer than any call waits */
     FORGET_MS = 24 * 3600 * 1000,
+    LAST_REQUESTS_MS = 10 * 1000, /* for which an edge goes on serving after it has taken leave */
     ERROR_BYTES = 300,
     EDGES_IN_REASON = 3,
 };
@@ -18,6 +19,7 @@ enum {
 struct contact {
     struct map_link by_name; /* first member */
     struct buf name, error;
+    uint32_t serial;
     int32_t http_port, https_port;
     int64_t heard_ms; /* on the monotonic clock */
     bool leaves;
@@ -27,6 +29,7 @@ static struct contact *add_contact(struct sched *s, struct str name, const struc
 {
     struct contact *e = xcalloc(1, sizeof(*e));
     *e = (struct contact){ .http_port = edge->http_port, .https_port = edge->https_port, .heard_ms = s->mono_ms };
+    e->serial = ++s->edges->last_serial;
     buf_add_str(&e->name, name);
     map_add(&s->edges->contacts, &e->by_name, (struct str){ buf_cstr(&e->name), name.n });
     return e;
@@ -44,6 +47,7 @@ static void forget_edge(struct sched *s, struct contact *e)
 {
     if (store_record(s->store, API_RECORD_KIND_EDGE, e->by_name.key))
         step_remove_record(&s->step, API_RECORD_KIND_EDGE, e->by_name.key);
+    s->edges->complete_ms = s->mono_ms + LAST_REQUESTS_MS;
     free_contact(s, e);
 }
 
@@ -149,6 +153,7 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
     buf_reset(&e->error);
     struct str error = utf8_cut(request->error, ERROR_BYTES);
     for (uint32_t i = 0; i < error.n; i++) buf_addc(&e->error, (char)((uint8_t)error.p[i] < ' ' ? ' ' : error.p[i]));
+    departures_note_idle(s, e->serial, request);
     return true;
 }
 
@@ -173,6 +178,7 @@ static void release(struct sched *s)
         next = l->next;
         free_contact(s, (struct contact *)l);
     }
+    departures_release(s);
     sched_timer_cancel(s, &s->edges->review);
     free(s->edges);
 }
@@ -181,5 +187,6 @@ const struct sched_feature edges_feature = {
     .init = init,
     .release = release,
     .on_event = on_event,
+    .on_task_changed = departures_note_change,
     .on_step_end = edges_wake_calls,
 };

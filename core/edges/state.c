@@ -4,11 +4,13 @@
 #include "core/base/text.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/flapping.h"
 #include "core/tasks/unreachable.h"
 
 enum {
     MAX_WAIT_MS = 20 * 1000,
     PAGE_ROWS = 500, /* jobs, routes and tasks; only the last job of a page may exceed it */
+    BRIEF_PENALTY_MS = 5 * 1000,
 };
 
 /* "EPOCH-VERSION-BEGAN" in the RPC. */
@@ -94,6 +96,29 @@ static struct api_job_endpoint describe_endpoint(const struct task *t, const str
     return e;
 }
 
+/* Whether the task, or the one that replaces it, should soon be available. */
+static bool is_on_its_way(struct sched *s, const struct task *t)
+{
+    /* A task that keeps crashing is not worth waiting for, unless its update can still be rolled back. */
+    if (t->status == API_SCHEDULE_STATUS_THROTTLED)
+        return store_job_of(t)->active_update || throttle_ms(s, t) <= BRIEF_PENALTY_MS;
+    return status_in(t->status, TASKS_STOPPING | ST(PENDING) | ST(ASSIGNED) | ST(STARTING));
+}
+
+static bool is_getting_instance(struct sched *s, const struct job *j)
+{
+    if (!j->record || j->record->goal != API_JOB_GOAL_RUNNING) return false;
+    if (!j->record->instances && !job_follows_agents(j) && !j->active_update) return false;
+
+    /* An update has no task between the end of an old one and the creation of the next. */
+    uint32_t left = j->n_tasks - j->n_terminal;
+    if (!left) return j->active_update != NULL;
+
+    for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left--)
+        if (is_on_its_way(s, t)) return true;
+    return false;
+}
+
 /* Returns the number of rows that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct routed_job *job, struct api_edge_job *out)
 {
@@ -111,11 +136,15 @@ static uint32_t describe_job(struct command *c, const struct routed_job *job, st
     const struct job *j = names.n ? store_job(c->s->store, job->key) : NULL;
     uint32_t n_active = j ? j->n_tasks - j->n_terminal : 0;
     THRIFT_SET(out, endpoints, ARENA_ARRAY(c->a, struct api_job_endpoint, n_active));
+    out->stopping_tasks = ARENA_ARRAY(c->a, struct str, n_active);
     for (const struct task *t = NULL; j && (t = store_job_previous(j, t));) {
+        if (departure_awaits_edges(c->s, t)) out->stopping_tasks[out->n_stopping_tasks++] = arena_str(c->a, t->id);
         if (!task_runs_healthy(t) && !task_keeps_name(t)) continue;
         if (t->config != names.config) find_own_names(c->s, &names, t);
         out->endpoints[out->n_endpoints++] = describe_endpoint(t, &names, c->a);
     }
+    out->has_stopping_tasks = out->n_stopping_tasks > 0;
+    if (j && !out->n_endpoints && is_getting_instance(c->s, j)) THRIFT_SET(out, is_starting, true);
     return 1 + job->routes.n + n_active;
 }
 
@@ -136,6 +165,7 @@ static void respond(struct command *c, struct long_command *l)
         p.version = (int64_t)job->version;
     }
 
+    THRIFT_SET(state, takes_stray_errors, true);
     THRIFT_SET(state, more, job != NULL);
     if (!state->more) p.version = newest;
     state->certificates_mark =

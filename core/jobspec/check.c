@@ -29,7 +29,7 @@ static void check_options(const struct api_task_config *task, struct jobspec_rep
         const struct api_metadata *m = &task->metadata[i];
         struct str name = m->key;
         if (!strip_prefix(&name, OPTION_PREFIX) || metadata_is_preference(m) || metadata_is_secret(m) ||
-            metadata_is_per_agent(m))
+            metadata_is_per_agent(m) || metadata_is_route_detail(m))
             continue;
 
         const struct field *f = field_of_metadata(m->key);

@@ -68,6 +68,7 @@ static bool is_default(const struct field *f, struct scalar value)
 void field_read(struct draft *d, const struct field *f, const struct node *n)
 {
     const char *at, *why;
+    bool is_given = n != NULL;
     if (!n && f->with_routes && task_has_routes(d->task)) n = node_parse(str_c(f->with_routes), d->arena, &at, &why);
     if (!n && f->initial) n = node_parse(str_c(f->initial), d->arena, &at, &why);
     if (!n) return;
@@ -78,6 +79,10 @@ void field_read(struct draft *d, const struct field *f, const struct node *n)
         f->type->from_json(d, f, n);
     else if (field_parse(d, f, f->type, n, &value) && (stores_default || !is_default(f, value)))
         field_store(d, f, value);
+
+    /* Mark a shutdown delay that only equals the default, because the default may end early. */
+    if (is_given && f->with_routes && task_has_default_delay(d->task))
+        draft_add_metadata(d, STR(OPTION_DELAY_IS_CHOSEN), STR("true"));
 }
 
 void fields_read(struct draft *d, const struct field *group, const struct node *object)
@@ -121,6 +126,9 @@ const char *entry_field_name(const struct draft *d, const struct node *n)
 
 void field_write(const struct draft *d, const struct field *f, const char *name, struct buf *out)
 {
+    /* Leave the default shutdown delay out, because a file that has the field means another thing. */
+    if (f->with_routes && task_has_default_delay(d->task)) return;
+
     struct buf json = { 0 };
     struct scalar value;
     if (f->type->to_json)

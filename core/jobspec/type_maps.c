@@ -106,7 +106,7 @@ static void write_metadata(const struct draft *d, const struct field *f, struct 
         const struct field *option = field_of_metadata(m->key);
         struct scalar unused;
         if (metadata_is_preference(m) || metadata_is_secret(m) || metadata_is_per_agent(m) ||
-            (option && field_decode_metadata(option, m->value, &unused)))
+            metadata_is_route_detail(m) || (option && field_decode_metadata(option, m->value, &unused)))
             continue;
         json_add_name(out, m->key);
         text_json_string(out, m->value, false);

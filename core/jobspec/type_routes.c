@@ -6,6 +6,7 @@
 #include <math.h>
 
 static const struct field timeout_field = { .name = "routes.timeout", .min = 0.001, .max = 86400 };
+static const struct field hold_field = { .name = "routes.hold", .max = 600 };
 
 /* ---- the rest of the job ---- */
 
@@ -98,7 +99,7 @@ static void read_certificate(struct draft *d, const struct field *f, const struc
 
 static struct api_route read_route(struct draft *d, const struct field *f, const struct node *n)
 {
-    static const char *const known[] = { "host", "path", "port", "redirect", "timeout", "certificate", NULL };
+    static const char *const known[] = { "host", "path", "port", "redirect", "timeout", "hold", "certificate", NULL };
     if (n->kind == NODE_OBJECT) report_unknown_fields(d, f, n, known);
 
     struct api_route route = { .has_certificate = true };
@@ -118,6 +119,9 @@ static struct api_route read_route(struct draft *d, const struct field *f, const
     const struct node *timeout = given_field(n, "timeout");
     if (timeout && field_parse(d, &timeout_field, &field_type_duration, timeout, &secs))
         THRIFT_SET(&route, timeout_ms, (int32_t)llround(secs.number * 1000));
+    const struct node *hold = given_field(n, "hold");
+    if (hold && field_parse(d, &hold_field, &field_type_duration, hold, &secs))
+        THRIFT_SET(&route, hold_ms, (int32_t)llround(secs.number * 1000));
     return route;
 }
 
@@ -137,6 +141,8 @@ static void read_routes(struct draft *d, const struct field *f, const struct nod
         routes.v[routes.n++] = route;
     }
     if (routes.n) draft_add_metadata(d, STR(OPTION_ROUTES), routes_encode(routes, d->arena));
+    struct str holds = route_holds_encode(routes, d->arena);
+    if (holds.p) draft_add_metadata(d, STR(OPTION_ROUTE_HOLDS), holds);
 }
 
 /* ---- writing ---- */
@@ -144,7 +150,7 @@ static void read_routes(struct draft *d, const struct field *f, const struct nod
 static void write_route(const struct api_route *r, struct str usual_port, struct buf *out)
 {
     bool names_port = r->port.p && !str_eq(r->port, usual_port);
-    bool has_details = r->path.n > 1 || names_port || r->redirect.p || r->has_timeout_ms;
+    bool has_details = r->path.n > 1 || names_port || r->redirect.p || r->has_timeout_ms || r->has_hold_ms;
     if (!has_details && r->certificate == API_ROUTE_CERTIFICATE_AUTO) {
         json_add_string_element(out, r->host);
         return;
@@ -159,6 +165,10 @@ static void write_route(const struct api_route *r, struct str usual_port, struct
         json_add_name(out, STR("timeout"));
         field_type_duration.format(&timeout_field, (struct scalar){ .number = r->timeout_ms / 1000.0 }, out);
     }
+    if (r->has_hold_ms) {
+        json_add_name(out, STR("hold"));
+        field_type_duration.format(&hold_field, (struct scalar){ .number = r->hold_ms / 1000.0 }, out);
+    }
     if (r->certificate == API_ROUTE_CERTIFICATE_NONE) json_add_string_field(out, "certificate", STR("none"));
     if (r->secret.p) {
         json_begin_object_field(out, "certificate");
@@ -168,28 +178,31 @@ static void write_route(const struct api_route *r, struct str usual_port, struct
     json_end_object(out);
 }
 
-static void write_stored(struct str stored, struct str usual_port, struct buf *out)
+static void write_list(struct route_list routes, struct str usual_port, struct buf *out)
 {
-    struct arena a = { 0 };
-    struct route_list routes;
-    if (!routes_decode(stored, &routes, &a)) {
-        buf_addc(out, '[');
-        for (uint32_t i = 0; i < routes.n; i++) write_route(&routes.v[i], usual_port, out);
-        json_end_array(out);
-    }
-    arena_release(&a);
+    if (!routes.n) return;
+    buf_addc(out, '[');
+    for (uint32_t i = 0; i < routes.n; i++) write_route(&routes.v[i], usual_port, out);
+    json_end_array(out);
 }
 
 static void write_routes(const struct draft *d, const struct field *f, struct buf *out)
 {
-    write_stored(task_option(d->task, f->metadata), default_port(d->task), out);
+    (void)f;
+    struct arena a = { 0 };
+    write_list(task_routes(d->task, &a), default_port(d->task), out);
+    arena_release(&a);
 }
 
 /* For field_decode_metadata(), which does not have the job. */
 static void format_routes(const struct field *f, struct scalar value, struct buf *out)
 {
     (void)f;
-    write_stored(value.text, (struct str){ 0 }, out);
+    struct arena a = { 0 };
+    struct route_list routes;
+    (void)routes_decode(value.text, &routes, &a);
+    write_list(routes, (struct str){ 0 }, out);
+    arena_release(&a);
 }
 
 const struct field_type field_type_routes = { "a list of hosts", .format = format_routes, .from_json = read_routes,

@@ -2,6 +2,7 @@
 #include "core/routes/routes_impl.h"
 
 #include "core/record/record.h"
+#include "core/tasks/availability.h"
 
 #include <assert.h>
 
@@ -78,9 +79,9 @@ static void forget_removals(struct routes *all)
 
 /* ---------------- what a job wants ---------------- */
 
-/* Values of OPTION_ROUTES. Of two routes with one host and path, the earlier counts. */
+/* Configs with different routes. Of two routes with one host and path, the earlier counts. */
 struct sources {
-    struct str v[OLD_CONFIGS + 1];
+    const struct api_task_config *v[OLD_CONFIGS + 1];
     uint32_t n;
 };
 
@@ -89,8 +90,8 @@ static void add_source(struct sources *all, const struct api_task_config *task)
     struct str stored = task_option(task, OPTION_ROUTES);
     if (!stored.p || !task->is_service) return;
     for (uint32_t i = 0; i < all->n; i++)
-        if (str_eq(all->v[i], stored)) return;
-    all->v[all->n++] = stored;
+        if (str_eq(task_option(all->v[i], OPTION_ROUTES), stored)) return;
+    all->v[all->n++] = task;
 }
 
 /* `j` may be NULL. */
@@ -111,8 +112,7 @@ static struct route_list merge_sources(struct sched *s, const struct sources *so
     struct arena *scratch = &s->step.scratch;
     struct route_list all = { ARENA_ARRAY(scratch, struct api_route, (size_t)sources->n * LIMIT_JOB_ROUTES), 0 };
     for (uint32_t i = 0; i < sources->n; i++) {
-        struct route_list some;
-        (void)routes_decode(sources->v[i], &some, scratch);
+        struct route_list some = task_routes(sources->v[i], scratch);
         for (uint32_t k = 0; k < some.n; k++)
             if (!route_find(all, some.v[k].host, some.v[k].path)) all.v[all.n++] = some.v[k];
     }
@@ -154,8 +154,11 @@ static void review_job(struct sched *s, struct routed_job *job)
 
     struct sources sources = find_sources(s, store_job(s->store, job->key));
     struct str joined = STR("");
-    for (uint32_t i = 0; i < sources.n; i++)
-        joined = arena_strf(&s->step.scratch, "%s%.*s", joined.p, STR_ARG(sources.v[i]));
+    for (uint32_t i = 0; i < sources.n; i++) {
+        struct str routes = task_option(sources.v[i], OPTION_ROUTES);
+        struct str holds = task_option(sources.v[i], OPTION_ROUTE_HOLDS);
+        joined = arena_strf(&s->step.scratch, "%s%.*s%.*s", joined.p, STR_ARG(routes), STR_ARG(holds));
+    }
     if (!str_eq(joined, job->source)) replace_routes(s, job, &sources, joined);
     review_hosts(s, job, job->routes);
 }
@@ -168,23 +171,32 @@ static void queue_review(struct routes *all, struct routed_job *job)
     job->is_queued = true;
 }
 
+/* Edges hear of every change of such a job, because they hold its requests only while it is getting an instance. */
+static bool lacks_instance(const struct job *j)
+{
+    return j && !job_running_healthy(j);
+}
+
 /* A new leader hears of every job here, as it checks their records. */
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     struct routed_job *job = find_job(s, key);
     const struct job *j = store_job(s->store, key);
     if (!job && find_sources(s, j).n) job = add_job(s->routes, j);
-    if (job) queue_review(s->routes, job);
+    if (!job) return;
+    queue_review(s->routes, job);
+    if (job->routes.n && lacks_instance(j)) note_change(s->routes, job);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (!s->routes->jobs.first) return;
-    const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
-    if (!status_in(c->task->status, listed) && !status_in((enum api_schedule_status)c->from, listed)) return;
-
     struct routed_job *job = find_job(s, task_job(c->task));
     if (!job || !job->routes.n) return;
+
+    const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
+    bool is_listed = status_in(c->task->status, listed) || status_in((enum api_schedule_status)c->from, listed);
+    if (!is_listed && !lacks_instance(store_job(s->store, job->key))) return;
     note_change(s->routes, job);
     if (job->takes_over) queue_review(s->routes, job);
 }

@@ -104,16 +104,25 @@ int64_t kill_grace_ms(struct sched *s, const struct task *t)
 
 /* ---------------- sending ---------------- */
 
-void kill_send(struct sched *s, struct str task_id, struct str agent_id)
+/* `t` may be NULL. */
+static void add_kill(struct sched *s, const struct task *t, struct str task_id, struct str agent_id)
 {
-    const struct task *t = store_task(s->store, task_id);
-    if (t && kill_delay_left_ms(s, t)) return;
-
     struct arena *a = &s->step.update->arena;
     struct effect *e = step_effect(&s->step, EFFECT_KILL);
     e->kill.task_id = arena_str(a, task_id);
     e->kill.agent_id = arena_str(a, agent_id);
     e->kill.grace_ms = t ? kill_raised_stop_ms(s, t) : 0;
+}
+
+void kill_send(struct sched *s, struct str task_id, struct str agent_id)
+{
+    const struct task *t = store_task(s->store, task_id);
+    if (!t || !kill_delay_left_ms(s, t)) add_kill(s, t, task_id, agent_id);
+}
+
+void kill_send_early(struct sched *s, const struct task *t)
+{
+    add_kill(s, t, t->id, t->slave_id);
 }
 
 void kill_retry(struct sched *s, struct str task_id, struct str agent_id)

@@ -10,7 +10,9 @@ extern const struct sched_feature kills_feature;
 /* Kills the task, unless it is still within its shutdown delay. If the task is in one of TASKS_STOPPING,
  * core/tasks/task_timers.c retries. agent_id may be unset. */
 void kill_send(struct sched *s, struct str task_id, struct str agent_id);
-/* The same, counted and logged as a retry. */
+/* Kills a stopping task although its shutdown delay has not ended. Retries begin only at that end. */
+void kill_send_early(struct sched *s, const struct task *t);
+/* kill_send(), counted and logged as a retry. */
 void kill_retry(struct sched *s, struct str task_id, struct str agent_id);
 /* The delay before the next retry; last_ms is 0 before the first. */
 int64_t kill_backoff(struct sched *s, int64_t last_ms);

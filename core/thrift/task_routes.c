@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
+#include "core/thrift/availability_options.h"
 #include "core/thrift/thrift.h"
 
 #include <assert.h>
@@ -76,6 +77,7 @@ static const char *target_error(const struct api_route *r, struct route_list ear
     if (!r->redirect.p)
         return r->port.n ? NULL : "it needs \"port\", unless the job has only one port or one named http";
     if (r->port.p || r->has_timeout_ms) return "\"redirect\" excludes \"port\" and \"timeout\"";
+    if (r->has_hold_ms) return "\"redirect\" excludes \"hold\"";
     if (host_error(r->redirect)) return "\"redirect\" must be a host, without a scheme, port or path";
 
     /* The earlier routes have no loop, so this ends. */
@@ -138,6 +140,7 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
     for (const struct node *n = list->first; n; n = n->next, routes.n++) {
         struct api_route *route = &routes.v[routes.n];
         if (json_read(n->source.p, n->source.n, &api_route_desc, route, a, JSON_STRICT, NULL)) return malformed;
+        if (route->has_hold_ms) return malformed;
         route->has_certificate = true;
         const char *error = route_error(route, routes);
         if (error) return error;
@@ -146,24 +149,75 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
     return NULL;
 }
 
+/* Skips the entries that it cannot read or match, so that a stored job never loses its routes for them. */
+static void add_holds(struct route_list routes, struct str stored, struct arena *a)
+{
+    const char *at, *why;
+    const struct node *list = stored.n ? node_parse(stored, a, &at, &why) : NULL;
+    if (!list || list->kind != NODE_ARRAY || node_count(list) > LIMIT_JOB_ROUTES) return;
+
+    for (const struct node *n = list->first; n; n = n->next) {
+        struct api_route entry = { 0 };
+        if (json_read(n->source.p, n->source.n, &api_route_desc, &entry, a, JSON_STRICT, NULL)) continue;
+        const struct api_route *route = route_find(routes, entry.host, entry.path);
+        if (!route || route->redirect.p || !entry.has_hold_ms || entry.hold_ms < 0) continue;
+        THRIFT_SET(&routes.v[route - routes.v], hold_ms, entry.hold_ms);
+    }
+}
+
 struct route_list task_routes(const struct api_task_config *task, struct arena *a)
 {
     struct route_list routes;
     (void)routes_decode(task_option(task, OPTION_ROUTES), &routes, a);
+    add_holds(routes, task_option(task, OPTION_ROUTE_HOLDS), a);
     return routes;
+}
+
+static void add_entry(struct buf *json, const struct api_route *entry)
+{
+    buf_addc(json, json->len ? ',' : '[');
+    (void)json_write(json, &api_route_desc, entry, JSON_PLAIN);
+}
+
+/* Releases `json`. */
+static struct str finish_list(struct buf *json, struct arena *a)
+{
+    if (!json->len) return (struct str){ 0 };
+    json_end_array(json);
+    struct str stored = arena_str(a, str_c(buf_cstr(json)));
+    buf_release(json);
+    return stored;
 }
 
 struct str routes_encode(struct route_list routes, struct arena *a)
 {
     struct buf json = { 0 };
-    buf_addc(&json, '[');
     for (uint32_t i = 0; i < routes.n; i++) {
-        json_add_separator(&json);
-        (void)json_write(&json, &api_route_desc, &routes.v[i], JSON_PLAIN);
+        struct api_route entry = routes.v[i];
+        entry.has_hold_ms = false;
+        add_entry(&json, &entry);
     }
-    json_end_array(&json);
+    return finish_list(&json, a);
+}
 
-    struct str stored = arena_str(a, str_c(buf_cstr(&json)));
-    buf_release(&json);
-    return stored;
+struct str route_holds_encode(struct route_list routes, struct arena *a)
+{
+    struct buf json = { 0 };
+    for (uint32_t i = 0; i < routes.n; i++) {
+        const struct api_route *r = &routes.v[i];
+        struct api_route entry = { .host = r->host, .path = r->path, .has_hold_ms = true, .hold_ms = r->hold_ms };
+        if (r->has_hold_ms) add_entry(&json, &entry);
+    }
+    return finish_list(&json, a);
+}
+
+bool task_has_default_delay(const struct api_task_config *task)
+{
+    if (!task_has_routes(task) || task_option(task, OPTION_DELAY_IS_CHOSEN).p) return false;
+    return option_positive(task_option(task, OPTION_SHUTDOWN_DELAY)) == ROUTES_SHUTDOWN_DELAY_MS;
+}
+
+bool metadata_is_route_detail(const struct api_metadata *m)
+{
+    return str_eq(m->key, STR(OPTION_ROUTE_HOLDS)) || str_eq(m->key, STR(OPTION_DELAY_IS_CHOSEN));
 }

@@ -7,6 +7,13 @@
 
 /* In TaskConfig.metadata: a JSON list of Route, in the order of the file. */
 #define OPTION_ROUTES "aurora.routes"
+/* The host, path and holdMs of the routes that set `hold`, in the same form. They are stored apart, because 0.7.0 drops
+ * all routes of a job if one has a field that it does not know. */
+#define OPTION_ROUTE_HOLDS "aurora.route_holds"
+/* "true" if the file of a job with routes sets `shutdown_delay` to the value that it would have by default. */
+#define OPTION_DELAY_IS_CHOSEN "aurora.shutdown_delay_is_chosen"
+
+enum { ROUTES_SHUTDOWN_DELAY_MS = 10 * 1000 }; /* that default */
 
 struct route_list {
     struct api_route *v;
@@ -20,9 +27,16 @@ static inline bool task_has_routes(const struct api_task_config *task)
 }
 /* Copies. There are none unless all are valid: an older leader stores any metadata. `task` may be NULL. */
 struct route_list task_routes(const struct api_task_config *task, struct arena *a);
-/* The same from the option's value. Returns NULL, or what is wrong with it. */
+/* The same from the value of OPTION_ROUTES, and so without holds. Returns NULL, or what is wrong with it. */
 const char *routes_decode(struct str stored, struct route_list *ret, struct arena *a);
+/* The values of OPTION_ROUTES and OPTION_ROUTE_HOLDS; unset if no route belongs into one. */
 struct str routes_encode(struct route_list routes, struct arena *a);
+struct str route_holds_encode(struct route_list routes, struct arena *a);
+
+/* Whether the task has the shutdown delay that its routes bring, and not one that a user has set. */
+bool task_has_default_delay(const struct api_task_config *task);
+/* Whether the entry is OPTION_ROUTE_HOLDS or OPTION_DELAY_IS_CHOSEN, which have no job field of their own. */
+bool metadata_is_route_detail(const struct api_metadata *m);
 
 /* Returns NULL, or why the route cannot follow the earlier ones of its job. */
 const char *route_error(const struct api_route *route, struct route_list earlier);

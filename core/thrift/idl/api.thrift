@@ -1504,10 +1504,12 @@ struct InstanceMove {
 /** Requests that have passed the edges in some period. */
 struct TrafficFigures {
   1: i64 requests
-  /** For a job, responses with a status of 5xx. For a task, also attempts that got no response. */
+  /** Requests that got a status of 5xx, no response, or only part of one. */
   2: i64 errors
   /** The mean time until a response began. Unset without requests. */
   3: optional double responseMs
+  /** Only in reports: those of the errors that a scanner seems to have caused. */
+  4: optional i64 strayErrors
 }
 
 struct JobTraffic {
@@ -2156,6 +2158,8 @@ struct Route {
   5: optional i32 timeoutMs
   6: RouteCertificate certificate
   7: optional string secret
+  /** How long a request waits for an instance that is on its way. Default: 30 seconds */
+  8: optional i32 holdMs
 }
 
 enum CertificateSource {
@@ -2180,6 +2184,8 @@ struct EdgeCertificate {
   2: optional string fingerprint
   /** The chain and the private key. */
   3: optional string pem
+  /** The last order has failed, so the edge should try the address of the challenge. */
+  4: optional bool needsProbe
 }
 
 struct EdgeCertificates {
@@ -2241,6 +2247,8 @@ struct EdgeRequest {
   4: optional string error
   /** The edge is being stopped, so its silence is no problem. */
   5: optional bool leaves
+  /** Of EdgeJob.stoppingTasks, those to which the edge sends no request any more, and has none open. */
+  6: optional list<string> idleTasks
 }
 
 struct EdgeJob {
@@ -2249,6 +2257,10 @@ struct EdgeJob {
   /** Empty if the job has none any more. */
   2: list<Route> routes
   3: list<JobEndpoint> endpoints
+  /** The job has no endpoint, but is getting one. */
+  4: optional bool isStarting
+  /** Tasks whose shutdown delay ends once all edges have called them idle. */
+  5: optional list<string> stoppingTasks
 }
 
 struct EdgeState {
@@ -2263,6 +2275,8 @@ struct EdgeState {
   5: string certificatesMark
   /** It differs after the scheduler has lost its log. Empty before its first registration with Mesos. */
   6: string frameworkId
+  /** The leader accepts TrafficFigures.strayErrors. */
+  7: optional bool takesStrayErrors
 }
 
 /** Not in Aurora. */
@@ -2611,9 +2625,10 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response reencryptSecrets()
   /**
    * For aurora-edge: the certificates and private keys of `hosts`, or else a page of all hosts without them.
-   * `thumbprint` is the one with which the edge answers challenges.
+   * `thumbprint` is the one with which the edge answers challenges. `arrived` has the hosts with needsProbe whose
+   * challenges have begun to reach an edge.
    */
-  Response getEdgeCertificates(1: list<string> hosts, 2: string after, 3: string thumbprint)
+  Response getEdgeCertificates(1: list<string> hosts, 2: string after, 3: string thumbprint, 4: list<string> arrived)
   /** Stores a token. `hash` is the SHA-256 of its value, in hex. The lifetime is 90 days by default; 0: unlimited. */
   Response createToken(1: string tokenName, 2: string hash, 3: list<Grant> grants, 4: i64 lifetimeSecs)
   /** All tokens, also expired and revoked ones. */

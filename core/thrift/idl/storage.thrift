@@ -227,6 +227,10 @@ struct StoredCertificate {
   11: optional i64 failingSinceMs
   /** By renewCertificate. */
   12: optional bool requested
+  /** When a probe has last shortened a pause. */
+  13: optional i64 hastenedMs
+  /** The last order has met a rate limit of the CA. */
+  14: optional bool rateLimited
 }
 
 /** A receiver of -notify_config has been told that this problem began, and not yet that it ended. */
