@@ -402,7 +402,7 @@
 /* Problems of one kind that have a series of their own in the metrics, and that a status response lists. */
 #define LIMIT_PROBLEMS_NAMED 100
 #define LIMIT_PROBLEM_REASON_BYTES 600
-/* Jobs with a history of requests, of 9 KB each, and those of them with metrics. One number in an edge's report. */
+/* Jobs with a history of requests, of 12 KB each, and those of them with metrics. One number in an edge's report. */
 #define LIMIT_TRAFFIC_JOBS 10000
 #define LIMIT_TRAFFIC_METRIC_JOBS 1000
 #define LIMIT_TRAFFIC_FIGURE 1000000000

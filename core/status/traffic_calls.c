@@ -13,6 +13,9 @@ static bool figures_ok(struct command *c, const struct api_traffic_figures *f)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                             "figures must have 0 <= errors <= requests <= %d (got %lld errors and %lld requests).",
                             LIMIT_TRAFFIC_FIGURE, (long long)f->errors, (long long)f->requests);
+    if (f->stray_errors < 0 || f->stray_errors > f->errors)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                            "figures.strayErrors must be from 0 to errors (got %lld).", (long long)f->stray_errors);
 
     if (f->response_ms >= 0 && f->response_ms <= LIMIT_TRAFFIC_FIGURE) return true;
     return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "figures.responseMs must be from 0 to %d (got %g).",

@@ -1,34 +1,31 @@
-/* Compares the failed requests of an update's new version with those of the old one. The watch (core/gate/watch.c) acts
- * on the result. All new tasks count together, since one alone may get few requests. */
+/* Collects the requests of an update's two versions, for evidence.c to judge. The watch (core/gate/watch.c) acts on the
+ * result. All new tasks count together, since one alone may get few requests. */
 #include "core/traffic/traffic.h"
 
 #include "core/base/map.h"
 #include "core/base/text.h"
 #include "core/sched/group_support.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_routes.h"
+#include "core/traffic/evidence.h"
 
 #include <assert.h>
-#include <math.h>
 
 enum {
-    ENOUGH_REQUESTS = 20,
-    ENOUGH_ERRORS = 5,
-    DOUBTFUL_ERRORS = 2,
     TASK_REQUESTS = 200, /* about so many of a task's latest requests are kept */
+    TASK_REPORTS = 8,    /* and so many of its reports */
+    OUTAGE_ERRORS = 3,
     SHORTEST_WATCH_SECS = 5,
     MILLION = 1000 * 1000,
 };
-
-/* The new rate is clearly higher if it exceeds the old one both by this factor and by so many standard errors. */
-#define CLEAR_FACTOR 1.25
-#define CLEAR_STANDARD_ERRORS 3
 
 /* A running task that has had requests. */
 struct serving_task {
     struct map_link by_id; /* first member */
     struct tally latest;
+    struct tally reports[TASK_REPORTS]; /* the newest first */
     char id[];
 };
 
@@ -38,11 +35,11 @@ struct comparison {
     struct str update_id;
     int64_t update_ms; /* when it was created, on the wall clock */
     uint64_t version;  /* the hash of the new config */
-    double limit;
-    bool is_inherited; /* the update began under another leader */
+    struct evidence evidence;
 
-    struct tally new_tasks, old_tasks; /* in the same period */
-    struct tally stopped_tasks;        /* the last requests of old ones */
+    /* While a report is being counted. */
+    struct versions report;
+    struct tally new_visitors; /* report.new_tasks without scanners */
     struct arena arena;
 };
 
@@ -123,8 +120,8 @@ static struct comparison *comparison_of(struct sched *s, const struct job *j)
     c->update_id = arena_str(&c->arena, summary->key->id);
     c->update_ms = summary->state->created_timestamp_ms;
     c->version = version->hash;
-    c->limit = limit;
-    c->is_inherited = s->wall_ms - c->update_ms > s->mono_ms - s->leading_ms;
+    c->evidence.limit = limit;
+    c->evidence.misses_history = s->wall_ms - c->update_ms > s->mono_ms - s->leading_ms;
     config_unref(version);
     map_add(&s->error_rates->comparisons, &c->by_job, arena_str(&c->arena, j->text));
     return c;
@@ -139,41 +136,6 @@ static bool is_new_task(const struct comparison *c, const struct task *t)
 
 /* ---------------- judging ---------------- */
 
-/* The higher rate counts. So an outage of a database excuses the new version, even after the last old task has
- * stopped. */
-static struct tally old_requests(const struct comparison *c)
-{
-    struct tally running = c->old_tasks, stopped = c->stopped_tasks;
-    if (tally_rate(stopped) > tally_rate(running)) return stopped;
-    if (tally_rate(running) > tally_rate(stopped)) return running;
-    return running.requests > stopped.requests ? running : stopped;
-}
-
-/* Whether the new rate is too high, although that may be chance. */
-static bool is_suspect(const struct comparison *c)
-{
-    double rate = tally_rate(c->new_tasks);
-    return rate > c->limit && rate > CLEAR_FACTOR * tally_rate(old_requests(c));
-}
-
-static double variance_of_rate(struct tally t)
-{
-    return t.requests ? tally_rate(t) * (1 - tally_rate(t)) / (double)t.requests : 0;
-}
-
-static bool fails_too_many(const struct comparison *c)
-{
-    if (c->new_tasks.requests < ENOUGH_REQUESTS || c->new_tasks.errors < ENOUGH_ERRORS) return false;
-    if (!is_suspect(c)) return false;
-
-    /* An old version without requests has failed none. After a failover, its figures may be missing instead. */
-    struct tally old = old_requests(c);
-    if (c->is_inherited && old.requests < ENOUGH_REQUESTS) return false;
-
-    double standard_error = sqrt(variance_of_rate(c->new_tasks) + variance_of_rate(old));
-    return tally_rate(c->new_tasks) - tally_rate(old) > CLEAR_STANDARD_ERRORS * standard_error;
-}
-
 /* NULL unless the task has had requests, and runs the new version. */
 static const struct comparison *comparison_judging(const struct sched *s, const struct task *t)
 {
@@ -186,25 +148,26 @@ static const struct comparison *comparison_judging(const struct sched *s, const 
 bool error_rate_rejects(const struct sched *s, const struct task *t)
 {
     const struct comparison *c = comparison_judging(s, t);
-    return c && fails_too_many(c);
+    return c && evidence_judge(&c->evidence, &(struct versions){ 0 }) == EVIDENCE_REJECTS;
 }
 
 bool error_rate_doubts(const struct sched *s, const struct task *t)
 {
     const struct comparison *c = comparison_judging(s, t);
-    return c && c->new_tasks.requests < ENOUGH_REQUESTS && c->new_tasks.errors >= DOUBTFUL_ERRORS && is_suspect(c);
+    return c && evidence_judge(&c->evidence, &(struct versions){ 0 }) == EVIDENCE_DOUBTS;
 }
 
 struct str error_rate_explain(const struct sched *s, const struct task *t, struct arena *a)
 {
     const struct comparison *c = find_comparison(s, store_job_of(t)->text);
     assert(c);
-    struct tally old = old_requests(c);
+    struct versions v;
+    (void)evidence_judge(&c->evidence, &v);
     return arena_strf(a,
                       "the new version failed %lld of %lld requests (%.3g%%; update.max_error_rate is %g%%), and the "
                       "old one %lld of %lld",
-                      (long long)c->new_tasks.errors, (long long)c->new_tasks.requests, 100 * tally_rate(c->new_tasks),
-                      100 * c->limit, (long long)old.errors, (long long)old.requests);
+                      (long long)v.new_tasks.errors, (long long)v.new_tasks.requests, 100 * tally_rate(v.new_tasks),
+                      100 * c->evidence.limit, (long long)v.old_tasks.errors, (long long)v.old_tasks.requests);
 }
 
 /* ---------------- counting ---------------- */
@@ -221,15 +184,20 @@ static void remember_requests(struct sched *s, const struct task *t, struct tall
     struct tally *latest = &serving->latest;
     if (latest->requests > TASK_REQUESTS) *latest = (struct tally){ latest->requests / 2, latest->errors / 2 };
     tally_add(latest, more);
+    memmove(serving->reports + 1, serving->reports, sizeof(serving->reports) - sizeof(more));
+    serving->reports[0] = more;
 }
 
-/* A period ends when a task comes or goes. Earlier successes then hide no errors, and an outage has the same weight in
- * both versions. The period goes on if it has not yet shown that the new version is good enough. */
-static void end_period(struct comparison *c)
+/* The task's latest requests, or only the very last if those show an outage that the earlier ones would dilute. */
+static struct tally last_requests(const struct serving_task *serving)
 {
-    bool is_undecided = c->new_tasks.requests < ENOUGH_REQUESTS || is_suspect(c);
-    if (c->new_tasks.requests && is_undecided) return;
-    c->new_tasks = c->old_tasks = (struct tally){ 0 };
+    struct tally worst = serving->latest, last = { 0 };
+    for (int i = 0; i < TASK_REPORTS; i++) {
+        tally_add(&last, serving->reports[i]);
+        bool is_outage = last.errors >= OUTAGE_ERRORS && tally_rate(last) > 2 * tally_rate(serving->latest);
+        if (is_outage && tally_rate(last) >= tally_rate(worst)) worst = last;
+    }
+    return worst;
 }
 
 /* NULL also if the task is stopping or unreachable, because its errors then say nothing about its version. */
@@ -239,24 +207,60 @@ static const struct task *running_task(const struct sched *s, struct str id)
     return t && t->status == API_SCHEDULE_STATUS_RUNNING && t->n_events ? t : NULL;
 }
 
+static bool has_old_task(const struct comparison *c, const struct job *j)
+{
+    uint32_t left = j->n_tasks - j->n_terminal;
+    for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left--)
+        if (task_runs_healthy(t) && !is_new_task(c, t)) return true;
+    return false;
+}
+
+/* Does nothing if the report has been concluded already. */
+static void conclude_report(struct comparison *c, const struct job *j)
+{
+    if (!c->report.new_tasks.requests && !c->report.old_tasks.requests) return;
+
+    /* Scanners count while both versions meet them. Their errors may be those of visitors whose paths all differ. */
+    if (c->report.old_tasks.requests || has_old_task(c, j))
+        evidence_add_side_by_side(&c->evidence, c->report);
+    else
+        evidence_add_alone(&c->evidence, c->new_visitors);
+    c->report = (struct versions){ 0 };
+    c->new_visitors = (struct tally){ 0 };
+}
+
+static void count_for_task(struct sched *s, const struct task *t, const struct api_traffic_figures *figures)
+{
+    struct tally more = { figures->requests, figures->errors };
+    assert(more.errors >= 0 && more.errors <= more.requests);
+    remember_requests(s, t, more);
+
+    struct comparison *c = comparison_of(s, store_job_of(t));
+    if (!c) return;
+    if (is_new_task(c, t)) {
+        tally_add(&c->report.new_tasks, more);
+        tally_add(&c->new_visitors, tally_of_visitors(figures));
+    } else {
+        tally_add(&c->report.old_tasks, more);
+    }
+}
+
 void error_rate_count(struct sched *s, const struct api_task_traffic *entries, uint32_t n)
 {
-    /* New periods begin first, so that the whole report counts in them. */
-    for (uint32_t i = 0; i < n; i++) {
-        const struct task *t = running_task(s, entries[i].task_id);
-        struct comparison *c = t ? comparison_of(s, store_job_of(t)) : NULL;
-        if (c && !map_find(&s->error_rates->tasks, t->id)) end_period(c);
-    }
-
     for (uint32_t i = 0; i < n; i++) {
         const struct task *t = running_task(s, entries[i].task_id);
         if (!t) continue;
 
-        struct tally more = { entries[i].figures->requests, entries[i].figures->errors };
-        assert(more.errors >= 0 && more.errors <= more.requests);
-        remember_requests(s, t, more);
+        /* A task's first requests begin a new period, in which the whole report will count. */
         struct comparison *c = comparison_of(s, store_job_of(t));
-        if (c) tally_add(is_new_task(c, t) ? &c->new_tasks : &c->old_tasks, more);
+        if (c && !map_find(&s->error_rates->tasks, t->id)) evidence_end_period(&c->evidence);
+        count_for_task(s, t, entries[i].figures);
+    }
+
+    for (uint32_t i = 0; i < n; i++) {
+        const struct task *t = running_task(s, entries[i].task_id);
+        struct comparison *c = t ? comparison_of(s, store_job_of(t)) : NULL;
+        if (c) conclude_report(c, store_job_of(t));
     }
 }
 
@@ -276,11 +280,12 @@ static void on_task_changed(struct sched *s, const struct task_changed *change)
     if (!serving) return;
 
     struct comparison *c = comparison_of(s, store_job(s->store, task_job(t)));
-    if (c) end_period(c);
+    if (c) evidence_end_period(&c->evidence);
     if (c && !is_new_task(c, t)) {
-        /* A busy task replaces the earlier ones, since its requests are more recent. */
-        if (serving->latest.requests >= TASK_REQUESTS / 2) c->stopped_tasks = (struct tally){ 0 };
-        tally_add(&c->stopped_tasks, serving->latest);
+        /* A task with many requests or errors replaces the earlier ones, since its requests are more recent. */
+        struct tally last = last_requests(serving), *all = &c->evidence.old_last;
+        if (last.requests >= TASK_REQUESTS / 2 || last.errors >= OUTAGE_ERRORS) *all = (struct tally){ 0 };
+        tally_add(all, last);
     }
     forget_task(s, serving);
 }

@@ -20,7 +20,8 @@ enum {
 
 struct period {
     struct tally tally;
-    double total_ms; /* the response times of all its requests */
+    double total_ms;      /* the response times of all its requests */
+    int64_t stray_errors; /* those of its errors that scanners have caused */
 };
 
 enum metric { METRIC_REQUESTS, METRIC_ERRORS, METRIC_RESPONSE_TIME, METRICS };
@@ -108,6 +109,7 @@ void traffic_add(struct sched *s, struct str job, const struct api_traffic_figur
     while (j->last_step < present_step(s)) j->steps[++j->last_step % KEPT_STEPS] = (struct period){ 0 };
     struct period *now = &j->steps[j->last_step % KEPT_STEPS];
     tally_add(&now->tally, (struct tally){ figures->requests, figures->errors });
+    now->stray_errors += figures->stray_errors;
     now->total_ms += figures->response_ms * (double)figures->requests;
     sched_timer_set(s, &j->expiry, TIMER_NEEDS_NOTHING, (int64_t)KEPT_STEPS * TRAFFIC_STEP_MS, on_expiry);
 
@@ -175,8 +177,11 @@ struct tally traffic_failing(const struct sched *s, struct str job, bool is_list
 
     /* A busy job is judged by its last minute, and a quiet one by as much time as gives enough requests. */
     struct tally sum = { 0 };
-    for (int age = 0; age < PROBLEM_STEPS && (age < MINUTE_STEPS || sum.requests < PROBLEM_REQUESTS); age++)
-        tally_add(&sum, step_of_age(s, j, age).tally);
+    for (int age = 0; age < PROBLEM_STEPS && (age < MINUTE_STEPS || sum.requests < PROBLEM_REQUESTS); age++) {
+        struct period step = step_of_age(s, j, age);
+        sum.requests += step.tally.requests - step.stray_errors;
+        sum.errors += step.tally.errors - step.stray_errors;
+    }
 
     /* A problem ends at half of its thresholds, so that a rate near them causes only one notification. */
     int64_t errors = is_listed ? 2 * sum.errors : sum.errors;

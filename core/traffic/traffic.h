@@ -25,6 +25,12 @@ static inline double tally_rate(struct tally t)
     return t.requests ? (double)t.errors / (double)t.requests : 0;
 }
 
+/* The figures without the requests of scanners. */
+static inline struct tally tally_of_visitors(const struct api_traffic_figures *f)
+{
+    return (struct tally){ f->requests - f->stray_errors, f->errors - f->stray_errors };
+}
+
 /* ---- history.c: what the users of a job have seen, including the edges' own responses. `job` is its text. ---- */
 
 extern const struct sched_feature traffic_feature;
@@ -33,7 +39,7 @@ void traffic_add(struct sched *s, struct str job, const struct api_traffic_figur
 /* Of the last five minutes. NULL: no request has been reported for an hour. */
 struct api_traffic_figures *traffic_recent(const struct sched *s, struct str job, struct arena *a);
 struct api_job_traffic_result *traffic_history(const struct sched *s, struct str job, struct arena *a);
-/* The latest requests, if so many of them have failed that it is a problem; otherwise zero. */
+/* The latest requests of visitors, if so many of them have failed that it is a problem; otherwise zero. */
 struct tally traffic_failing(const struct sched *s, struct str job, bool is_listed);
 
 /* ---- error_rate.c: update.max_error_rate, from the requests of single tasks ---- */

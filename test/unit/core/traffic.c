@@ -175,9 +175,11 @@ static void a_failing_extra_leaves_at_once_if_the_old_version_serves(void **stat
 {
     (void)state;
     for (int instances = 1; instances <= 2; instances++) {
-        BEGIN(instances, 10, 0, 0);
+        /* Alone, the new version is judged only if it has had no chance to serve well before. */
+        BEGIN(instances, instances == 1 ? 0 : 10, 0, 0);
         deploy(1, instances, LIMIT SURGE);
         serve(30);
+        load.requests = 10;
         struct str extra = arena_str(&m->texts, store_job_instance(job(), instances)->id);
         load.percent[1] = 100;
         serve(4);
@@ -211,7 +213,7 @@ static void nothing_fails_without_the_option_or_enough_requests(void **state)
 static void an_outage_of_both_versions_fails_nothing(void **state)
 {
     (void)state;
-    for (int onset = 0; onset < 35; onset++) {
+    for (int onset = 0; onset < 75; onset += 2) {
         BEGIN(3, 50, 0, 0);
         deploy(1, 3, LIMIT);
         serve(onset);
@@ -221,12 +223,46 @@ static void an_outage_of_both_versions_fails_nothing(void **state)
     }
 }
 
+static void an_outage_just_before_a_quiet_release_fails_nothing(void **state)
+{
+    (void)state;
+    for (int has_extra = 0; has_extra <= 1; has_extra++) {
+        BEGIN(1, 4, 0, 0);
+        load.percent[0] = load.percent[1] = 100;
+        serve(1);
+        deploy(1, 1, has_extra ? LIMIT SURGE : LIMIT);
+        serve(90);
+        EXPECT_UPDATE(ROLLED_FORWARD);
+    }
+}
+
+static const struct problem *problem(void)
+{
+    return problem_of(m->rig.s, PROBLEM_JOB_FAILING_REQUESTS, STR("role/prod/web"));
+}
+
+static void a_scanner_fails_no_update_and_is_no_problem(void **state)
+{
+    (void)state;
+    BEGIN(1, 0, 0, 0);
+    deploy(1, 1, LIMIT);
+    small_run(m, 10 * SECOND);
+    static const char figures[] = "'figures':{'requests':100,'errors':100,'strayErrors':98}";
+    const char *scan = small_text(m, "{'report':{'jobs':[{'job':" KEY ",%s}],'tasks':[{'taskId':'%s',%s}]}}", figures,
+                                  store_job_instance(job(), 0)->id.p, figures);
+    assert_string_equal(small_call(m, "reportTraffic", scan), "OK");
+    small_run(m, MINUTE);
+    EXPECT_UPDATE(ROLLED_FORWARD);
+    assert_null(problem());
+    assert_int_equal(traffic_recent(m->rig.s, job()->text, &m->texts)->errors, 100);
+}
+
 static void earlier_batches_hide_no_errors(void **state)
 {
     (void)state;
     BEGIN(4, 100, 0, 0);
     deploy(1, 4, LIMIT);
-    while (update()->n_instance_events < 7) serve(1);
+    while (update()->n_instance_events < 5) serve(1);
     load.percent[1] = 7;
     serve(25);
     EXPECT_UPDATE(ROLLING_BACK);
@@ -329,11 +365,6 @@ static void bad_input_is_rejected(void **state)
 
 /* ---------------- the problem and the history ---------------- */
 
-static const struct problem *problem(void)
-{
-    return problem_of(m->rig.s, PROBLEM_JOB_FAILING_REQUESTS, STR("role/prod/web"));
-}
-
 static void many_errors_are_a_problem(void **state)
 {
     (void)state;
@@ -427,6 +458,8 @@ int main(void)
         cmocka_unit_test(a_failing_extra_leaves_at_once_if_the_old_version_serves),
         cmocka_unit_test(nothing_fails_without_the_option_or_enough_requests),
         cmocka_unit_test(an_outage_of_both_versions_fails_nothing),
+        cmocka_unit_test(an_outage_just_before_a_quiet_release_fails_nothing),
+        cmocka_unit_test(a_scanner_fails_no_update_and_is_no_problem),
         cmocka_unit_test(earlier_batches_hide_no_errors),
         cmocka_unit_test(a_failed_release_neither_excuses_nor_fails_the_next),
         cmocka_unit_test(an_overloaded_service_can_grow),
