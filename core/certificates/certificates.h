@@ -22,6 +22,7 @@ struct certificate_work {
     const struct api_stored_secret *issuer; /* to order or sign */
     const struct api_job_key *job;          /* to read: whose secret, */
     struct str secret;                      /* and which */
+    const struct api_stored_secret *served; /* to read: what the host has now; NULL: nothing */
 };
 
 struct certificate_work *certificate_work_copy(const struct certificate_work *work, struct arena *a);

@@ -42,6 +42,7 @@ struct route_certificates {
     /* The period in which edges have said that they answer the account's challenges. */
     bool has_edge;
     int64_t edge_first_ms, edge_last_ms;
+    struct map arrivals; /* arrivals.c: by host, the oldest first */
 };
 
 /* What a host has, and what it should have. It is valid until a record changes. */
@@ -64,6 +65,8 @@ bool certificate_is_readable(const struct sched *s, const struct api_feature_rec
 /* NULL: there is none. */
 const struct api_feature_record *certificate_issuer(const struct sched *s, struct str key);
 int64_t certificate_renewal_ms(const struct api_stored_certificate *c);
+/* Whether its validity has yet to begin, as after a wrong clock. */
+bool certificate_is_premature(const struct sched *s, const struct api_stored_certificate *c);
 /* When a host with `auto` gets its next attempt, on the wall clock. */
 int64_t certificate_due_ms(const struct sched *s, const struct host_state *h);
 /* The pause after so many orders in a row have failed. */
@@ -74,6 +77,14 @@ bool edges_answer_challenges(const struct sched *s);
 void certificate_save(struct sched *s, enum api_record_kind kind, struct str key, struct api_stored_certificate c,
                       struct api_stored_secret *sealed);
 void certificate_take_result(struct sched *s, const struct certificate_result *result);
+
+/* ---- arrivals.c ---- */
+bool certificate_needs_probe(const struct host_state *h);
+/* An edge has found that the host's challenges now reach the edges. */
+void certificate_note_arrival(struct sched *s, struct str host);
+/* For a host that is not on order. If it has arrived, shortens its pause, and reads `h` again. */
+void certificate_take_arrival(struct sched *s, struct host_state *h);
+void certificate_arrivals_release(struct route_certificates *all);
 
 /* ---- sweep.c ---- */
 void certificates_sweep_soon(struct sched *s);

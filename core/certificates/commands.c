@@ -5,7 +5,7 @@
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
-enum { PAGE_HOSTS = 100 };
+enum { PAGE_HOSTS = 100, ARRIVALS_PER_CALL = 100 };
 
 static bool hosts_are_known(struct command *c)
 {
@@ -26,12 +26,14 @@ static void note_edge_with_thumbprint(struct sched *s)
 
 static void add_host(struct command *c, struct api_edge_certificates *r, struct str host)
 {
-    if (routes_host_tls(c->s, host).certificate == API_ROUTE_CERTIFICATE_NONE) return;
+    struct host_state h;
+    if (!host_state_read(c->s, host, &h, c->a)) return;
 
     struct api_edge_certificate *out = &r->certificates[r->n_certificates++];
     const struct api_feature_record *stored = certificate_to_serve(c->s, host);
     out->host = arena_str(c->a, host);
     if (stored) out->fingerprint = arena_str(c->a, stored->certificate->fingerprint);
+    if (certificate_needs_probe(&h)) THRIFT_SET(out, needs_probe, true);
 }
 
 static void add_page(struct command *c, struct api_edge_certificates *r, struct str after)
@@ -57,6 +59,8 @@ void cmd_get_edge_certificates(struct command *c)
     const struct api_feature_record *account = certificate_issuer(c->s, ISSUER_ACCOUNT);
     if (account && all->directory.p) r->thumbprint = arena_str(c->a, account->certificate->fingerprint);
     if (r->thumbprint.p && str_eq(r->thumbprint, args->thumbprint)) note_edge_with_thumbprint(c->s);
+    for (uint32_t i = 0; i < args->n_arrived && i < ARRIVALS_PER_CALL; i++)
+        certificate_note_arrival(c->s, args->arrived[i]);
 
     if (args->n_hosts) {
         THRIFT_SET(r, certificates, ARENA_ARRAY(c->a, struct api_edge_certificate, args->n_hosts));

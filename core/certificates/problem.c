@@ -21,6 +21,13 @@ struct failing_job {
 
 static const char *expiry_trouble(const struct sched *s, const struct host_state *h)
 {
+    const struct api_feature_record *ca = certificate_issuer(s, ISSUER_CA);
+    if (h->source == API_CERTIFICATE_SOURCE_OWN_CA && ca && certificate_is_premature(s, ca->certificate))
+        return "The cluster's CA is not valid yet. If the scheduler's clock is right, replace that CA with 'aurora "
+               "route renew'.";
+    if (h->has_certificate && certificate_is_premature(s, &h->stored))
+        return "Its certificate is not valid yet. Check the scheduler's clock.";
+
     int64_t until_ms = h->stored.valid_until_ms;
     if (!h->has_certificate || certificate_renewal_ms(&h->stored) > s->wall_ms) return NULL;
 

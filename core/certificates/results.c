@@ -47,7 +47,8 @@ static void take_certificate(struct sched *s, const struct certificate_result *r
     THRIFT_SET(&c, valid_until_ms, result->valid_until_ms);
 
     /* The back-off continues if the new certificate is due already, as with a wrong clock. */
-    if (w->task == CERTIFICATE_ORDER && certificate_renewal_ms(&c) <= s->wall_ms) {
+    bool is_due = certificate_renewal_ms(&c) <= s->wall_ms || certificate_is_premature(s, &c);
+    if (w->task == CERTIFICATE_ORDER && is_due) {
         THRIFT_SET(&c, attempts, before.attempts);
         THRIFT_SET(&c, next_attempt_ms, before.next_attempt_ms);
     }
@@ -83,7 +84,11 @@ static void take_failure(struct sched *s, const struct certificate_result *resul
     /* The order was counted when it began. */
     if (w->task == CERTIFICATE_ORDER && result->outcome == CERTIFICATE_NOT_ASKED && c.attempts > 0) c.attempts--;
 
+    /* Edges probe a host from its first failed order on. */
+    if (w->task == CERTIFICATE_ORDER && !c.error.p) routes_certificates_changed(s);
+
     if (!c.error.p) THRIFT_SET(&c, failing_since_ms, s->wall_ms);
+    c.has_rate_limited = c.rate_limited = result->outcome == CERTIFICATE_RATE_LIMITED;
     THRIFT_SET(&c, next_attempt_ms, s->wall_ms + pause_after(result, c.attempts));
     c.attempted_origin = w->origin;
     c.error = error;

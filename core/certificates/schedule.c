@@ -11,6 +11,7 @@
 enum {
     EDGES_SETTLE_MS = 4000, /* in which the other edges learn a new thumbprint too */
     EDGE_SILENCE_MS = 30000,
+    CLOCK_SKEW_MS = 60000,
 };
 
 enum api_record_kind certificate_kind(enum api_route_certificate certificate)
@@ -91,6 +92,11 @@ int64_t certificate_renewal_ms(const struct api_stored_certificate *c)
     return c->valid_from_ms / 3 + c->valid_until_ms / 3 * 2;
 }
 
+bool certificate_is_premature(const struct sched *s, const struct api_stored_certificate *c)
+{
+    return c->valid_from_ms > s->wall_ms + CLOCK_SKEW_MS;
+}
+
 static int64_t wanted_ms(const struct sched *s, const struct host_state *h)
 {
     if (!h->has_certificate || h->stored.requested) return s->wall_ms;
@@ -99,7 +105,7 @@ static int64_t wanted_ms(const struct sched *s, const struct host_state *h)
     if (h->source == API_CERTIFICATE_SOURCE_OWN_CA && h->stored.source == API_CERTIFICATE_SOURCE_ACME)
         return h->stored.valid_until_ms;
 
-    if (!str_eq(h->stored.origin, h->origin)) return s->wall_ms;
+    if (!str_eq(h->stored.origin, h->origin) || certificate_is_premature(s, &h->stored)) return s->wall_ms;
     return certificate_renewal_ms(&h->stored);
 }
 

@@ -54,6 +54,7 @@ struct certificate_work *certificate_work_copy(const struct certificate_work *wo
                                        .origin = arena_str(a, work->origin),
                                        .secret = arena_str(a, work->secret) };
     if (work->issuer) copy->issuer = thrift_clone(&api_stored_secret_desc, work->issuer, a);
+    if (work->served) copy->served = thrift_clone(&api_stored_secret_desc, work->served, a);
     if (work->job) copy->job = thrift_clone(&api_job_key_desc, work->job, a);
     return copy;
 }
@@ -126,8 +127,10 @@ static bool needs_new_ca(const struct sched *s, const struct api_feature_record 
 {
     if (!ca || ca->certificate->valid_until_ms <= s->wall_ms) return true;
 
-    /* A CA that cannot be decrypted is replaced only on request: clients trust it, and its key may return. */
-    return h->stored.requested && !certificate_is_readable(s, ca);
+    /* Replace a CA that cannot be decrypted, or is not valid yet, only on request. Clients trust it, and its key may
+     * return, or the present clock may be the wrong one. */
+    if (!h->stored.requested) return false;
+    return !certificate_is_readable(s, ca) || certificate_is_premature(s, ca->certificate);
 }
 
 static enum visit sign(struct sched *s, const struct host_state *h)
@@ -147,6 +150,7 @@ static enum visit read_secret(struct sched *s, const struct host_state *h)
     struct certificate_work work = {
         .task = CERTIFICATE_READ, .key = h->host, .origin = h->origin, .job = h->tls.job, .secret = h->tls.secret
     };
+    if (certificate_is_readable(s, h->record)) work.served = h->record->sealed;
     return start_task(s, work);
 }
 
@@ -176,6 +180,7 @@ static enum visit visit_next_host(struct sched *s)
     if (h.source == API_CERTIFICATE_SOURCE_SECRET) return read_secret(s, &h);
     if (certificate_is_on_order(s, host)) return VISIT_NEXT;
 
+    certificate_take_arrival(s, &h);
     int64_t due_ms = certificate_due_ms(s, &h);
     if (due_ms > s->wall_ms) {
         sweep_within(s, due_ms - s->wall_ms);
@@ -322,6 +327,7 @@ static void release(struct sched *s)
     sched_timer_cancel(s, &all->timer);
     for (int i = 0; i < LIMIT_CERTIFICATE_ORDERS; i++) free(all->orders[i]);
     certificate_problems_release(all);
+    certificate_arrivals_release(all);
     buf_release(&all->after);
     arena_release(&all->settings);
     free(all);

@@ -27,7 +27,8 @@ struct run {
     struct issuer *issuer;
     struct arena arena;
     int64_t now_ms;
-    struct str input; /* the decrypted account, CA or secret */
+    struct str input;  /* the decrypted account, CA or secret */
+    struct str served; /* with a secret: the decrypted certificate that the host has now; may be unset */
     struct pem pem;
     struct certificate_result result;
     uv_work_t in_pool;
@@ -67,12 +68,23 @@ static void order_in_thread(void *arg)
     (void)uv_async_send(&r->thread_ended);
 }
 
+static bool serves_valid_chain(struct run *r)
+{
+    struct pem old;
+    if (!r->served.p || pem_check(r->served, r->result.work->key.p, &old, &r->arena)) return false;
+    return old.issuer == PEM_ISSUER_INTERMEDIATE && old.from_ms <= r->now_ms && old.until_ms > r->now_ms;
+}
+
 static const char *check_secret(struct run *r)
 {
     const char *why = pem_check(r->input, r->result.work->key.p, &r->pem, &r->arena);
     if (why) return why;
     if (r->pem.until_ms <= r->now_ms) return "has a certificate that has expired";
     if (r->pem.from_ms > r->now_ms + CLOCK_SKEW_MS) return "has a certificate that is not valid yet";
+
+    /* A certificate alone suits clients that trust its issuer directly, so reject it only in place of a whole chain. */
+    if (r->pem.issuer == PEM_ISSUER_MISSING && serves_valid_chain(r))
+        return "lacks the certificate of its issuer, so the host keeps its last one. Set it again with the whole chain";
     return NULL;
 }
 
@@ -179,6 +191,8 @@ void issuer_start(struct issuer *i, const struct certificate_work *work)
         const char *subject = work->task == CERTIFICATE_ORDER ? "The ACME account" : "The own CA";
         fail_if(r, CERTIFICATE_NOT_ASKED, subject, secret_decrypt(i->c.keys, work->issuer, &r->input, &r->arena));
     }
+
+    if (work->served) (void)secret_decrypt(i->c.keys, work->served, &r->served, &r->arena);
 
     if (work->task == CERTIFICATE_READ)
         start_reading(i, r);

@@ -16,7 +16,8 @@
 enum {
     CA_DAYS = 20 * 365,
     HOST_DAYS = 90,
-    BACKDATE_SECS = 3600, /* for clients whose clock is behind */
+    BACKDATE_SECS = 3600,        /* for clients whose clock is behind */
+    CA_BACKDATE_DAYS = 10 * 365, /* so that a CA from a clock that was ahead stays usable */
     COORDINATE_BYTES = 32,
     SECURITY_LEVEL = 2, /* Debian's: HAProxy would reject anything weaker */
 };
@@ -88,6 +89,22 @@ static void release_identity(struct identity *id)
     ERR_clear_error();
 }
 
+static bool has_signed(const X509 *issuer, X509 *cert)
+{
+    EVP_PKEY *key = X509_get0_pubkey(issuer);
+    return key && X509_verify(cert, key) == 1;
+}
+
+static enum pem_issuer find_issuer(const struct identity *id)
+{
+    if (has_signed(id->own, id->own)) return PEM_ISSUER_ROOT;
+    for (int i = 0; i < sk_X509_num(id->issuers); i++) {
+        X509 *issuer = sk_X509_value(id->issuers, i);
+        if (has_signed(issuer, id->own)) return has_signed(issuer, issuer) ? PEM_ISSUER_ROOT : PEM_ISSUER_INTERMEDIATE;
+    }
+    return PEM_ISSUER_MISSING;
+}
+
 static struct pem write_identity(const struct identity *id, struct arena *a)
 {
     BIO *out = new_output();
@@ -99,7 +116,8 @@ static struct pem write_identity(const struct identity *id, struct arena *a)
                          .chain = chain,
                          .fingerprint = digest_of(chain, a),
                          .from_ms = tls_time_ms(X509_get0_notBefore(id->own)),
-                         .until_ms = tls_time_ms(X509_get0_notAfter(id->own)) };
+                         .until_ms = tls_time_ms(X509_get0_notAfter(id->own)),
+                         .issuer = find_issuer(id) };
 }
 
 /* OpenSSL rejects indented lines, and the boundaries that `cat` joins if a file lacks its last newline. */
@@ -311,6 +329,8 @@ static void sign(X509 *cert, const struct identity *issuer, const char *constrai
 struct pem pem_new_ca(int64_t now_ms, struct arena *a)
 {
     struct identity ca = new_identity(arena_strf(a, "Aurora routes %016" PRIx64, random_number()).p, CA_DAYS, now_ms);
+    time_t now = (time_t)(now_ms / 1000);
+    require(X509_time_adj_ex(X509_getm_notBefore(ca.own), -CA_BACKDATE_DAYS, 0, &now));
     sign(ca.own, &ca, "critical,CA:true,pathlen:0", "critical,keyCertSign");
     struct pem pem = write_identity(&ca, a);
     release_identity(&ca);

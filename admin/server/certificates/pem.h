@@ -5,11 +5,19 @@
 
 #include "core/base/arena.h"
 
+/* What a chain has of the certificate that has signed the host's own. */
+enum pem_issuer {
+    PEM_ISSUER_MISSING,
+    PEM_ISSUER_ROOT,         /* it is self-signed, so clients must have it anyway; it may be the host's own */
+    PEM_ISSUER_INTERMEDIATE, /* clients get it from the chain */
+};
+
 struct pem {
     struct str text;        /* the chain and then the key, without anything between them */
     struct str chain;       /* its public part */
     struct str fingerprint; /* the chain's SHA-256; for an account, its thumbprint (RFC 7638) */
     int64_t from_ms, until_ms;
+    enum pem_issuer issuer;
 };
 
 /* Only a key, in the form that lego reads. */

@@ -207,6 +207,48 @@ static void a_certificate_that_is_born_old_backs_off_too(void **state)
     assert_string_equal(problem(), "good.test: Its certificate has expired.");
 }
 
+static void arrive(void)
+{
+    rig_call_json(&w.rig, "getEdgeCertificates", "{\"arrived\":[\"bad.test\",\"limited.test\",\"good.test\",\"x\"]}");
+    pass(MINUTE / 6);
+}
+
+static void a_probe_brings_one_order_an_hour_forward(void **state)
+{
+    (void)state;
+    route("web", "\"limited.test\",\"bad.test\",\"good.test\"");
+    pass(2 * MINUTE);
+    for (int i = 0; i < 10; i++) skip_ahead(DAY);
+    const struct api_edge_certificates *all =
+        rig_call_json(&w.rig, "getEdgeCertificates", "{}")->result->edge_certificates;
+    for (uint32_t i = 0; i < all->n_certificates; i++)
+        assert_int_equal(all->certificates[i].needs_probe, all->certificates[i].host.p[0] != 'g');
+
+    int before = ORDERS;
+    arrive();
+    assert_int_equal(ORDERS, before + 1);
+    assert_in_range(status("bad.test")->next_order_ms - wall_ms(), 7 * HOUR, 8 * HOUR);
+
+    /* Records that flap cost no more, even across a failover. */
+    fail_over();
+    for (int i = 0; i < 20; i++) arrive();
+    assert_int_equal(ORDERS, before + 1);
+    skip_ahead(HOUR);
+    assert_int_equal(ORDERS, before + 2);
+}
+
+static void a_certificate_from_the_future_is_replaced(void **state)
+{
+    (void)state;
+    route("web", "\"good.test\"");
+    pass(MINUTE);
+    skip_ahead(365 * DAY);
+    skip_ahead(-365 * DAY);
+    assert_int_equal(ORDERS, 3);
+    assert_in_range(status("good.test")->expires_ms - wall_ms(), 89 * DAY, 90 * DAY);
+    assert_string_equal(problem(), "");
+}
+
 static void retries_leave_room_for_a_new_host(void **state)
 {
     (void)state;
@@ -335,6 +377,8 @@ int main(void)
         TEST(failovers_and_new_routes_do_not_shorten_the_backoff),
         TEST(pauses_follow_the_cause),
         TEST(a_certificate_that_is_born_old_backs_off_too),
+        TEST(a_probe_brings_one_order_an_hour_forward),
+        TEST(a_certificate_from_the_future_is_replaced),
         TEST(retries_leave_room_for_a_new_host),
         TEST(the_first_order_has_a_head_start),
         TEST(nothing_is_ordered_without_an_edge),
