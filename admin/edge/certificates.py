@@ -1,10 +1,11 @@
 """Fetches the certificates that have changed, and the ACME account's thumbprint."""
+import contextlib
 from typing import Any
 
 from .edge import Edge
 from .scheduler import SchedulerError
 
-HOSTS_PER_CALL = 20
+HOSTS_PER_CALL, ARRIVALS_PER_CALL = 20, 100
 # The leader orders only while an edge has called within the last 30 seconds.
 CALL_EVERY_S, RETRY_S, PAUSE_S = 10, 2, 0.5
 
@@ -25,7 +26,17 @@ class Follower:
         while "after" in pages[-1]:
             pages.append(self.call(after=pages[-1]["after"]))
         hosts = {c["host"]: c.get("fingerprint", "") for page in pages for c in page["certificates"]}
-        return hosts, pages[-1].get("thumbprint", "")
+        thumbprint = pages[-1].get("thumbprint", "")
+        failing = {c["host"] for page in pages for c in page["certificates"] if c.get("needsProbe")}
+        self.edge.probes.follow(failing, thumbprint)
+        return hosts, thumbprint
+
+    def report_arrivals(self) -> None:
+        """A leader of 0.7.0 would reject the call, but its list of hosts has ended all probes."""
+        if arrived := self.edge.probes.news()[:ARRIVALS_PER_CALL]:
+            with contextlib.suppress(SchedulerError):
+                self.call(arrived=arrived)
+                self.edge.probes.note_reported(arrived)
 
     def update(self, hosts: dict[str, str], thumbprint: str) -> str | None:
         """Returns why HAProxy has rejected a certificate. A host without a new one keeps what it has."""
@@ -68,4 +79,5 @@ def run(edge: Edge) -> None:
     while not edge.stopping.wait(PAUSE_S):
         mark = edge.wait_for_certificates(seen, CALL_EVERY_S if is_current else RETRY_S)
         is_current = follower.follow(has_changed=mark != seen or not is_current)
+        follower.report_arrivals()
         seen = mark

@@ -1,15 +1,22 @@
 """HAProxy's configuration. Hosts are in maps and backends are numbered slots, so that they change without a reload."""
 from dataclasses import dataclass
 
-HEALTH_PATH = "/.aurora/health"
-MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"
+from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
+
+HEALTH_PATH, CHALLENGE_PATH = "/.aurora/health", "/.well-known/acme-challenge/"
+HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"
+MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP, HOLDS_MAP
 HEALTH_MAP, ACME_MAP, CERTIFICATE_LIST = "health.map", "acme.map", "certificates.list"
-ADMIN_SOCKET, LOG_SOCKET = "admin.sock", "log.sock"
+ADMIN_SOCKET, LOG_SOCKET, FAILURES_SOCKET = "admin.sock", "log.sock", "failures.sock"
+UNAVAILABLE_PAGE = "unavailable.html"
+PROXY_HOPS = 4  # the most trusted proxies in a row
 
 # A server is probed only after requests have failed to connect, so an idle edge sends nothing.
 SERVER_OPTIONS = "check inter 24h fastinter 1s downinter 500ms rise 1 observe layer4 error-limit 3 on-error mark-down"
 # These are the defaults, but `add server` of HAProxy 2.6 lacks them, and would connect anew for each request.
 SERVER_OPTIONS += " pool-max-conn -1 pool-purge-delay 5s"
+# Random balancing draws from a ring with 16 points for each unit of weight. With fewer, the shares would be uneven.
+SERVER_OPTIONS += " weight 16"
 
 
 @dataclass(frozen=True)
@@ -18,7 +25,8 @@ class Settings:
     http_port: int
     https_port: int
     has_access_log: bool
-    trusted_proxies: list[str]  # networks whose connections begin with the PROXY protocol
+    proxy_protocol_from: list[str]  # networks whose connections begin with the PROXY protocol
+    trusted_proxies: list[str]  # networks whose forwarding headers are believed
 
 
 GLOBAL = f"""\
@@ -28,25 +36,33 @@ global
   fd-hard-limit 200000
   noreuseport
   h2-workaround-bogus-websocket-clients  # over HTTP/2, Firefox would close its WebSockets at a reload
+  tune.h2.initial-window-size 2097152  # an upload sends at most so much in each round trip
+  tune.bufsize 40960  # for 32 KB of cookies
+  tune.http.maxhdr 1000  # over HTTP/2, each cookie is a header
   ssl-default-bind-options ssl-min-ver TLSv1.2
   ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
   ssl-load-extra-files none
-"""
+{HOLD_GLOBAL}"""
 
-# A full ring drops lines, so a slow disk delays no request.
-LOG_RING = f"""
-ring access
+
+def log_ring(name: str, path: str) -> str:
+    """A full ring drops lines, so a slow reader delays no request."""
+    return f"""
+ring {name}
   format raw
   maxlen 1024
   size 4194304
   timeout connect 5s
   timeout server 24h
-  server watcher unix@{LOG_SOCKET}
+  server watcher unix@{path}
 """
 
+
+# HAProxy 2.6 notices that a waiting visitor has left only if the frontend has abortonclose too.
 FRONTEND_DEFAULTS = """
 defaults frontends
   mode http
+  option abortonclose
   option idle-close-on-response
   option http-ignore-probes
   option clitcpka
@@ -57,19 +73,24 @@ defaults frontends
   timeout client-fin 30s
 """
 
-# The query is left out, because it often has tokens.
+# The query is left out, because it often has tokens. failures.py reads the lines of requests that did not end well.
 LOG_RULES = """\
-  log ring@access format raw local0
+  option log-separate-errors
+  log ring@failures format raw local0 err
   log-format "%ci [%tr] %{+Q,+E}[var(txn.host)] %HM %HPO %ST %B %Ta %si:%sp %ts"
 """
 
+# Random balancing lets update.max_error_rate compare versions: in turns, each could get one kind of request.
+# HAProxy has one count for all retries, and more than one would let a request that crashes instances crash them all.
 BACKEND_DEFAULTS = f"""
 defaults jobs
   mode http
-  balance roundrobin
-  retries 3
+  balance random
+  retries 1
   option redispatch 1
   retry-on conn-failure empty-response
+  http-error status 503 content-type "text/html; charset=utf-8" file {UNAVAILABLE_PAGE} \
+hdr Retry-After 10 hdr Cache-Control no-store
   option abortonclose
   option srvtcpka
   srvtcpka-idle 10s
@@ -87,7 +108,7 @@ if {{ be_name,map_str_int({TIMEOUTS_MAP}) -m found }} !{{ req.hdr(accept) -m beg
 """
 
 ACME_RULE = f"""\
-  acl is_challenge path_beg /.well-known/acme-challenge/
+  acl is_challenge path_beg {CHALLENGE_PATH}
   acl has_token path_reg ^/[^/]+/[^/]+/[A-Za-z0-9_-]+$
   acl has_account str(thumbprint),map({ACME_MAP}) -m found
   http-request return status 200 content-type text/plain \
@@ -109,16 +130,55 @@ def lookup(variable: str, table: str) -> str:
 """
 
 
+def visitor_rules(scheme: str, proxies: list[str]) -> str:
+    """Sets the source address and txn.scheme to the visitor's, if a trusted proxy names them."""
+    text = f"""\
+  http-request set-var(txn.peer) src
+  http-request set-var(txn.scheme) str({scheme})
+"""
+    text += "".join(f"  acl from_proxy var(txn.peer) -m ip {network}\n" for network in proxies)
+    for named in ("http", "https"):
+        text += (f"  http-request set-var(txn.scheme) str({named}) "
+                 f"if from_proxy {{ req.hdr(x-forwarded-proto,1) -m str -i {named} }}\n")
+
+    # Each proxy appends its own peer, so read from the right for as long as the entries name trusted proxies.
+    believed = "from_proxy"
+    for hop in range(1, PROXY_HOPS + 1):
+        entry = f"req.hdr_ip(x-forwarded-for,-{hop})"
+        text += f"  http-request set-src {entry} if {believed}\n"
+        text += "".join(f"  acl hop{hop}_is_proxy {entry} {network}\n" for network in proxies)
+        believed += f" hop{hop}_is_proxy"
+    return text
+
+
+def backend_rules(settings: Settings, scheme: str) -> str:
+    """Sets txn.backend."""
+    if not settings.trusted_proxies:
+        return lookup("txn.backend", HTTPS_MAP if scheme == "https" else HTTP_MAP)
+
+    # A proxy may also offer HTTPS for a host that has no certificate here.
+    return f"""\
+{visitor_rules(scheme, settings.trusted_proxies)}{lookup("txn.backend", HTTP_MAP)}{lookup("txn.secure", HTTPS_MAP)}\
+  acl is_secure var(txn.scheme) -m str https
+  http-request set-var(txn.backend) var(txn.secure) if is_secure !from_proxy
+  http-request set-var(txn.backend) var(txn.secure) if is_secure {{ var(txn.backend) -m str to_https }}
+"""
+
+
 def frontend(settings: Settings, scheme: str) -> str:
-    port, table, options, challenges = settings.http_port, HTTP_MAP, "", ACME_RULE
+    """It waits for a body, or for a full buffer, so that a stalled visitor occupies no worker of the job. GET is
+    exempt, because a WebSocket over HTTP/2 is a GET whose body never ends. So is a large upload that asks first, which
+    the job may want to reject.
+
+    Large uploads stay out of the log of failures, where one that was cancelled would look like a job that hangs."""
+    port, options = settings.http_port, ""
     if scheme == "https":
-        port, table, challenges = settings.https_port, HTTPS_MAP, ""
-        options = f" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1"
+        port, options = settings.https_port, f" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1"
 
     text = f"\nfrontend {scheme} from frontends\n  bind unix@{scheme}.sock accept-proxy\n"
     for address in settings.addresses:
         text += f"  bind {address}:{port}{' v6only' if ':' in address else ''}{options}\n"
-    for network in settings.trusted_proxies:
+    for network in settings.proxy_protocol_from:
         text += f"  tcp-request connection expect-proxy layer4 if {{ src {network} }}\n"
     return text + f"""\
   monitor-uri {HEALTH_PATH}
@@ -126,15 +186,18 @@ def frontend(settings: Settings, scheme: str) -> str:
   monitor fail unless is_up
   http-request set-var(txn.host) req.fhdr(host),field(1,:/),lower,rtrim(.)
   http-request set-var(txn.path) path
-{challenges}{lookup("txn.backend", table)}\
+  acl is_large req.body_size gt 30000
+  http-request wait-for-body time 5m unless METH_GET || {{ req.hdr(expect) -m found }} is_large
+  http-request set-log-level info if !METH_GET is_large
+{ACME_RULE}{backend_rules(settings, scheme)}{HOLD_RULES}\
   http-request del-header x-forwarded- -m beg
   http-request del-header x_forwarded_ -m beg
   http-request del-header forwarded
   http-request del-header x-real-ip
   http-request del-header proxy
-  http-request add-header X-Forwarded-Proto {scheme}
+  http-request add-header X-Forwarded-Proto {"%[var(txn.scheme)]" if settings.trusted_proxies else scheme}
   option forwardfor
-  use_backend next_{scheme} if {{ stopping }} is_up
+  use_backend next_{scheme} if {{ stopping }} is_up || {{ var(txn.was_held) -m found }}
   use_backend %[var(txn.backend)]
   default_backend unknown
 """
@@ -165,24 +228,34 @@ backend to_https from own
 backend redirect from own
 {lookup("txn.target", REDIRECTS_MAP)}\
   http-request set-var-fmt(txn.port) :%[req.fhdr(host),field(2,:),add(0)] if {{ req.fhdr(host) -m sub : }}
-{redirect_to("%[fe_name]://%[var(txn.target)]%[var(txn.port)]")}"""
+  http-request set-var(txn.scheme) fe_name unless {{ var(txn.scheme) -m found }}
+{redirect_to("%[var(txn.scheme)]://%[var(txn.target)]%[var(txn.port)]")}"""
 
 
 def next_worker(scheme: str) -> str:
-    """After a reload, each idle connection of the old worker may still send one request. That worker takes no more
-    changes, so it passes the request to the new one."""
+    """Routes a request again, in the newest worker. After a reload, each idle connection of the old worker may still
+    send one request, but that worker takes no more changes. The route of a held request may have changed too.
+
+    A request from a trusted proxy is given the form in which it came, so that the visitor is found again."""
     return f"""
 backend next_{scheme} from own
   http-request set-log-level silent
+  http-request add-header X-Forwarded-For %[src] if {{ var(txn.peer) -m found }}
+  http-request set-src var(txn.peer)
+  option abortonclose
   server next unix@{scheme}.sock send-proxy
 """
 
 
 def render(settings: Settings, slots: dict[str, list[str]]) -> str:
-    """`slots` has the servers of each backend, as "NAME ADDRESS:PORT"."""
-    parts = [GLOBAL, LOG_RING, FRONTEND_DEFAULTS, LOG_RULES] if settings.has_access_log else [GLOBAL, FRONTEND_DEFAULTS]
-    parts += [frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
-    parts += [next_worker("http"), next_worker("https"), BACKEND_DEFAULTS, "\n"]
+    """`slots` has the servers of each backend, as Server.definition."""
+    parts = [GLOBAL, log_ring("failures", FAILURES_SOCKET)]
+    if settings.has_access_log:
+        parts += [log_ring("access", LOG_SOCKET), FRONTEND_DEFAULTS, "  log ring@access format raw local0\n"]
+    else:
+        parts += [FRONTEND_DEFAULTS, "  option dontlog-normal\n"]
+    parts += [LOG_RULES, frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
+    parts += [HOLD_TABLE, next_worker("http"), next_worker("https"), BACKEND_DEFAULTS, "\n"]
     for name, servers in slots.items():
         parts.append(f"backend {name} from jobs\n")
         parts += [f"  server {server} {SERVER_OPTIONS}\n" for server in servers]

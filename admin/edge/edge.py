@@ -4,9 +4,13 @@ import threading
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from .config import HEALTH_MAP, Settings, render
+from .config import HEALTH_MAP, UNAVAILABLE_PAGE, Settings, render
+from .failures import Failures
 from .files import replace_file
 from .haproxy import CONFIG_FILE, HAProxy
+from .hold import HOLD_SCRIPT, HOLDS_MAP, SCRIPT
+from .page import DEFAULT_PAGE
+from .probes import Probes
 from .routing import Backend, Routing, wanted_servers
 from .scheduler import Scheduler
 from .state import State
@@ -19,6 +23,9 @@ class Edge:
         self.directory = Path.cwd()
         self.stopping = threading.Event()
         self.errors: dict[str, str] = {}
+        self.unavailable_page = DEFAULT_PAGE
+        self.failures, self.probes = Failures(), Probes(settings.http_port)
+        self.sends_stray_errors = False  # a leader of 0.7.0 would reject a report with them
 
         self.lock = threading.Lock()
         self.routing, self.tls = Routing(), Tls(haproxy)
@@ -45,6 +52,8 @@ class Edge:
         """Starts or reloads HAProxy from self.routing."""
         for name, entries in (self.routing.maps | {HEALTH_MAP: {"health": self.health}}).items():
             replace_file(Path(name), "".join(f"{key} {value}\n" for key, value in entries.items()), durable=False)
+        replace_file(Path(HOLD_SCRIPT), SCRIPT, durable=False)
+        replace_file(Path(UNAVAILABLE_PAGE), self.unavailable_page, durable=False)
         replace_file(Path(CONFIG_FILE), render(self.settings, self.routing.slots(n_slots)), durable=False)
         certificates = self.tls.write_list()
 
@@ -59,13 +68,14 @@ class Edge:
             state = self.state or State()
             wanted = wanted_servers(state)
             self.routing.n_slots = self.routing.slots_for(wanted)
-            self.routing.change(state, wanted)
+            self.routing.change(state, wanted, self.tls.write_list())
             self.health = "up" if self.state else "down"
             try:
                 self.launch_worker(self.haproxy.start, self.routing.n_slots)
             except OSError:
                 if not self.tls.drop_damaged():
                     raise
+                self.routing.change(state, wanted, self.tls.write_list())
                 self.launch_worker(self.haproxy.start, self.routing.n_slots)
 
     def update_health(self) -> None:
@@ -87,7 +97,7 @@ class Edge:
                     self.launch_worker(self.haproxy.reload, n_slots)
             finally:
                 # Even if the reload has failed, the jobs that have a slot must follow their instances.
-                self.send(self.routing.change(state, wanted))
+                self.send(self.routing.change(state, wanted, self.tls.served))
             self.state = state
         self.update_health()
 
@@ -98,8 +108,11 @@ class Edge:
             self.needs_reload = True
             raise
 
-    def delete_idle_servers(self) -> None:
+    def tidy(self) -> None:
+        """Makes the changes that time alone causes."""
         with self.lock:
+            if (holds := self.routing.wanted_holds()) != self.routing.maps[HOLDS_MAP]:
+                self.send(self.routing.change_maps(self.routing.maps | {HOLDS_MAP: holds}))
             self.routing.delete_idle_servers(self.haproxy.ask)
 
     def backends(self) -> dict[str, Backend]:
@@ -142,4 +155,8 @@ class Edge:
                         self.tls.put(host, pem)
             except (OSError, ValueError) as e:
                 errors[host] = str(e)
+
+        with self.lock:
+            if self.state:
+                self.send(self.routing.change_maps(self.routing.wanted_maps(self.state, self.tls.served)))
         return errors

@@ -6,16 +6,18 @@ import contextlib
 import operator
 import re
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .edge import Edge
+from .failures import Finding
 from .routing import Backend
 from .scheduler import SchedulerError
 
-COMMANDS = "show info;show stat -1 6 -1"  # 6 selects backends and servers
+# 6 selects backends and servers. Despite its name, the last command resets only maximums.
+COMMANDS = "show info;show stat -1 6 -1;clear counters"
 WHOLE_BACKEND = "BACKEND"  # in place of a server's name
-COLUMNS = ("status", "req_tot", "hrsp_5xx", "econ", "eresp", "srv_abrt", "rtime")
+COLUMNS = ("status", "req_tot", "hrsp_5xx", "econ", "eresp", "srv_abrt", "rtime", "rtime_max")
 JOBS_PER_REPORT, TASKS_PER_REPORT = 200, 1000  # the limits of TrafficReport
 SHORTEST_PAUSE_S, LONGEST_PAUSE_S, RESPONSE_S = 1.0, 4.0, 3.0
 PAUSE_PER_READING = 200  # the pause grows with the time of a reading, so that many jobs cost little CPU
@@ -28,6 +30,7 @@ class Row(NamedTuple):
     unconnected: int = 0  # the errors for lack of a connection
     response_ms: int = 0  # HAProxy's moving average of 1,024 responses
     is_down: bool = False
+    stray_errors: int = 0  # only from findings
 
     def since(self, earlier: "Row") -> "Row":
         # A server that was deleted and added again counts from zero.
@@ -39,12 +42,18 @@ class Row(NamedTuple):
     def figures(self) -> dict[str, int]:
         """Clamps the errors, because HAProxy's threads go on counting while it writes a row."""
         errors = min(max(self.errors, 0), self.requests)
-        return {"requests": self.requests, "errors": errors, "responseMs": self.response_ms}
+        figures = {"requests": self.requests, "errors": errors, "responseMs": self.response_ms}
+        return figures | ({"strayErrors": min(self.stray_errors, errors)} if self.stray_errors else {})
+
+    def amended(self, finding: Finding) -> "Row":
+        return self._replace(requests=self.requests + finding.requests, errors=self.errors + finding.errors,
+                             stray_errors=self.stray_errors + finding.stray_errors)
 
 
 class Reading(NamedTuple):
     worker: str  # its process id. Each worker counts from zero.
     backends: dict[str, dict[str, Row]]
+    slowest_ms: dict[str, int]  # the slowest response of each backend since the last reading
 
 
 def parse_reading(text: str) -> Reading:
@@ -57,11 +66,13 @@ def parse_reading(text: str) -> Reading:
     positions = [heading.split(",").index(name) for name in COLUMNS]
     pick, n_cells = operator.itemgetter(*positions), max(positions) + 1
 
-    reading = Reading(worker[1], {})
+    reading = Reading(worker[1], {}, {})
     for line in lines:
         cells = line.split(",", n_cells)
         status, *numbers = pick(cells)
-        requests, errors, unconnected, broken, cut_short, response_ms = (int(cell or 0) for cell in numbers)
+        requests, errors, unconnected, broken, cut_short, response_ms, slowest_ms = (int(cell or 0) for cell in numbers)
+        if cells[1] == WHOLE_BACKEND:
+            reading.slowest_ms[cells[0]] = slowest_ms
 
         # A backend counts the 502, 503 and 504 that HAProxy sends in a server's place, but the server does not.
         unanswered = 0 if cells[1] == WHOLE_BACKEND else unconnected + max(broken - cut_short, 0)
@@ -80,11 +91,18 @@ def blame_unreachable(whole: Row, servers: dict[str, Row]) -> None:
         servers[name] = row._replace(requests=row.requests + share, errors=row.errors + share)
 
 
-def entries_of(backend: Backend, rows: Mapping[str, Row], earlier: Mapping[str, Row]) -> Iterator[tuple[str, Any]]:
+def entries_of(backend: Backend, rows: Mapping[str, Row], earlier: Mapping[str, Row],
+               findings: list[Finding]) -> Iterator[tuple[str, Any]]:
     """Yields each entry with the name of its list in a report."""
     gained = {name: row.since(earlier.get(name, Row())) for name, row in rows.items()}
     whole = gained.pop(WHOLE_BACKEND)
     blame_unreachable(whole, gained)
+    for finding in findings:
+        gained[finding.server] = gained.get(finding.server, Row()).amended(finding)
+        whole = whole.amended(finding._replace(requests=0))
+
+    # A finding may come later than the count of its request.
+    whole = whole._replace(requests=max(whole.requests, whole.errors))
     for name, row in gained.items():
         if row.requests and name in backend.servers:
             yield "tasks", {"taskId": backend.servers[name].task_id, "figures": row.figures()}
@@ -93,13 +111,18 @@ def entries_of(backend: Backend, rows: Mapping[str, Row], earlier: Mapping[str, 
         yield "jobs", {"job": key, "figures": whole.figures()}
 
 
-def reports_of(reading: Reading, earlier: Reading, backends: Mapping[str, Backend]) -> Iterator[dict[str, list[Any]]]:
+def reports_of(reading: Reading, earlier: Reading, backends: Mapping[str, Backend],
+               findings: Iterable[Finding]) -> Iterator[dict[str, list[Any]]]:
+    by_backend: dict[str, list[Finding]] = {}
+    for finding in findings:
+        by_backend.setdefault(finding.backend, []).append(finding)
+
     before = earlier.backends if earlier.worker == reading.worker else {}
     report: dict[str, list[Any]] = {"jobs": [], "tasks": []}
     for name, rows in reading.backends.items():
-        if name not in backends or rows == before.get(name):
+        if name not in backends or (rows == before.get(name) and name not in by_backend):
             continue
-        for kind, entry in entries_of(backends[name], rows, before.get(name, {})):
+        for kind, entry in entries_of(backends[name], rows, before.get(name, {}), by_backend.get(name, [])):
             report[kind].append(entry)
             if len(report["jobs"]) == JOBS_PER_REPORT or len(report["tasks"]) == TASKS_PER_REPORT:
                 yield report
@@ -119,8 +142,12 @@ def run(edge: Edge) -> None:
             continue  # HAProxy is starting or reloading
         pause_s = min(max(PAUSE_PER_READING * (time.thread_time() - began), SHORTEST_PAUSE_S), LONGEST_PAUSE_S)
 
+        now, backends = time.monotonic(), edge.backends()
+        edge.failures.note_slowest(now, reading.slowest_ms)
+        findings = [f for f in edge.failures.findings(now, backends) if edge.sends_stray_errors or not f.stray_errors]
+
         # The first reading is not reported, since its requests may be of any age.
         with contextlib.suppress(SchedulerError):
-            for report in reports_of(reading, earlier or reading, edge.backends()):
+            for report in reports_of(reading, earlier or reading, backends, findings):
                 edge.scheduler.call("reportTraffic", {"report": report}, RESPONSE_S)
         earlier = reading

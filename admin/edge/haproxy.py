@@ -83,6 +83,16 @@ class HAProxy:
         """The present worker's response."""
         return exchange(ADMIN_SOCKET, command)
 
+    def list_streams(self) -> str:
+        """Of all workers, since the old ones complete their requests after a reload."""
+        workers = re.findall(r"^(\d+) +worker ", exchange(MASTER_SOCKET, "show proc"), re.M)
+        lists = [exchange(MASTER_SOCKET, f"@!{pid} show sess") for pid in workers]
+
+        # Each list has at least the stream of its own command.
+        if not lists or not all(" srv=" in streams for streams in lists):
+            raise HAProxyError("a worker of HAProxy has not listed its streams")
+        return "".join(lists)
+
     def change(self, commands: Sequence[str]) -> None:
         """For commands that say nothing if they succeed, and `add server`."""
         for at in range(0, len(commands), COMMANDS_PER_LINE):

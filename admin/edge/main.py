@@ -14,12 +14,14 @@ from pathlib import Path
 
 from . import certificates, figures, watcher
 from .access_log import AccessLog, make_room_for_start
-from .config import Settings
+from .config import FAILURES_SOCKET, LOG_SOCKET, Settings
 from .edge import Edge
 from .files import replace_file
 from .haproxy import STOP_S, HAProxy
+from .log_reader import LogReader
 from .login import Login
 from .options import parse_options
+from .page import read_page
 from .scheduler import Scheduler
 from .state import MALFORMED, State, load_state
 
@@ -28,6 +30,7 @@ THREADS: dict[str, Callable[[Edge], None]] = {
     "certificates": certificates.run,
     "watcher": watcher.run,
     "figures": figures.run,
+    "probes": lambda edge: edge.probes.run(edge.stopping),
 }
 RESTART_S, CHECK_S = 5, 0.5
 PID_FILE = Path("edge.pid")  # tells aurora-edge.service that this process takes SIGHUP for a restart
@@ -119,13 +122,14 @@ def serve(options: argparse.Namespace) -> None:
     signals = catch_signals()
     enter_directory(options.directory)
     settings = Settings(options.listen, options.http_port, options.https_port, options.access_log_mb > 0,
-                        options.proxy_protocol_from)
+                        options.proxy_protocol_from, options.trusted_proxies)
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
     edge = Edge(options.name, settings, scheduler, HAProxy(options.haproxy, options.keep_haproxy))
-    threads = dict(THREADS)
+    edge.unavailable_page, error = read_page(options.unavailable_page)
+    edge.report("page", error)
+    threads = THREADS | {"failures": LogReader(FAILURES_SOCKET, edge.failures.take).run}
     if settings.has_access_log:
-        log = AccessLog(options.access_log_mb << 20)
-        threads["access log"] = lambda _: log.run()
+        threads["access log"] = LogReader(LOG_SOCKET, AccessLog(options.access_log_mb << 20).append).run
 
     edge.state = last_state()
     make_room_for_start()

@@ -66,6 +66,9 @@ def parse_options() -> argparse.Namespace:
     add("--https-port", type=integer(1, 65535), default=443, metavar="N", help="default: 443")
     add("--proxy-protocol-from", type=list_of(ip_network), default=[], metavar="NETWORK,...",
         help="balancers that pass the client's address with the PROXY protocol")
+    add("--trusted-proxies", type=list_of(ip_network), default=[], metavar="NETWORK,...",
+        help="a CDN or HTTP balancers, whose X-Forwarded-For and X-Forwarded-Proto are believed")
+    add("--unavailable-page", type=absolute, metavar="FILE", help="HTML for the visitors of a job that is down")
     add("--access-log-mb", type=integer(0, 1 << 20), default=100, metavar="N",
         help="the most that the access log keeps; 0 turns it off (default: 100)")
     add("--leave-seconds", type=integer(0, 60), default=0, metavar="N",

@@ -2,15 +2,17 @@
 import hashlib
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .config import HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
-from .state import State
+from .hold import HOLDS_MAP
+from .state import Route, State
 
 SPARE_SLOTS = 128
 LEAVING_S = 15  # a server's counters stay readable for this long
+SLOWEST_START_S = 120  # a job that takes longer than this and its hold is down, and its visitors no longer wait
 
 
 class Target(NamedTuple):
@@ -18,6 +20,15 @@ class Target(NamedTuple):
     job: str
     port: str
     timeout_ms: int
+    hold_ms: int
+
+
+def target_of(job: str, route: Route) -> Target:
+    return Target(job, route.port, route.timeout_ms, route.hold_ms)
+
+
+def digest(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:12]
 
 
 class Server(NamedTuple):
@@ -28,11 +39,16 @@ class Server(NamedTuple):
 
     @property
     def name(self) -> str:
-        return f"i{self.instance}-{hashlib.sha256(repr(self).encode()).hexdigest()[:12]}"
+        return f"i{self.instance}-{digest(self.task_id)}-{digest(repr(self))}"
+
+    @property
+    def number(self) -> int:
+        return int(digest(repr(self)), 16) % (2**31 - 1) + 1
 
     @property
     def definition(self) -> str:
-        return f"{self.name} {self.address}:{self.port}"
+        """The id places it on the ring of random balancing. HAProxy 2.6 would give all added servers one place."""
+        return f"{self.name} {self.address}:{self.port} id {self.number}"
 
 
 @dataclass
@@ -42,6 +58,7 @@ class Backend:
     servers: dict[str, Server] = field(default_factory=dict)
     leaving: dict[str, Server] = field(default_factory=dict)  # they get no new requests, and keep their connections
     left_at: dict[str, float] = field(default_factory=dict)
+    starting_since: float | None = None  # None: its job has an instance, or is not getting one
 
     def admit(self, wanted: set[Server]) -> list[str]:
         commands = []
@@ -65,10 +82,20 @@ class Backend:
 def wanted_servers(state: State) -> dict[Target, set[Server]]:
     wanted = {}
     for key, job in state.jobs.items():
-        for target in {Target(key, route.port, route.timeout_ms) for route in job.routes if not route.redirect}:
+        for target in {target_of(key, route) for route in job.routes if not route.redirect}:
             wanted[target] = {Server(e.task_id, e.instance, state.addresses[e.agent], e.ports[target.port])
                               for e in job.endpoints if e.agent in state.addresses and target.port in e.ports}
     return wanted
+
+
+def servers_in_use(streams: str) -> set[str]:
+    """From the response to `show sess`."""
+    return set(re.findall(r" srv=(\S+)", streams))
+
+
+def idle_tasks(task_ids: list[str], streams: str) -> list[str]:
+    busy = {name.split("-")[1] for name in servers_in_use(streams) if "-" in name}
+    return [task_id for task_id in task_ids if digest(task_id) not in busy]
 
 
 class Routing:
@@ -100,19 +127,35 @@ class Routing:
         for target, name in zip(sorted(wanted.keys() - self.backends.keys()), free, strict=False):
             self.backends[target] = Backend(name, target.job)
 
-    def wanted_maps(self, state: State) -> dict[str, dict[str, str]]:
+    def note_starts(self, state: State) -> None:
+        for target, backend in self.backends.items():
+            job = state.jobs.get(target.job)
+            if not job or not job.is_starting:
+                backend.starting_since = None
+            elif backend.starting_since is None:
+                backend.starting_since = time.monotonic()
+
+    def wanted_holds(self) -> dict[str, str]:
+        now = time.monotonic()
+        return {b.name: str(t.hold_ms) for t, b in self.backends.items() if t.hold_ms and b.starting_since is not None
+                and now - b.starting_since < SLOWEST_START_S + t.hold_ms / 1000}
+
+    def wanted_maps(self, state: State, certified: Container[str]) -> dict[str, dict[str, str]]:
         maps: dict[str, dict[str, str]] = {name: {} for name in MAPS}
         maps[TIMEOUTS_MAP] = {b.name: str(t.timeout_ms) for t, b in self.backends.items() if t.timeout_ms}
+        maps[HOLDS_MAP] = self.wanted_holds()
         for job_key, job in state.jobs.items():
             for route in job.routes:
                 key = route_key(route.host, route.path)
                 if route.redirect:
                     name, maps[REDIRECTS_MAP][key] = "redirect", route.redirect
-                elif backend := self.backends.get(Target(job_key, route.port, route.timeout_ms)):
+                elif backend := self.backends.get(target_of(job_key, route)):
                     name = backend.name
                 else:
                     continue
-                maps[HTTP_MAP][key] = "to_https" if route.has_tls else name
+
+                # Redirect only to a handshake that can succeed. Until then, the host is served over HTTP.
+                maps[HTTP_MAP][key] = "to_https" if route.has_tls and route.host in certified else name
                 maps[HTTPS_MAP][key] = name if route.has_tls else "unknown"
 
                 # The other paths of a host must not fall to a wildcard, which may be another role's.
@@ -131,13 +174,15 @@ class Routing:
         self.maps = wanted
         return commands
 
-    def change(self, state: State, wanted: dict[Target, set[Server]]) -> list[str]:
-        """Returns commands in an order that fails no request: new servers, then routes, then servers that leave."""
+    def change(self, state: State, wanted: dict[Target, set[Server]], certified: Container[str]) -> list[str]:
+        """Returns commands in an order that fails no request: new servers, then routes and holds, then servers that
+        leave. `certified` has the hosts with a certificate."""
         self.assign_slots(wanted)
+        self.note_starts(state)
         commands = []
         for target, backend in self.backends.items():
             commands += backend.admit(wanted.get(target, set()))
-        commands += self.change_maps(self.wanted_maps(state))
+        commands += self.change_maps(self.wanted_maps(state, certified))
         for target, backend in self.backends.items():
             commands += backend.dismiss(wanted.get(target, set()))
 
@@ -153,7 +198,7 @@ class Routing:
             return
 
         self.swept_at = now
-        in_use = set(re.findall(r" srv=(\S+)", ask("show sess")))
+        in_use = servers_in_use(ask("show sess"))
         for backend, name in due:
             if name in in_use:
                 continue

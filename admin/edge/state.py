@@ -12,6 +12,7 @@ HOST = re.compile(r"(\*\.)?[a-z0-9][a-z0-9.-]{0,252}")
 PATH = re.compile(r"/[A-Za-z0-9/._~@-]{0,199}")
 MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 FILE_VERSION = 1  # new fields need no new version
+DEFAULT_HOLD_MS = 30000
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class Route:
     port: str  # its name; empty for a redirect
     redirect: str
     timeout_ms: int  # 0: none
+    hold_ms: int
 
 
 @dataclass(frozen=True)
@@ -36,6 +38,8 @@ class Endpoint:
 class Job:
     routes: list[Route]
     endpoints: list[Endpoint]
+    is_starting: bool  # it has no endpoint, but is getting one
+    stopping_tasks: list[str]  # whose kill waits until they have no request
     source: Any  # the EdgeJob of the RPC
 
 
@@ -69,7 +73,8 @@ def read_route(route: Any) -> Route:
     return Route(host=checked(HOST, route["host"]), path=checked(PATH, route["path"]),
                  has_tls=route["certificate"] != "NONE", port=str(route.get("port", "")),
                  redirect=checked(HOST, route["redirect"]) if "redirect" in route else "",
-                 timeout_ms=number(route.get("timeoutMs", 0), 0, 2**31 - 1))
+                 timeout_ms=number(route.get("timeoutMs", 0), 0, 2**31 - 1),
+                 hold_ms=number(route.get("holdMs", DEFAULT_HOLD_MS), 0, 2**31 - 1))
 
 
 def read_endpoint(endpoint: Any) -> Endpoint:
@@ -79,7 +84,8 @@ def read_endpoint(endpoint: Any) -> Endpoint:
 
 def read_job(job: Any) -> Job:
     """Raises one of MALFORMED."""
-    return Job([read_route(r) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]], job)
+    return Job([read_route(r) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]],
+               job.get("isStarting") is True, [str(task_id) for task_id in job.get("stoppingTasks", [])], job)
 
 
 def load_state(path: Path) -> State:

@@ -1,11 +1,13 @@
 """Follows the scheduler's routes. Whatever fails here, HAProxy goes on with what it has."""
 import contextlib
 import logging
+import time
 from pathlib import Path
 from typing import Any
 
 from .addresses import Addresses
 from .edge import Edge
+from .routing import idle_tasks
 from .scheduler import SchedulerError
 from .state import MALFORMED, Job, State, read_job, save_state
 
@@ -14,6 +16,8 @@ STATE_FILE = Path("state.json")
 # Together they stay below the default shutdown_delay, so the edge leaves a frozen leader before its successor kills.
 WAIT_S, RESPONSE_S = 4, 3
 RETRY_S, PAUSE_S = 0.5, 0.05
+BUSY_WAIT_S, WAIT_PER_LOOK = 0.1, 10  # while a stopping task has requests; longer if listing them takes long
+IDLE_TASKS_PER_CALL = 200
 
 
 def identity(edge: Edge) -> dict[str, Any]:
@@ -29,12 +33,19 @@ class Watcher:
         self.cursor = self.certificates_mark = ""
         self.unreadable: dict[str, str] = {}  # why, by job
         self.last_failure: str | None = ""  # of a call
+        self.reported_idle: set[str] = set()  # stopping tasks that need no further report
+        self.newly_idle: list[str] = []
+        self.wait_s: float = WAIT_S
 
     def fetch_page(self, cursor: str) -> Any:
         errors = self.edge.errors.copy()
-        wait_s = 1 if errors else WAIT_S
-        request = {"edge": identity(self.edge), "cursor": cursor, "waitMs": wait_s * 1000,
+        wait_s = min(self.wait_s, 1 if errors else WAIT_S)
+        request = {"edge": identity(self.edge), "cursor": cursor, "waitMs": round(wait_s * 1000),
                    "error": "; ".join(errors.values())[:300]}
+
+        # Send each report only once, since the next leader may be of 0.7.0, and reject it. A lost one costs only time.
+        if self.newly_idle:
+            request["idleTasks"], self.newly_idle = self.newly_idle, []
         return self.edge.scheduler.call("getEdgeState", {"request": request}, wait_s + RESPONSE_S)["edgeState"]
 
     def merge(self, jobs: dict[str, Job], sent: Any) -> None:
@@ -71,6 +82,7 @@ class Watcher:
         self.jobs, self.cursor, self.framework_id = jobs, page["cursor"], page["frameworkId"]
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = page["certificatesMark"]
+        self.edge.sends_stray_errors = page.get("takesStrayErrors", False)
 
     def apply(self, jobs: dict[str, Job]) -> None:
         agents = {endpoint.agent for job in jobs.values() for endpoint in job.endpoints}
@@ -81,10 +93,26 @@ class Watcher:
             if state != self.edge.state or "routes" in self.edge.errors:
                 self.edge.apply(state)
                 save_state(STATE_FILE, state)
-            self.edge.delete_idle_servers()
+            self.edge.tidy()
             self.edge.report("routes", None)
         except OSError as e:
             self.edge.report("routes", str(e))
+
+    def find_idle_tasks(self, jobs: dict[str, Job]) -> None:
+        """Follows apply(), after which HAProxy gives the stopping tasks no new request."""
+        stopping = {task_id for job in jobs.values() for task_id in job.stopping_tasks}
+        self.reported_idle &= stopping
+        self.wait_s = WAIT_S
+        if stopping == self.reported_idle or self.last_failure or "routes" in self.edge.errors:
+            return
+
+        began = time.monotonic()
+        with contextlib.suppress(OSError):
+            idle = idle_tasks(sorted(stopping - self.reported_idle), self.edge.haproxy.list_streams())
+            self.newly_idle = idle[:IDLE_TASKS_PER_CALL]
+            self.reported_idle.update(self.newly_idle)
+        if stopping != self.reported_idle:
+            self.wait_s = max(BUSY_WAIT_S, min(WAIT_PER_LOOK * (time.monotonic() - began), 1))
 
     def note_contact(self, failure: str | None) -> None:
         """Logs changes only, since an outage may last for days."""
@@ -107,6 +135,7 @@ def run(edge: Edge) -> None:
             watcher.note_contact(str(e))
         if watcher.jobs is not None and not edge.stopping.is_set():
             watcher.apply(watcher.jobs)
+            watcher.find_idle_tasks(watcher.jobs)
             edge.note_certificates_mark(watcher.certificates_mark)
 
 

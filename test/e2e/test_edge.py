@@ -1,4 +1,5 @@
 """aurora-edge and the real HAProxy, with a stand-in for the scheduler that can send what a real one would not."""
+import collections
 import csv
 import http.server
 import json
@@ -7,6 +8,7 @@ import re
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -14,10 +16,13 @@ import unittest
 from pathlib import Path
 
 import web_server
+from certs import Authority
 from children import finish
 from cluster import Process, free_port, wait_until
 from edges import HEALTH, Edge, SteadyRequests
+from machines import Machines
 from tiers import extended
+from tree import ROOT
 
 TIER = "ci"
 
@@ -25,9 +30,13 @@ TIER = "ci"
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         arguments = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if not self.path.endswith("/getEdgeState"):
-            return self.send_error(503)
-        body = json.dumps({"responseCode": "OK", "result": {"edgeState": self.server.state(arguments["request"])}})
+        if self.path.endswith("/reportTraffic"):
+            result = self.server.count(arguments["report"])
+        elif self.path.endswith("/getEdgeCertificates"):
+            result = {"edgeCertificates": {"certificates": self.server.certificates, "thumbprint": "thumb"}}
+        else:
+            result = {"edgeState": self.server.state(arguments["request"])}
+        body = json.dumps({"responseCode": "OK", "result": result})
         self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n" + body.encode())
 
     def log_message(self, *_):
@@ -38,6 +47,7 @@ class FakeScheduler(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", free_port()), Handler)
         self.jobs, self.version, self.last, self.changed = {}, 0, {}, threading.Condition()
+        self.certificates, self.idle_tasks, self.figures = [], [], collections.defaultdict(collections.Counter)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def handle_error(self, *_):
@@ -47,12 +57,19 @@ class FakeScheduler(http.server.ThreadingHTTPServer):
         self.shutdown()
         self.server_close()
 
+    def count(self, report):
+        for entry in report["jobs"] + report["tasks"]:
+            self.figures[entry.get("taskId") or entry["job"]["name"]].update(entry["figures"])
+        return {}
+
     def state(self, request):
         with self.changed:
             self.last = request
-            self.changed.wait_for(lambda: request.get("cursor") != str(self.version), 1)
-            return {"cursor": str(self.version), "isReset": True, "more": False, "certificatesMark": "",
-                    "frameworkId": "one",
+            self.idle_tasks += request.get("idleTasks", [])
+            patience = min(request.get("waitMs", 0) / 1000, 1)
+            self.changed.wait_for(lambda: request.get("cursor") != str(self.version), patience)
+            return {"cursor": str(self.version), "isReset": True, "more": False, "frameworkId": "one",
+                    "certificatesMark": str(len(self.certificates)), "takesStrayErrors": True,
                     "jobs": [{"job": f"www/prod/{name}", **job} for name, job in self.jobs.items()]}
 
     def publish(self, **jobs):
@@ -74,7 +91,7 @@ def job(routes, *servers, agent="127.0.0.1"):
     return {"routes": routes, "endpoints": endpoints}
 
 
-class EdgeTest(unittest.TestCase):
+class Case(unittest.TestCase):
     def setUp(self):
         self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))
         self.addCleanup(finish, self.dir, False)
@@ -86,7 +103,7 @@ class EdgeTest(unittest.TestCase):
     def server(self, name):
         port = free_port()
         server = Process(name, ["/usr/bin/python3", "-S", web_server.__file__], self.dir,
-                         {"PORT_http": str(port), "VERSION": name})
+                         {"PORT_http": str(port), "VERSION": name, "DROPS": f"{self.dir}/drops"})
         server.port = port
         server.spawn()
         self.addCleanup(server.stop)
@@ -97,13 +114,23 @@ class EdgeTest(unittest.TestCase):
         return self.enterContext(Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"], options=options))
 
     def open_socket(self, edge, host):
-        """Returns a function that checks that the WebSocket still works."""
+        """Returns a function that checks that the WebSocket still works, and returns its socket."""
         s = self.enterContext(edge.connect(host).sock)
         s.sendall(f"GET /socket HTTP/1.1\r\nHost: {host}\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
                   "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".encode())
         self.assertIn(b" 101 ", s.recv(1000))
-        return lambda: self.assertEqual(b"ping\n", s.sendall(b"ping\n") or s.recv(100))
+        return lambda: self.assertEqual(b"ping\n", s.sendall(b"ping\n") or s.recv(100)) or s
 
+    def certify(self, edge, host):
+        """Returns a context that trusts the host's new certificate."""
+        ca = Authority(self.dir)
+        pem = "".join(Path(path).read_text() for path in ca.issue("site", f"DNS:{host}"))
+        self.scheduler.certificates.append({"host": host, "fingerprint": "1", "pem": pem})
+        edge.wait_for(host, 301)
+        return ssl.create_default_context(cafile=ca.cert)
+
+
+class EdgeTest(Case):
     def kill_worker(self, edge):
         os.kill(int(re.search(r"^Pid: (\d+)", edge.ask("show info"), re.M)[1]), signal.SIGKILL)
 
@@ -136,6 +163,8 @@ class EdgeTest(unittest.TestCase):
             self.assertIn(expected, edge.get(host, path), (host, path))
         self.assertNotEqual(b"b", edge.get("a.test", headers={"Host": "a.test/shop"}).body)
 
+        self.assertEqual(b"a", edge.get("tls.test").body)
+        self.certify(edge, "tls.test")
         for host, method, status, origin in [
                 ("tls.test", "GET", 301, "https://tls.test"), ("www.a.test", "POST", 308, "http://a.test"),
                 ("tls.test:8080", "POST", 308, f"https://tls.test:{edge.https_port}"),
@@ -328,6 +357,49 @@ class EdgeTest(unittest.TestCase):
             with socket.create_connection(("127.0.0.1", edge.http_port), 60, (source, 0)) as s:
                 s.sendall(b"PROXY TCP4 192.0.2.7 192.0.2.1 1 80\r\nGET /headers HTTP/1.0\r\nHost: a.test\r\n\r\n")
                 self.assertEqual(is_trusted, b"x-forwarded-for: 192.0.2.7" in s.recv(9999, socket.MSG_WAITALL))
+
+
+@extended
+class ServiceTest(unittest.TestCase):
+    """The packaged unit under systemd, with a stored state and no scheduler."""
+
+    def setUp(self):
+        self.machine = self.enterContext(Machines()).add("server", "10.0.0.1")
+        endpoint = {"taskId": "a", "instanceId": 0, "host": "here", "ports": {"http": 8000}}
+        state = {"version": 1, "frameworkId": "one", "addresses": {"here": "127.0.0.1"},
+                 "jobs": [{"job": "www/prod/web", "routes": [route("localhost")], "endpoints": [endpoint]}]}
+        self.machine.run(f"""set -e; cd {ROOT}/admin/packaging
+            install {os.environ["BUILD"]}/aurora-edge /usr/local/bin
+            cp aurora-edge.service /etc/systemd/system
+            echo SCHEDULERS=http://127.0.0.1:1 >/etc/default/aurora-edge
+            systemd-sysusers $PWD/aurora-edge.sysusers
+            mkdir /var/lib/aurora-edge
+            echo '{json.dumps(state)}' >/var/lib/aurora-edge/state.json
+            systemd-run -E PORT_http=8000 -E VERSION=a python3 -S {web_server.__file__}
+            systemctl daemon-reload""")
+
+    def is_serving(self):
+        return self.machine.run("curl -fs localhost", check=False).stdout == "a"
+
+    def test_only_a_stop_closes_the_ports(self):
+        self.machine.run("systemctl start aurora-edge")
+        wait_until(self.is_serving)
+        codes = self.machine.run("""
+            for path in up sleep/1; do
+              while [ ! -e /run/done ]; do curl -so /dev/null -w '%{http_code} ' -d x localhost/$path; done &
+            done
+            systemctl restart aurora-edge && systemctl restart aurora-edge || echo no restart
+            kill -9 $(systemctl show --value -p MainPID aurora-edge)
+            until [ $(systemctl show --value -p NRestarts aurora-edge) = 1 ]; do sleep 0.1; done
+            systemctl start aurora-edge; touch /run/done; wait""", timeout=300).stdout
+        journal = self.machine.run("journalctl -u aurora-edge").stdout
+        self.assertEqual(({"200"}, 3), (set(codes.split()), journal.count("reloading HAProxy")), journal)
+
+        # A mistake in the settings leaves the sites up.
+        self.machine.run("echo EDGE_FLAGS=--wrong >>/etc/default/aurora-edge; ! systemctl restart aurora-edge")
+        self.assertTrue(self.is_serving())
+        self.machine.run("sed -i /wrong/d /etc/default/aurora-edge; systemctl start aurora-edge; systemctl stop aurora-edge")
+        self.assertEqual("", self.machine.run("ss -Hltn sport 80").stdout)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -209,6 +210,27 @@ class Ordered(Case):
             self.wait_served(SHOP)
 
     @extended
+    def test_a_host_is_served_before_its_dns_record_changes_and_certified_soon_after(self):
+        hosts = Path("/etc/hosts")
+        self.addCleanup(hosts.write_text, hosts.read_text())
+        self.prepare()
+        self.use_pebble()
+        self.start()
+        self.run_job(ELSEWHERE)
+        self.wait_error(ELSEWHERE, "CA")
+        self.edges[0].wait_for(ELSEWHERE, b"1")
+
+        # After the second failure, the pause is five minutes.
+        self.aurora("route", "renew", JOB, ELSEWHERE)
+        wait_until(lambda: self.c.scheduler.log.count("certificate-failed") >= 2)
+        self.assertGreater(self.status(ELSEWHERE)["nextOrderMs"] / 1000, time.time() + 200)
+        orders = self.pebble.orders
+        hosts.write_text(hosts.read_text().replace("127.0.0.9", "127.0.0.1"))
+        self.wait_served(ELSEWHERE)
+        self.edges[0].wait_for(ELSEWHERE, 301)
+        self.assertEqual(orders + 1, self.pebble.orders)
+
+    @extended
     def test_causes_in_plain_words(self):
         self.prepare()
         self.use_pebble()
@@ -320,6 +342,29 @@ class NotOrdered(Case):
         set_secret("".join(issue()), "--environment=prod")
         self.assertIn(JOB, self.aurora("secret", "delete", "--environment=prod", "www-data/tls", status=None).stderr)
         self.wait_served(SHOP, other_than=served)
+
+    @extended
+    def test_a_certificate_without_its_chain_replaces_no_whole_one(self):
+        self.prepare()
+        self.start()
+        root, middle, other = (Authority(self.c.dir, name) for name in ("root", "middle", "other"))
+        openssl("req", "-x509", "-key", middle.key, "-subj", "/CN=middle", "-CA", root.cert, "-CAkey", root.key,
+                "-out", middle.cert)
+        self.tls = ssl.create_default_context(cafile=root.cert)
+
+        def renew(*chain):
+            paths = *middle.issue("own", f"DNS:{SHOP}"), *chain
+            self.aurora("secret", "set", "www-data/tls", input="".join(Path(path).read_text() for path in paths))
+
+        renew(middle.cert)
+        self.run_job({"host": SHOP, "certificate": {"secret": "tls"}})
+        served = self.wait_served(SHOP)
+        for chain in ([], [other.cert]):
+            renew(*chain)
+            self.wait_error(SHOP, "lacks the certificate of its issuer")
+            self.assertEqual(served, self.wait_served(SHOP))
+            renew(root.cert, middle.cert)
+            served = self.wait_served(SHOP, other_than=served)
 
     def test_who_gets_private_keys(self):
         self.prepare(edges=0, simulate=True)

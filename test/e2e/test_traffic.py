@@ -8,7 +8,7 @@ import unittest
 
 import test_routes
 from cluster import wait_until
-from edges import WEB_SERVER, web_job
+from edges import WEB_SERVER, SteadyRequests, web_job
 from test_routes import HOST, PLAIN, WEB
 from tiers import extended
 
@@ -62,6 +62,21 @@ class TrafficTest(test_routes.Case):
     def expect_figures(self, requests, errors):
         wait_until(lambda: self.recent().get("requests", 0) >= requests, pause=0.2, what=f"{requests} requests")
         self.assertEqual((self.recent()["requests"], self.recent()["errors"]), (requests, errors))
+
+    def test_a_site_with_data_fails_no_request_in_a_release(self):
+        def site(version):
+            return web_job(WEB, [PLAIN], version, data={"size": "16 MB"})
+
+        edge = self.publish(site("1"), flags=["-mesos_role=aurora"])
+        with SteadyRequests(edge, HOST) as quick, SteadyRequests(edge, HOST, path="/sleep/0.5"):
+            self.aurora("job", "run", job=site("2"))
+            self.aurora("job", "restart", WEB)
+        self.assertEqual({b"1", b"2"}, set(quick.bodies))
+
+        # Neither task has waited for its shutdown delay.
+        for task in self.c.tasks(statuses=["KILLED"]):
+            stop, end = task["taskEvents"][-2:]
+            self.assertLess(end["timestamp"] - stop["timestamp"], 10000)
 
     def test_a_release_that_fails_requests_is_rolled_back(self):
         edge = self.publish(job())

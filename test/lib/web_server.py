@@ -2,9 +2,11 @@
 
     /up         200        /sleep/SECONDS   after that time       /events/SECONDS   two events, that far apart
     /headers    the request's head          /pid   its process    /socket           an upgrade, and then an echo
+    /cut        half a response        /drop   none; $VERSION is added to the file $DROPS      /status/N   that status
 """
 import contextlib
 import os
+import re
 import socket
 import threading
 import time
@@ -14,6 +16,16 @@ def serve(client: socket.socket) -> None:
     with contextlib.suppress(OSError), client, client.makefile("rb") as lines:
         while head := b"\n".join(iter(lambda: lines.readline().strip(), b"")):
             _, page, *arguments = head.split()[1].decode().split("/")
+            if length := re.search(rb"(?im)^content-length: (\d+)", head):
+                lines.read(int(length[1]))
+            if page == "cut":
+                client.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nhalf")
+                time.sleep(0.1)
+                return
+            if page == "drop":
+                with open(os.environ["DROPS"], "ab") as drops:
+                    drops.write(os.environb[b"VERSION"])
+                return
             if page == "socket":
                 client.sendall(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
                                b"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n")  # for RFC 6455's key
@@ -29,6 +41,7 @@ def serve(client: socket.socket) -> None:
             time.sleep(float(arguments[0]) if page == "sleep" else 0)
             body = {"headers": head, "pid": b"%d" % os.getpid()}.get(page, os.environb[b"VERSION"])
             status = 200 if page == "up" else int(os.environ.get("STATUS", 200))
+            status = int(arguments[0]) if page == "status" else status
             client.sendall(b"HTTP/1.1 %d Status\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
 
 

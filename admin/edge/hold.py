@@ -1,0 +1,49 @@
+"""Lets requests wait in HAProxy while their job has no instance, but is getting one.
+
+HOLDS_MAP has the backends of such jobs, each with its route's `hold` in milliseconds. HAProxy itself queues requests
+only for servers that exist, so a few lines of Lua do the waiting. A HAProxy without Lua holds nothing.
+"""
+HOLDS_MAP, HOLD_SCRIPT = "holds.map", "hold.lua"
+HELD_PER_BACKEND, HELD_IN_ALL = 1000, 4000  # each has a buffer
+
+# A request whose time runs out goes on to its empty backend, and gets that one's 503.
+SCRIPT = f"""\
+local holds = Map.new("{HOLDS_MAP}", Map._str)
+
+local function now_ms()
+  local now = core.now()
+  return now.sec * 1000 + now.usec // 1000
+end
+
+core.register_action("hold", {{ "http-req" }}, function(txn)
+  local backend, deadline = txn:get_var("txn.backend"), now_ms() + txn:get_var("txn.hold_ms")
+  while holds:lookup(backend) do
+    -- An old worker would never learn of the instance. Versions of HAProxy differ in the type of this value.
+    local stopping = txn.f:stopping()
+    if stopping == true or stopping == 1 or now_ms() >= deadline then return end
+    core.msleep(50)
+  end
+  txn:set_var("txn.was_held", true)
+end)
+"""
+
+HOLD_GLOBAL = f"""\
+.if feature(LUA)
+  lua-load {HOLD_SCRIPT}
+.endif
+"""
+
+HOLD_RULES = f"""\
+  http-request set-var(txn.hold_ms) var(txn.backend),map_str_int({HOLDS_MAP})
+.if feature(LUA)
+  acl must_wait var(txn.hold_ms) -m found
+  http-request track-sc0 var(txn.backend) table held if must_wait
+  http-request track-sc1 str(all) table held if must_wait
+  http-request lua.hold if must_wait {{ sc0_conn_cur le {HELD_PER_BACKEND} }} {{ sc1_conn_cur le {HELD_IN_ALL} }}
+.endif
+"""
+
+HOLD_TABLE = """
+backend held from own
+  stick-table type string len 16 size 100k expire 1m store conn_cur
+"""
