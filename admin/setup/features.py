@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from . import checks, client, credentials, receivers, restore_calls, settings
+from . import checks, client, credentials, proxies, receivers, restore_calls, settings
 from .machine import Failure, Home, Machine, bash, text_of
 from .paths import HTTP_PORT, HTTPS_PORT, NOTIFY_FILE, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, file_step, say
@@ -57,6 +57,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     receivers.add_options(parser)
     add("--host", type=matching(r"[A-Za-z0-9][A-Za-z0-9.-]{0,252}", "aurora.example.com"), metavar="NAME",
         help="the name or IPv4 address by which users reach this machine, for the scheduler's certificate")
+    proxies.add_options(parser)
 
 
 def offsite_problems(machine: Machine, content: bytes) -> Iterator[str]:
@@ -102,6 +103,7 @@ def name_step(machine: Machine) -> Step:
 def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
     if options.host:
         yield settings.step(machine, SCHEDULER_SETTINGS, {"PUBLIC_NAME": options.host})
+    yield from proxies.steps(machine, options.trusted_proxies)
 
     flags = {"acme_email": options.email, "acme_directory": options.acme_directory}
     if options.offsite is not None:

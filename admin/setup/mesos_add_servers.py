@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, mesos_schedulers, mesos_zookeeper, paths,
-               services, settings)
+               proxies, services, settings)
 from .machine import Failure, Home, Machine
 from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, urls_of
 from .mesos_growth import Growth
@@ -201,6 +201,7 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
 
     for machine in others:
         if services.is_enabled(cluster.here, edge.UNIT) and machine.name not in growth.edges:
+            yield from proxies.steps(machine, proxies.trusted_by(cluster.here))
             yield from edge.steps(machine, urls_of(growth.servers))
     yield mesos_growth.forget_step(cluster.here)
 

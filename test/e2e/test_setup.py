@@ -176,6 +176,15 @@ class InitTest(ServerTest):
         self.assertEqual(self.type(f"cat .netrc; stat -c %a {PASSWORDS}"), f"{other}600\n")
         self.assertNotIn("netrc", self.type("aurora_admin check"))
 
+    def test_trusted_proxies_reach_a_running_edge(self) -> None:
+        self.server.run("echo EDGE_FLAGS=--leave-seconds=0 >>/etc/default/aurora-edge")
+        for value, believed in (("192.0.2.0/24,fd00::/8", "192.0.2.0/24 fd00::/8"), ("none", "")):
+            self.init(f"--trusted-proxies {value}")
+            rules = self.server.run("awk '/acl from_proxy/ { print $NF }' /var/lib/aurora-edge/haproxy.cfg").stdout
+            self.assertEqual(set(believed.split()), set(rules.split()))
+        self.assertIn("--leave-seconds=0", self.server.run("systemctl status --full aurora-edge").stdout)
+        self.assertIn("must be none, or look like", self.init("--trusted-proxies 192.0.2.1/24", status=2))
+
     @extended
     def test_each_step_is_interrupted(self) -> None:
         self.serve_restic()
