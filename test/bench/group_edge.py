@@ -1,18 +1,22 @@
-"""An edge with 1,000 hosts beside HAProxy with one hand-written backend; and the time until it applies a change."""
+"""An edge with 1,000 hosts beside HAProxy with one hand-written backend; the time until it applies a change; uploads."""
 import contextlib
+import json
 import os
 import socket
+import subprocess
 import threading
 import time
 from pathlib import Path
 
 from cluster import Cluster, Process, free_port, wait_until
-from edges import Edge
+from edges import Edge, web_job
 from group_http import wrk
+from slow_line import SlowLine
 from table import get, median, row, spread
 
 HOSTS, BUSY_HOSTS = 1000, 100
 SECONDS, CHANGES = 2, 10
+UPLOAD_MB, ROUND_TRIP_MS = 20, 50
 PORTS = "31000-32099"
 
 DEFAULTS = """
@@ -121,6 +125,29 @@ def measure_changes(c, edge, numbers):
         row(f"until that edge {what}: median / p90 / worst", spread(times), aim="<= 1000 ms")
 
 
+def compare_uploads(build, rounds):
+    """Over a line that only delays, so HTTP/1.1 is as fast as the relay."""
+    with contextlib.ExitStack() as stack:
+        c = stack.enter_context(Cluster(build=build, master_flags=["--agent-hostname=127.0.0.1"]))
+        edge = stack.enter_context(Edge(c.dir, [f"http://127.0.0.1:{c.scheduler.http_port}"], build=build))
+        c.rpc("applyJob", request={"file": json.dumps(web_job("www/prod/web", ["upload.test"]))})
+        edge.wait_for("upload.test", 301)
+        wait_until(lambda: c.tasks(statuses=["RUNNING"]), what="the service runs")
+        line = stack.enter_context(contextlib.closing(SlowLine(edge.https_port, ROUND_TRIP_MS / 1000)))
+        Path(c.dir, "upload").write_bytes(bytes(UPLOAD_MB * 1000 * 1000))
+
+        def mb_per_second(version):
+            seconds = subprocess.check_output(
+                ["curl", "-fsSk", f"--http{version}", "--noproxy", "*", "--connect-to", f"::127.0.0.1:{line.port}",
+                 "-H", "Expect:", "--data-binary", f"@{c.dir}/upload", "-o", os.devnull, "-w", "%{time_total}",
+                 "https://upload.test/"])
+            return UPLOAD_MB / float(seconds)
+
+        pairs = [(mb_per_second("2"), mb_per_second("1.1")) for _ in range(rounds)]
+    row(f"MB/s of an upload by HTTP/2, with a round trip of {ROUND_TRIP_MS} ms", f"{median(a for a, _ in pairs):.1f}",
+        f"HTTP/1.1 {median(b for _, b in pairs):.1f}", f"{median(a / b for a, b in pairs):.2f}", ">= 0.5, or 10 MB/s")
+
+
 def run(build, rounds):
     with contextlib.ExitStack() as stack:
         c = stack.enter_context(Cluster(build=build, simulate=True, master_flags=["--agent-hostname=127.0.0.1"],
@@ -137,3 +164,4 @@ def run(build, rounds):
         assert edge.ask("show map http.map").count(".test/") == HOSTS
         compare_rates(stack, c, edge, rounds)
         measure_changes(c, edge, others[:CHANGES])
+    compare_uploads(build, rounds)
