@@ -1,4 +1,4 @@
-"""An edge with 1,000 hosts beside HAProxy with one hand-written backend; the time until it applies a change; uploads."""
+"""An edge with 1,000 hosts beside HAProxy with one hand-written backend; how soon it applies a change; uploads."""
 import contextlib
 import json
 import os

@@ -398,7 +398,8 @@ class ServiceTest(unittest.TestCase):
         # A mistake in the settings leaves the sites up.
         self.machine.run("echo EDGE_FLAGS=--wrong >>/etc/default/aurora-edge; ! systemctl restart aurora-edge")
         self.assertTrue(self.is_serving())
-        self.machine.run("sed -i /wrong/d /etc/default/aurora-edge; systemctl start aurora-edge; systemctl stop aurora-edge")
+        self.machine.run("sed -i /wrong/d /etc/default/aurora-edge")
+        self.machine.run("systemctl start aurora-edge; systemctl stop aurora-edge")
         self.assertEqual("", self.machine.run("ss -Hltn sport 80").stdout)
 
 

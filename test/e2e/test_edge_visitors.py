@@ -106,9 +106,10 @@ class VisitorsTest(test_edge.Case):
         self.certify(edge, "a.test")
         line = self.enterContext(contextlib.closing(SlowLine(edge.https_port, 0.05)))
         Path(self.dir, "upload").write_bytes(bytes(4 << 20))
+        via_line = f"::127.0.0.1:{line.port}"
         cookies = "; ".join(f"c{i:03}={'x' * 121}" for i in range(256))
         for version in ("--http1.1", "--http2"):
-            done = subprocess.run(["curl", "-sSk", version, "--noproxy", "*", "--connect-to", f"::127.0.0.1:{line.port}",
+            done = subprocess.run(["curl", "-sSk", version, "--noproxy", "*", "--connect-to", via_line,
                                    "-H", f"Cookie: {cookies}", "--data-binary", f"@{self.dir}/upload",
                                    "https://a.test/headers"], capture_output=True, text=True, timeout=120, check=True)
             self.assertIn(cookies, done.stdout)
@@ -134,7 +135,8 @@ class VisitorsTest(test_edge.Case):
         edge = self.start("--keep-haproxy")
         routes = [route("a.test"), route("brief.test", holdMs=300), route("never.test", holdMs=0)]
         self.publish(web=job(routes, self.a))
-        check_socket, slow = self.open_socket(edge, "a.test"), send(edge, "GET /sleep/1 HTTP/1.0\r\nHost: a.test\r\n\r\n")
+        check_socket = self.open_socket(edge, "a.test")
+        slow = send(edge, "GET /sleep/1 HTTP/1.0\r\nHost: a.test\r\n\r\n")
         wait_until(lambda: counter(edge, "scur") == 2)
         self.publish(web=job(routes) | {"isStarting": True, "stoppingTasks": ["a", "unused"]})
         waiting = [send(edge, f"{head} HTTP/1.1\r\nHost: a.test\r\nContent-Length: {size}\r\n\r\n{'x' * size}")
