@@ -177,7 +177,9 @@ static struct finding find_failing_requests(const struct inquiry *q)
     if (!latest.errors) return NO_PROBLEM;
 
     verdict_expire_within(q->v, TRAFFIC_STEP_MS);
-    return (struct finding){ arena_strf(q->a, "%lld of the last %lld requests (%.0f%%) got a status of 5xx.",
+    return (struct finding){ arena_strf(q->a,
+                                        "%lld of the last %lld requests (%.0f%%) got a status of 5xx, or no whole "
+                                        "response.",
                                         (long long)latest.errors, (long long)latest.requests, 100 * tally_rate(latest)),
                              q->s->wall_ms };
 }

@@ -378,7 +378,7 @@ static void many_errors_are_a_problem(void **state)
         serve(75);
         assert_int_equal(problem() != NULL, phases[i].is_problem);
     }
-    assert_has(problem()->reason.p, "requests (100%) got a status of 5xx.");
+    assert_has(problem()->reason.p, "requests (100%) got a status of 5xx");
 
     small_call_on(m, "stopJob", "web");
     report(100, 100, 0, "");
