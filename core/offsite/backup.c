@@ -55,7 +55,8 @@ static void note_failure(struct sched *s, struct item *it, struct str why)
 
 /* ---------------- when it is due ---------------- */
 
-/* Only the result of a successful run is copied: a later run may have overwritten a part of it. */
+/* When to copy the volume of a batch or cron job. Only the last run counts, and only if it has succeeded: a failed run
+ * may have overwritten a part of an earlier result. */
 static int64_t due_after_run_ms(const struct sched *s, struct item *it)
 {
     const struct api_stored_run *run = run_last_completed(it->runs);
@@ -83,14 +84,14 @@ static int64_t retry_ms(const struct item *it)
     return it->stored.failed_ms + (MINUTE_MS << doublings);
 }
 
-/* Unset: the backup could begin now. */
+/* Returns why the item's backup cannot begin now, or an unset string if it can. */
 static struct str find_obstacle(struct sched *s, const struct item *it, enum api_backup_mode mode)
 {
     if (!it->api->job) return (struct str){ 0 };
     if (!it->series.p) return STR("its data is gone");
     if (!s->connected) return STR("the scheduler is not connected to Mesos");
 
-    /* The stop of a database would fail the migration or the update of another job. */
+    /* Postpone a backup that stops the instance, because a stopped database would fail the release. */
     if (mode == API_BACKUP_MODE_STOPPED && release_is_active_for(s, it->api->job))
         return STR("a release of its application is in progress");
 
@@ -99,7 +100,8 @@ static struct str find_obstacle(struct sched *s, const struct item *it, enum api
     return transfer_is_possible(s, &request, &refusal) ? (struct str){ 0 } : refusal.why;
 }
 
-/* Only a user may copy from a drained host: a transfer makes it DRAINING again, while it may be shut down. */
+/* find_obstacle() for a scheduled backup, which also skips drained hosts: a transfer would make the host DRAINING again
+ * while an operator may be shutting it down. */
 static struct str find_obstacle_to_schedule(struct sched *s, const struct item *it)
 {
     const struct api_persistent_volume *v = store_volume(s->store, it->series);
@@ -116,14 +118,15 @@ static bool last_run_has_failed(const struct item *it)
 
 static int64_t review_request(struct sched *s, struct item *it)
 {
-    /* Half a dump must not become the newest copy, which a restore takes. */
+    /* Reject the request after a failed run. Its incomplete files would become the newest copy, which a restore
+     * takes. */
     if (it->stored.request == it->policy.mode && last_run_has_failed(it)) {
         it->stored.has_request = false;
         note_failure(s, it, STR("its last run did not succeed; 'aurora volume backup --live' copies its files anyway"));
         return NEVER;
     }
 
-    /* A user waits, so it goes before all that is scheduled. */
+    /* A requested backup is due at time 0, ahead of all scheduled ones, because a user is waiting for it. */
     struct str obstacle = find_obstacle(s, it, it->stored.request);
     if (!obstacle.p) return 0;
 
@@ -134,14 +137,15 @@ static int64_t review_request(struct sched *s, struct item *it)
     return s->wall_ms + OBSTACLE_POLL_MS;
 }
 
-/* The user has chosen the hour of the outage, so a stop that is much too late is left out. */
+/* Skips a scheduled backup that would stop the instance long after its time: the user has chosen the hour of that
+ * outage. */
 static void skip_late_stop(struct sched *s, struct item *it)
 {
     int64_t due_ms = scheduled_ms(s, it);
     if (it->policy.mode != API_BACKUP_MODE_STOPPED || due_ms > s->wall_ms - STOP_WINDOW_MS) return;
     it->stored.served_ms = s->wall_ms - STOP_WINDOW_MS;
 
-    /* Keep the reason of an attempt that was made for this time. */
+    /* If an attempt for this scheduled time has failed, keep its error instead of the general one below. */
     if (it->api->error.p && it->stored.failed_ms >= due_ms) return;
 
     struct str why = find_obstacle_to_schedule(s, it);
@@ -154,7 +158,8 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
     const struct lane *lane = lane_of(s, it);
     if (lane->work && str_eq(lane->work->item, it->key)) return NEVER;
 
-    /* A copy of the state shows its own backup as running, so after a restore that is no failure. */
+    /* Repeat an interrupted backup of the state without counting a failure: every restored state shows the backup that
+     * made it as running. */
     if (it->stored.is_running && !it->api->job) {
         it->stored.is_running = false;
         offsite_request(s, it, it->policy.mode);
@@ -171,7 +176,8 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
 
 /* ---------------- the outcome ---------------- */
 
-/* A restore needs a state that knows the data's job, so the first copy of a series does not wait for the full hour. */
+/* Requests a copy of the state, after the first copy of a series. Data can be restored only with a state that knows its
+ * job. */
 static void copy_state_soon(struct sched *s)
 {
     struct item state = offsite_item(s, NULL, 0);
@@ -193,7 +199,8 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     THRIFT_SET(r, needs_retention, !begins_series);
     THRIFT_SET(r, served_ms, lane->began_ms);
 
-    /* The times that have passed during a stop cause no further one, or the instance might never run. */
+    /* Skip the scheduled times that passed while the instance was stopped, or a slow backup would keep it down for
+     * ever. */
     if (lane->mode == API_BACKUP_MODE_STOPPED) r->served_ms = s->wall_ms;
 
     it->api->error = (struct str){ 0 };
@@ -213,7 +220,8 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
 
     const struct api_volume_transfer *t = transfer_find(s, lane->work->transfer_id);
     if (result->error.p) {
-        /* An attempt is repeated only if it has stopped nothing. */
+        /* Make the failed backup due again only if it has not stopped the instance, so that one scheduled time causes
+         * one outage. */
         it.stored.served_ms = t && t->has_stopped ? s->wall_ms : lane->served_before_ms;
         note_failure(s, &it, result->error);
     } else {
@@ -234,13 +242,14 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
         struct transfer_refusal refusal;
         struct transfer_request request = offsite_export_of(it, lane->mode);
         const struct api_volume_transfer *t = transfer_start(s, &request, &refusal);
-        assert(t); /* find_obstacle() has asked */
+        assert(t); /* find_obstacle() has checked that the transfer is possible */
         work.task = OFFSITE_COPY_DATA;
         work.transfer_id = t->id;
     }
     if (it->api->kind == API_OFFSITE_KIND_VOLUME) work.job = job_key_text(it->api->job, &s->step.scratch);
 
-    /* The time counts as served before the stop, so that leaders that crash cannot stop the instance repeatedly. */
+    /* Mark the scheduled time as served before the instance stops, so that a series of leaders that crash cannot stop
+     * it repeatedly. */
     lane->began_ms = s->wall_ms;
     lane->served_before_ms = it->stored.served_ms;
     if (lane->mode == API_BACKUP_MODE_STOPPED) THRIFT_SET(&it->stored, served_ms, s->wall_ms);
@@ -280,8 +289,8 @@ static void on_opened(struct sched *s, struct lane *lane, const struct offsite_r
     if (!result->error.p) remember_repository(s, result);
     if (!offsite_find_item(s, lane->work->item, &it)) return;
 
-    /* A request that has come during the check needs no copy of its own. One for the state stays, because it
-     * must follow the requested data, and marks the end of backupOffsite. */
+    /* Let this backup serve a request that arrived during the check of the repository. A request for the state is kept:
+     * that copy must follow the requested data, and marks the end of backupOffsite. */
     if (it.api->job && it.stored.has_request && it.stored.request == lane->mode && !result->error.p) {
         it.stored.has_request = false;
         lane->is_requested = true;
@@ -292,7 +301,7 @@ static void on_opened(struct sched *s, struct lane *lane, const struct offsite_r
     } else if (may_go_on(s, lane, &it)) {
         begin_copy(s, lane, &it);
     } else {
-        /* The job has changed during the check, so the backup waits again. */
+        /* The job has changed during the check of the repository, so put the backup back into the queue. */
         it.stored.is_running = false;
         if (lane->is_requested && !it.stored.has_request) THRIFT_SET(&it.stored, request, lane->mode);
     }

@@ -49,7 +49,7 @@ bool offsite_accepts_config(struct command *c, const struct api_task_config *tas
                       task_option(task, OPTION_TIME_ZONE).p);
     if (c->is_import) return true;
 
-    /* The job is accepted, so that one file serves a trial, a rehearsal and the real cluster. */
+    /* Only warn if nothing would be copied, so that one job file serves a trial, a rehearsal and the real cluster. */
     if (offsite_mode(c->s) == OFFSITE_OFF)
         command_warn(c, STR("\"data.backup\" copies nothing, because the scheduler has no -offsite_file"));
     if (offsite_mode(c->s) == OFFSITE_READ_ONLY)
@@ -127,7 +127,7 @@ static void answer_first_listing(struct sched *s, const struct offsite_result *r
 
 static void on_listed(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
-    /* A failure also answers the calls that wait, each of which might take the whole time limit. */
+    /* After a failure, give the same error to all waiting calls. Otherwise each might wait for the whole time limit. */
     do answer_first_listing(s, result);
     while (result->error.p && s->offsite->n_listings);
     if (s->offsite->n_listings) lane_start(s, lane, *s->offsite->listings[0].work, LIST_LIMIT_MS, on_listed);
@@ -173,7 +173,7 @@ static struct lane *find_restore_lane(struct command *c)
     return NULL;
 }
 
-/* The copy may be the cause of a failure, so the newest one is verified now. */
+/* After a failed restore, makes the verification of the item's newest copy due, because that copy may be corrupt. */
 static void on_restored(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
     struct item it;
@@ -201,11 +201,12 @@ void cmd_restore_volume(struct command *c)
     const struct api_volume_transfer *t = transfer_start_for(c, &request, args->description);
     if (!t) return;
 
-    /* A cleanup could remove what is being read. */
+    /* Cancel a running cleanup, which could remove the data that the restore reads. */
     struct lane *upkeep = &c->s->offsite->lanes[LANE_UPKEEP];
     if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(c->s, upkeep, "a restore has begun");
 
-    /* Permissions are checked for the source. The item names the file in the copy, so another item's copy fails. */
+    /* Name the source item, for which the caller's permissions were checked. The file in a copy is named after its
+     * item, so the id of another item's copy restores nothing. */
     struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
     lane_start(c->s, lane, work, 0, on_restored);
@@ -219,7 +220,7 @@ static struct api_offsite_item show_item(struct command *c, const struct api_job
     const struct api_feature_record *r = store_record(c->s->store, API_RECORD_KIND_OFFSITE, key);
     if (!r || !r->offsite_item || !r->offsite_item->item) return offsite_blank_item(job, instance, c->a);
 
-    /* The store has 0 for an unset number. */
+    /* Clear the presence flags of numbers that do not apply, since the store keeps an unset number as 0. */
     struct api_offsite_item item = *r->offsite_item->item;
     item.has_instance = item.kind == API_OFFSITE_KIND_VOLUME;
     item.has_copied_ms = item.has_bytes = item.copy_id.p != NULL;
@@ -239,10 +240,10 @@ void cmd_list_volumes_with_copies(struct command *c)
     THRIFT_SET(status, read_only, offsite_mode(c->s) == OFFSITE_READ_ONLY);
     THRIFT_SET(status, items, ARENA_ARRAY(c->a, struct api_offsite_item, 1 + r->n_volumes + r->n_directories));
 
-    /* The copies are shallow, so an image must keep the records. */
+    /* The response points into the stored records, so take an image of the store to keep them alive. */
     (void)step_image(&c->s->step, 0);
 
-    /* The state is the last that backupOffsite copies. */
+    /* backupOffsite copies the state last, so its request is pending for as long as the state's is. */
     status->items[status->n_items++] = show_item(c, NULL, 0);
     THRIFT_SET(status, pending, repository->requested || status->items[0].pending);
 

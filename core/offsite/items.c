@@ -9,7 +9,8 @@
 
 #include <stdio.h>
 
-/* Directories follow the usual time of databases, so that the files that rows refer to are in the copy. */
+/* Copy directories at 03:30, after the usual database backup, so that every file that a saved row names is saved
+ * too. */
 #define DIRECTORY_CRON "30 3 * * *"
 #define STATE_CRON "0 * * * *"
 
@@ -17,7 +18,8 @@ enum { DIRECTORY_LIMIT_SECS = 12 * 3600 };
 
 enum offsite_mode offsite_mode(const struct sched *s)
 {
-    /* A rehearsal writes nothing, since its copies would pass for those of the original cluster. */
+    /* A rehearsal of a restore only reads the repository: its copies would be mistaken for those of the original
+     * cluster. */
     if (s->offsite->mode == OFFSITE_ON && restore_is_rehearsal(s->store)) return OFFSITE_READ_ONLY;
     return s->offsite->mode;
 }
@@ -54,7 +56,7 @@ struct str offsite_key(const struct api_job_key *job, int32_t instance, struct a
 {
     if (!job) return STATE_KEY;
 
-    /* A list needs thousands of keys in one step, so this avoids the heap. */
+    /* Build the key on the stack, because a list of volumes needs thousands of keys in one step. */
     char text[3 * LIMIT_IDENTIFIER_BYTES + 32];
     if (instance == SHARED_DIRECTORY)
         (void)snprintf(text, sizeof(text), "directory/%.*s/%.*s/%.*s", STR_ARG(job->role), STR_ARG(job->environment),
@@ -95,13 +97,14 @@ static void examine_volume(struct sched *s, struct item *it)
     it->policy = *policy;
     if (!policy->cron.p) it->runs = record_load(s, it->api->job, a);
 
-    /* A leader that lacks the job's zone copies at another hour, rather than never. */
+    /* If this leader lacks the job's time zone, keep the default zone: a copy at another hour is better than none. */
     struct api_job_configuration job = job_of_tasks(task, 1);
     const struct zone *zone = cron_zone_of(s, &job);
     if (zone) it->zone = zone;
 }
 
-/* A restore onto new machines changes the framework's id, so it never continues the series of a living cluster. */
+/* The series of the state is named after the framework id. A restore onto new machines changes that id, so its copies
+ * never replace those of a cluster that still runs. */
 static struct str series_of_cluster(struct sched *s)
 {
     struct str id = sched_framework_id(s);
@@ -134,7 +137,8 @@ int64_t offsite_next_time(const struct item *it, int64_t after_ms)
 
 /* ---------------- bringing a record up to date ---------------- */
 
-/* A new schedule counts from now, so that a deployment stops no instance for a time that has passed. */
+/* Starts a changed schedule at the present time, so that a deployment does not stop an instance for a scheduled time in
+ * the past. */
 static void follow_schedule(const struct sched *s, struct item *it)
 {
     struct str cron = it->runs ? STR("") : it->policy.cron;
@@ -144,7 +148,8 @@ static void follow_schedule(const struct sched *s, struct item *it)
     THRIFT_SET(&it->stored, served_ms, it->runs ? 0 : s->wall_ms);
 }
 
-/* Times from a clock that was far ahead would suspend backups, and their problems too. */
+/* Resets stored times that lie in the future. They come from a wrong clock, and would suspend both the backups and the
+ * problem that reports them as overdue. */
 static void clamp_times(const struct sched *s, struct item *it)
 {
     struct api_stored_offsite_item *r = &it->stored;
@@ -154,7 +159,7 @@ static void clamp_times(const struct sched *s, struct item *it)
         if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
 }
 
-/* A copy in another repository does not count. */
+/* Forgets the item's last copy if that was made in another repository than the present one. */
 static void follow_repository(const struct sched *s, struct item *it)
 {
     const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, REPOSITORY_KEY);
@@ -192,7 +197,7 @@ struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t
     else
         examine_volume(s, &it);
 
-    /* Only an older leader stores an invalid schedule. */
+    /* Treat an invalid schedule as none. Only an older leader, which does not validate it, can have stored one. */
     if (it.policy.cron.p && schedule_parse(it.policy.cron, &it.schedule) != 0) {
         it.policy.cron = (struct str){ 0 };
         it.api->scheduled = false;

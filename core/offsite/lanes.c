@@ -50,7 +50,7 @@ void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, in
     add_effect(s, &work);
 }
 
-/* The first cause, and then what restic has said, which may be empty. */
+/* The error of cancelled work: why it was cancelled, followed by restic's message, which may be empty. */
 static struct str explain(struct sched *s, const struct lane *lane, struct str error)
 {
     struct arena *a = &s->step.scratch;

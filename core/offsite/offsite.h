@@ -8,7 +8,7 @@ extern const struct sched_feature offsite_feature;
 
 enum offsite_mode { OFFSITE_OFF, OFFSITE_READ_ONLY, OFFSITE_ON };
 
-/* Before EV_LEADING. */
+/* Sets the mode. Must be called before EV_LEADING. */
 void offsite_configure(struct sched *s, enum offsite_mode mode);
 
 enum offsite_task {
@@ -23,22 +23,23 @@ enum offsite_task {
     OFFSITE_CANCEL, /* ends the work with this id early. It has no result of its own. */
 };
 
-/* EFFECT_OFFSITE */
+/* What an EFFECT_OFFSITE asks the server to do. */
 struct offsite_work {
     uint64_t id;
     enum offsite_task task;
-    /* The tags of a new copy. A list has the copies with all that are set. RESTORE and VERIFY need the item. */
+    /* The tags of a new copy. LIST returns the copies that match all tags that are set. RESTORE and VERIFY need
+     * `item`. */
     struct str item, job, cluster, series;
     struct str transfer_id;
     struct str copy_id; /* to restore or verify */
-    /* To open: the locations at which a repository has existed. To forget: ids of copies. */
+    /* For OPEN, the locations at which a repository has existed. For FORGET, the ids of the copies. */
     struct str *names;
     uint32_t n_names;
 };
 
 struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct arena *a);
 
-/* EV_OFFSITE. One follows each work. */
+/* What an EV_OFFSITE reports. Each offsite_work gets exactly one result. */
 struct offsite_result {
     uint64_t id;
     struct str error;                   /* without a final period, for all users; unset after a success */
@@ -52,7 +53,7 @@ void cmd_backup_volume(struct command *c);
 void cmd_backup_offsite(struct command *c);
 void cmd_list_volume_backups(struct command *c);
 void cmd_restore_volume(struct command *c);
-/* listVolumes */
+/* Handles listVolumes, and adds the state of each item's backups to the response. */
 void cmd_list_volumes_with_copies(struct command *c);
 
 #endif

@@ -17,11 +17,11 @@
 #define DAY_MS (24 * HOUR_MS)
 #define NEVER INT64_MAX
 
-/* Keys of records. The others are those of offsite_key(). */
+/* The keys of two special records. offsite_key() makes the keys of all others. */
 #define REPOSITORY_KEY STR("repository")
 #define STATE_KEY STR("state")
 
-/* Runs one work at a time. */
+/* A lane runs one offsite_work at a time. */
 struct lane {
     const struct offsite_work *work; /* NULL: the lane is free */
     void (*on_result)(struct sched *s, struct lane *lane, const struct offsite_result *result);
@@ -30,7 +30,7 @@ struct lane {
     int64_t limit_ms;
     struct str why_cancelled;
 
-    /* Of a backup: */
+    /* These fields are set only while the lane runs a backup. */
     enum api_backup_mode mode;
     bool is_requested;
     int64_t began_ms, served_before_ms;
@@ -41,7 +41,7 @@ enum lane_id {
     LANE_DATA,
     LANE_UPKEEP,
     LANE_LIST,
-    LANE_RESTORE, /* the first of them */
+    LANE_RESTORE, /* the first of the lanes for restores */
     LANES = LANE_RESTORE + LIMIT_OFFSITE_RESTORES
 };
 
@@ -75,7 +75,7 @@ struct offsite {
     enum sweep_stage stage;
     struct buf after; /* the key that the stage has visited last */
     uint64_t sweeps, volume_version;
-    int64_t next_sweep_ms, upkeep_ms; /* monotonic; the second is when upkeep last had its turn */
+    int64_t next_sweep_ms, upkeep_ms; /* monotonic; upkeep_ms is upkeep's last turn */
     bool requests_all;                /* this sweep passes backupOffsite on to the items */
     bool has_data_requests;
     struct candidate to_copy, to_retain, to_verify;
@@ -96,33 +96,34 @@ struct item {
     struct api_backup_policy policy;
     struct schedule schedule; /* with policy.cron */
     const struct zone *zone;
-    const struct api_job_record *runs; /* if a copy follows each run; else NULL */
+    const struct api_job_record *runs; /* set if each run of the job is followed by a copy */
 };
 
-/* What applies now: a rehearsal writes nothing. */
+/* The configured mode, except that a rehearsal of a restore is read-only. */
 enum offsite_mode offsite_mode(const struct sched *s);
-/* Blank if there is no record. */
+/* A copy of the repository's record, which is blank if none is stored. */
 struct api_stored_repository *offsite_repository(struct sched *s);
 void offsite_save_repository(struct sched *s, struct api_stored_repository *repository);
 
-/* In these three, a `job` of NULL is the state. */
+/* In the next three functions, a `job` of NULL stands for the scheduler's state. */
 struct str offsite_key(const struct api_job_key *job, int32_t instance, struct arena *a);
 struct api_offsite_item offsite_blank_item(const struct api_job_key *job, int32_t instance, struct arena *a);
-/* The item needs no record. */
+/* Loads the item, which is blank if it has no record yet. */
 struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t instance);
-/* False if there is no valid record. */
+/* Loads the item with this key. Returns false if it has no valid record. */
 bool offsite_find_item(struct sched *s, struct str key, struct item *ret);
-/* Does nothing if the record has not changed. */
+/* Stores the item's record if that has changed. */
 void offsite_save_item(struct sched *s, struct item *it);
-/* The first time of its schedule after this one, or NEVER. */
+/* The item's first scheduled time after after_ms, or NEVER. */
 int64_t offsite_next_time(const struct item *it, int64_t after_ms);
 
 /* ---- lanes.c ---- */
 
-/* Also in on_result(), to continue in the same lane. With a limit of 0 there is none. */
+/* Starts the work in the lane. on_result() may call this to continue in the same lane. A limit_ms of 0 means no
+ * limit. */
 void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, int64_t limit_ms,
                 void (*on_result)(struct sched *s, struct lane *lane, const struct offsite_result *result));
-/* Ends the transfer immediately. The lane is free after the result. */
+/* Cancels the lane's work, and ends its transfer immediately. The lane stays busy until the result arrives. */
 void lane_cancel(struct sched *s, struct lane *lane, const char *why);
 void lanes_take_result(struct sched *s, const struct offsite_result *result);
 
@@ -135,7 +136,8 @@ static inline bool lane_runs(const struct lane *lane, enum offsite_task task)
 
 struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode);
 void offsite_request(struct sched *s, struct item *it, enum api_backup_mode mode);
-/* When its next backup may begin, or NEVER. Records in the item an attempt that is lost, or has waited too long. */
+/* Returns when the item's next backup may begin, or NEVER. An attempt that was interrupted or has waited too long is
+ * recorded in the item as a failure. */
 int64_t offsite_review_backup(struct sched *s, struct item *it);
 void offsite_start_backup(struct sched *s, struct item *it);
 
@@ -150,7 +152,7 @@ void offsite_start_upkeep(struct sched *s);
 
 void offsite_note_problems(struct sched *s, const struct item *it);
 void offsite_note_cleanup_problem(struct sched *s);
-/* Ends one problem that this sweep has not found again. False: there is none. */
+/* Ends one problem that this sweep has not found again. Returns false if none is left. */
 bool offsite_end_next_problem(struct sched *s);
 void offsite_release_problems(struct offsite *all);
 

@@ -1,4 +1,5 @@
-/* The problems of off-site backups. Of several items with one problem, the first in a sweep gives the reason. */
+/* The problems of off-site backups. If several items share a problem, the first one that a sweep visits supplies its
+ * reason. */
 #include "core/offsite/offsite_impl.h"
 
 #include "core/status/problems.h"
@@ -6,7 +7,7 @@
 #include <stdlib.h>
 
 #define RUN_PATIENCE_MS (6 * HOUR_MS)
-#define CLEANUP_PATIENCE_MS (2 * HOUR_MS) /* the lock of a killed leader ends by itself */
+#define CLEANUP_PATIENCE_MS (2 * HOUR_MS) /* by then a killed leader's lock has expired */
 
 /* A problem that has been reported. Those of the present sweep are at the end of the map. */
 struct trouble {
@@ -52,7 +53,8 @@ void offsite_release_problems(struct offsite *all)
     while (all->troubles.first) remove_first(&all->troubles);
 }
 
-/* It depends only on the last success, so it also finds a backup that is never attempted. */
+/* When the item's backup becomes overdue. That depends only on the last success, so a backup that is never attempted is
+ * reported too. */
 static int64_t overdue_ms(const struct item *it)
 {
     if (it->runs) return it->stored.uncopied_run_ms ? it->stored.uncopied_run_ms + RUN_PATIENCE_MS : NEVER;
@@ -93,10 +95,10 @@ void offsite_note_problems(struct sched *s, const struct item *it)
         return;
     }
 
-    /* All users read problems, and the error of a transfer may name a file. */
+    /* Keep the error of a transfer out of the problem: it may name a file, and all users can read problems. */
     const char *why = it->api->job ? "'aurora volume list' shows why" : it->api->error.p;
 
-    /* Only its user learns of a failed backup without a schedule: no later one would end the problem. */
+    /* Report a failed backup only if the item has a schedule. Otherwise no later backup would end the problem. */
     if (it->api->error.p && it->api->scheduled)
         report(s, failing, subject, it->stored.failing_since_ms,
                arena_strf(a, "The backup of %s has failed: %s.", name_of(it, a), why));

@@ -5,7 +5,7 @@
 enum { RECENT_COPIES = 24, RECENT_MS = 20 * 3600 * 1000 };
 enum period { HOURS, DAYS, WEEKS, MONTHS, PERIODS };
 
-/* Weeks begin on Monday. */
+/* Numbers the period of each kind that contains the time. Weeks begin on Monday. */
 static void number_periods(int64_t ms, const struct zone *zone, int64_t ret[PERIODS])
 {
     int64_t secs = floor_div(ms, 1000);
@@ -24,10 +24,12 @@ uint32_t retention_select(const struct api_offsite_copy *copies, uint32_t n, con
     int64_t last[PERIODS] = { 0 }, largest_bytes = 0;
     uint32_t n_ids = 0;
     for (uint32_t i = 0; i < n; i++) {
-        /* Recent copies stay, so that a backup just after an accident does not replace that of the night before. */
+        /* Keep all recent copies, so that a backup just after an accident does not replace the one from the night
+         * before. */
         bool stays = i < RECENT_COPIES && copies[0].time_ms - copies[i].time_ms < RECENT_MS;
 
-        /* The last copy before the data has shrunk to less than half stays, since it may have been lost unnoticed. */
+        /* Keep a copy that is more than twice as large as all newer ones: the data may have been lost unnoticed
+         * since. */
         if (copies[i].bytes / 2 > largest_bytes) stays = true;
 
         int64_t periods[PERIODS];

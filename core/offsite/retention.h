@@ -1,4 +1,4 @@
-/* Which copies of one series may go. docs/reference/offsite.md has the rules. */
+/* Chooses the copies of one series that may be removed. docs/reference/offsite.md has the rules. */
 #ifndef AURORA_CORE_OFFSITE_RETENTION_H
 #define AURORA_CORE_OFFSITE_RETENTION_H
 

@@ -96,7 +96,8 @@ static void find_work(struct sched *s, struct item *it)
     if (offsite_needs_retention(it)) propose(s, &all->to_retain, it, it->api->copied_ms);
 }
 
-/* Lost data keeps only the note of its newest copy. Its schedule and its series begin again when it is back. */
+/* Resets the record of an item whose data is lost, except for its newest copy. The schedule and the series begin again
+ * after the restore. */
 static void suspend_item(struct sched *s, struct item *it)
 {
     it->api->error = (struct str){ 0 };
@@ -122,7 +123,7 @@ static bool visit_next_item(struct sched *s)
         offsite_save_item(s, &it);
         offsite_note_problems(s, &it);
     } else {
-        /* The record goes with the data. The copies stay. */
+        /* Remove the record of data that no longer exists. Its copies stay in the repository. */
         step_remove_record(&s->step, API_RECORD_KIND_OFFSITE, key);
         return true;
     }
@@ -145,7 +146,7 @@ static bool visit_next(struct sched *s)
 
 static void start_if_due(struct sched *s, struct str key)
 {
-    /* Two checks at a time could both create the repository. */
+    /* Start no backup while another one checks the repository, because both checks might create it. */
     const struct lane *lanes = s->offsite->lanes;
     if (lane_runs(&lanes[LANE_STATE], OFFSITE_OPEN) || lane_runs(&lanes[LANE_DATA], OFFSITE_OPEN)) return;
 
@@ -159,7 +160,8 @@ static void start_if_due(struct sched *s, struct str key)
     offsite_save_item(s, &it);
 }
 
-/* A requested copy of the state follows the data, so that one is enough and it knows those copies. */
+/* Whether a requested copy of the state must wait for copies of data. It comes last, so that one copy of the state
+ * records them all. */
 static bool state_awaits_data(struct sched *s)
 {
     const struct offsite *all = s->offsite;
@@ -168,7 +170,7 @@ static bool state_awaits_data(struct sched *s)
     if (!state.stored.has_request) return false;
     if (all->has_data_requests || (data->work && data->is_requested)) return true;
 
-    /* Scheduled data delays it only until its next full hour. */
+    /* Wait for scheduled copies of data too, but only until the state's own hourly copy is due. */
     return (data->work || all->to_copy.key.len) && offsite_next_time(&state, state.stored.served_ms) > s->wall_ms;
 }
 
@@ -184,10 +186,10 @@ static void start_work(struct sched *s)
     struct offsite *all = s->offsite;
     const struct lane *upkeep = &all->lanes[LANE_UPKEEP];
 
-    /* A cleanup needs the repository for itself. */
+    /* Start nothing during a cleanup, which needs an exclusive lock on the repository. */
     if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) return;
 
-    /* Backups go first, unless they have left no gap for so long that upkeep must catch up. */
+    /* Start backups before upkeep, unless they have kept upkeep from running for UPKEEP_PATIENCE_MS. */
     bool is_starved = !upkeep->work && s->mono_ms - all->upkeep_ms > UPKEEP_PATIENCE_MS;
     if (!is_starved) start_backups(s);
     if (upkeep->work || all->lanes[LANE_STATE].work || all->lanes[LANE_DATA].work) return;
@@ -231,7 +233,8 @@ static void end_stage(struct sched *s)
         offsite_save_repository(s, r);
     }
 
-    /* A leader of 0.6.0 would drop the records, and with them the knowledge that the repository exists. */
+    /* Start no work while a scheduler of 0.6.0 could lead: it would drop the record that says that the repository
+     * exists. */
     if (offsite_mode(s) == OFFSITE_ON && sched_group_supports(s, GROUP_FEATURES_0_7)) start_work(s);
     all->stage = SWEEP_RESTS;
 }

@@ -20,13 +20,13 @@ int64_t offsite_verify_due_ms(const struct item *it)
     int64_t attempt_ms = it->stored.verify_attempt_ms;
     if (!it->api->copy_id.p) return NEVER;
 
-    /* A copy from before a loss is not read back: the former cluster may have replaced it with a newer one. */
+    /* Do not verify a copy from before the data was lost: the former cluster may have replaced it with a newer one. */
     if (!it->stored.series.p) return NEVER;
 
     if (!attempt_ms) return it->api->copied_ms;
     if (!it->api->verify_error.p) return attempt_ms + VERIFY_EVERY_MS;
 
-    /* A new copy may share the damaged parts, so only its verification ends the problem. */
+    /* After a failure, verify again even if there is a newer copy, since that may share the corrupt parts. */
     return it->api->copied_ms > attempt_ms ? it->api->copied_ms : attempt_ms + VERIFY_RETRY_MS;
 }
 
@@ -50,7 +50,8 @@ static void on_verified(struct sched *s, struct lane *lane, const struct offsite
 
 bool offsite_needs_retention(const struct item *it)
 {
-    /* Without a policy nothing says what may go. After a failed verification, an old copy may be the only good one. */
+    /* Remove old copies only if the item has a schedule, whose policy says which to keep. Remove none after a failed
+     * verification, when an old copy may be the only good one. */
     return it->stored.needs_retention && it->api->copy_id.p && it->api->scheduled && !it->api->verify_error.p;
 }
 
@@ -89,8 +90,8 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
     if (error.p) note_cleanup(s, lane, error);
     if (error.p || !offsite_find_item(s, lane->work->item, &it) || !offsite_needs_retention(&it)) return;
 
-    /* Count from the copy that has just been made. If it is missing, nothing goes. Any before it in the list come from
-     * a clock that was ahead, and stay. */
+    /* Consider only the copy that has just been made, and those after it in the list. If it is missing, remove nothing.
+     * Copies before it come from a clock that was ahead, and stay. */
     struct api_offsite_copy *own = ARENA_ARRAY(&s->step.scratch, struct api_offsite_copy, result->list.n_copies);
     uint32_t n = 0;
     for (uint32_t i = 0; i < result->list.n_copies; i++) {
@@ -110,7 +111,7 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
 
 /* ---------------- choosing ---------------- */
 
-/* A time in the future comes from a wrong clock, and counts as long ago. */
+/* Whether the time lies within the last span_ms. A time in the future comes from a wrong clock, and does not. */
 static bool is_within(const struct sched *s, int64_t time_ms, int64_t span_ms)
 {
     return time_ms <= s->wall_ms && time_ms > s->wall_ms - span_ms;
@@ -118,7 +119,7 @@ static bool is_within(const struct sched *s, int64_t time_ms, int64_t span_ms)
 
 static bool may_clean_up(const struct sched *s, const struct api_stored_repository *r)
 {
-    /* A restore takes no lock, so nothing may be removed meanwhile. */
+    /* Start no cleanup during a restore, which takes no lock that would protect the data that it reads. */
     for (int i = LANE_RESTORE; i < LANES; i++)
         if (s->offsite->lanes[i].work) return false;
     return r->id.p && !(r->cleanup_error.p && is_within(s, r->cleanup_failed_ms, CLEANUP_RETRY_MS));
@@ -141,7 +142,8 @@ void offsite_start_upkeep(struct sched *s)
     const struct api_stored_repository *r = offsite_repository(s);
     if (!may_clean_up(s, r)) return;
 
-    /* Pruning removes no copy, so it also runs while backups fail: what they leave may have filled the repository. */
+    /* Prune even while backups fail: it removes no copy, and the remains of failed backups may have filled the
+     * repository. */
     if (!is_within(s, r->pruned_ms, PRUNE_EVERY_MS)) {
         lane_start(s, lane, (struct offsite_work){ .task = OFFSITE_PRUNE }, CLEANUP_LIMIT_MS, on_cleaned);
         return;

@@ -70,7 +70,8 @@ static bool form_ok(struct command *c, const struct api_release_request *request
     return audit_message_ok(c, request->message);
 }
 
-/* The message does not count, since a pipeline may put the number of its attempt there. */
+/* A hash by which a repeated request is recognized. It omits the message, in which a pipeline may number its
+ * attempts. */
 static int64_t digest_of(const struct api_release_request *request)
 {
     struct api_release_request essence = *request;
@@ -85,7 +86,7 @@ static int64_t digest_of(const struct api_release_request *request)
 
 /* ---------------- one job ---------------- */
 
-/* A smoke test follows the last service. Any other batch job is a migration. */
+/* Whether the batch job follows the last service of the file. Any other batch job is a migration. */
 static bool is_smoke_test(const struct api_release_request *request, uint32_t at)
 {
     for (uint32_t i = request->n_jobs; i-- > 0;)
@@ -93,7 +94,8 @@ static bool is_smoke_test(const struct api_release_request *request, uint32_t at
     return false;
 }
 
-/* A batch job becomes `one_off`, which no leader repeats. Only a smoke test may ask for retries instead. */
+/* Makes a batch job `one_off`, so that no leader repeats it. A smoke test with retries keeps them, and a migration with
+ * retries is rejected. */
 static bool limit_to_one_run(struct command *c, struct admission *m, uint32_t at)
 {
     struct api_task_config *task = m->request->jobs[at].description->task_config;
@@ -111,7 +113,8 @@ static bool limit_to_one_run(struct command *c, struct admission *m, uint32_t at
     return true;
 }
 
-/* The admission of a route knows only the jobs that exist, and not the others of the file. */
+/* Checks the job's routes against those of the earlier jobs in the file. routes_admit() knows only the jobs that exist
+ * already. */
 static bool routes_fit_file(struct command *c, struct admission *m, uint32_t at)
 {
     const struct api_deploy_request *job = &m->request->jobs[at];
@@ -141,7 +144,8 @@ static bool fits_release(struct command *c, struct admission *m, uint32_t at)
     return !job_is_batch(job->description) || limit_to_one_run(c, m, at);
 }
 
-/* The number of instances of a service or a cron job is compared with the job itself. */
+/* Whether the job is as an earlier release had it. The size of a service or a cron job is ignored: the deployment
+ * compares that with the running job. */
 static bool is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job)
 {
     if (!released) return false;
@@ -153,7 +157,8 @@ static bool is_as_released(const struct api_deploy_request *released, const stru
 static void note_deployment(struct command *c, struct admission *m, struct api_deploy_request *job,
                             const struct deployment *d)
 {
-    /* The stored config is the one that the tasks will have, so that each can be traced to its release. */
+    /* Store the config exactly as the tasks will have it, so that getTaskReleases can match each task to its
+     * release. */
     struct api_job_configuration valid = *d->job;
     valid.task_config = (struct api_task_config *)d->update.config->api;
     job->description = thrift_clone(&api_job_configuration_desc, &valid, &m->read.arena);
@@ -165,24 +170,24 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     if (m->is_plan) release_compare_job(j, released, job, &m->read.arena);
     if (!is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
 
-    /* A batch job runs only along with a change, and frees its quota before the next job begins. */
+    /* A batch job does not count as a change, and takes no quota from later jobs, since it ends before they begin. */
     if (j->action == API_RELEASE_ACTION_RUN) return;
     if (j->action != API_RELEASE_ACTION_NONE || job_why_busy(c->s, j->key)) m->has_changes = true;
     usage_add(&m->quota_taken, deployment_quota_change(d, c), 1);
 }
 
-/* `c` is a dry run. */
+/* Checks one job by a dry run of its deployment, which `c` must be. */
 static void try_job(struct command *c, struct admission *m, uint32_t at)
 {
     struct api_deploy_request *job = &m->request->jobs[at];
     struct deployment d;
 
-    /* The settings are compared as they will be stored. Otherwise an unset field would be a change every time. */
+    /* Normalize the settings as the store will. Otherwise an unset field would count as a change every time. */
     if (job->settings) thrift_normalize(&api_job_update_settings_desc, job->settings, &m->read.arena);
     if (m->request->keep_instances) request_keep_size(c->s, job);
     if (!fits_release(c, m, at) || !deployment_init(&d, c, job, (struct change_terms){ 0 })) return;
 
-    /* The release will wait for a busy job. What depends on its state can be checked only then. */
+    /* Check only the settings of a busy job. The release will wait for it, and makes the other checks then. */
     if (!job_why_busy(c->s, d.job->key))
         (void)deployment_execute(&d, c);
     else if (d.job->task_config->is_service)
@@ -202,7 +207,7 @@ static void keep_warnings(struct admission *m, struct str job, const struct api_
     }
 }
 
-/* The other jobs are still checked after a rejection, so that one attempt shows all mistakes. */
+/* Checks one job of the request. A rejection does not end the checks, so that one attempt shows all mistakes. */
 static bool check_next_job(struct sched *s, struct batched_read *read)
 {
     struct admission *m = (struct admission *)read;
@@ -227,7 +232,7 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
 
 /* ---------------- the decision ---------------- */
 
-/* The release that an equal request has made, unless it has ended or is being aborted. Otherwise NULL. */
+/* The queued or active release that an equal request has made, unless it is being aborted; NULL: there is none. */
 static const struct api_release *find_repeated(struct sched *s, const struct api_stored_application *app,
                                                int64_t digest)
 {
@@ -255,7 +260,7 @@ static bool check_left_jobs(struct command *c, const struct api_stored_applicati
     return false;
 }
 
-/* A release does not judge the services that it leaves alone. */
+/* Adds a note for each failing service that the file leaves unchanged, because the release will not check it. */
 static void note_failing_services(struct command *c, const struct api_release *found)
 {
     for (const struct api_release_job *j = found->jobs; j < found->jobs + found->n_jobs; j++) {
@@ -266,7 +271,7 @@ static void note_failing_services(struct command *c, const struct api_release *f
     }
 }
 
-/* One whose releases have never deployed a job; NULL: none. */
+/* An application that has no job and no active release, so that its record can be reused; NULL: there is none. */
 static const struct api_stored_application *find_empty_application(const struct sched *s)
 {
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_APPLICATION, r));)
@@ -340,7 +345,7 @@ static void decide(struct command *c, struct batched_read *read)
     for (uint32_t i = 0; i < m->n_warnings; i++) command_warn(c, m->warnings[i]);
     note_failing_services(c, &m->found);
 
-    /* During another release, what matches the file now may be replaced in a moment. */
+    /* Make a release even without changes while another one is active: that may replace what matches the file now. */
     const struct api_stored_release *current = release_find(c->s, app->key, app->current);
     bool is_settled = current && !app->active && app->current == m->compared;
     if (check_left_jobs(c, app, m->request) || m->has_changes || !is_settled) {
@@ -348,7 +353,7 @@ static void decide(struct command *c, struct batched_read *read)
         return;
     }
 
-    /* The user wants the release that runs, so the failure of a later one is no problem any more. */
+    /* Running the file of the present release again ends the problem of a later, failed release. */
     if (!m->is_plan && (app->failed || app->is_mixed)) {
         app->failed = 0;
         app->is_mixed = false;

@@ -7,8 +7,8 @@
 #include "core/status/status.h"
 
 enum {
-    JOBS_PER_BATCH = 100, /* of a list, which reads only their last announced states */
-    TRACED_TASKS = 500,   /* of the active ones, and of the terminal ones */
+    JOBS_PER_BATCH = 100, /* listApplications reads only their last announced states */
+    TRACED_TASKS = 500,   /* the limit for active tasks, and again for terminal ones */
     TRACED_CONFIGS = 32,
 };
 
@@ -147,7 +147,7 @@ static void read_timeline(struct sched *s, const struct api_stored_application *
         const struct api_deploy_request *request = request_job(request_find(s, app->key, app->releases[i]), job);
         if (!j || !request || j->state == API_RELEASE_JOB_STATE_WAITING) continue;
 
-        /* A job that a release has left unchanged belongs to it only once that has succeeded. */
+        /* Skip a release that has left the job unchanged, unless that release has succeeded. */
         bool has_succeeded = r->info->state == API_RELEASE_STATE_SUCCEEDED;
         if (j->action == API_RELEASE_ACTION_NONE && !has_succeeded) continue;
 
@@ -157,7 +157,8 @@ static void read_timeline(struct sched *s, const struct api_stored_application *
     }
 }
 
-/* The newest release with the job's configuration; 0: none. The application's own release goes before failed ones. */
+/* The newest release with the job's configuration; 0: none. The application's current release is preferred to later,
+ * failed ones. */
 static int32_t release_of_job(const struct timeline *line, const struct api_job_configuration *job, int32_t current)
 {
     int32_t found = 0;
@@ -266,7 +267,7 @@ struct tracing {
     uint32_t n_configs;
 };
 
-/* Each config is compared only once. NULL: there are too many. */
+/* Returns which releases of the timeline have this config, and caches the result. NULL: the cache is full. */
 static const bool *releases_of_config(struct tracing *k, const struct config *config)
 {
     for (uint32_t i = 0; i < k->n_configs; i++)

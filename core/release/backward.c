@@ -8,7 +8,7 @@
 #include "core/tasks/update_configs.h"
 #include "core/update/engine.h"
 
-/* Returns true, since the rollback is finished with the job. */
+/* Records the job's outcome. Returns true, as backward_advance() does for a job that it has finished. */
 static bool finish(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
                    const char *remark)
 {
@@ -28,7 +28,8 @@ static struct str rollback_message(struct sched *s, const struct execution *x)
 
 /* ---------------- following ---------------- */
 
-/* The update is the release's own, which has turned back, or one that restores the previous version. */
+/* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for a new
+ * one that restores the previous version. */
 static enum api_job_update_status wanted_outcome(const struct sched *s, const struct api_release_job *j)
 {
     const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
@@ -43,7 +44,7 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (status == wanted_outcome(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, NULL);
     if (!update_in(status, UPDATES_ACTIVE)) return give_up(s, x, j);
 
-    /* The updater has no deadline on its way back. */
+    /* Apply the job's deadline here, because the updater has none while it rolls back. */
     if (status == API_JOB_UPDATE_STATUS_ROLLING_BACK && job_status_of(s, j)->overdue.p)
         return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was still rolling back at its deadline");
     return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
@@ -57,7 +58,7 @@ static bool follow(struct sched *s, struct execution *x, struct api_release_job 
 
 /* ---------------- beginning ---------------- */
 
-/* A batch job cannot be undone. One that is still running is stopped. */
+/* Stops a batch job that is still running. Its work cannot be undone. */
 static bool stop_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return true;
@@ -77,7 +78,7 @@ static void redeploy(struct command *c, const struct execution *x, const struct 
     };
     what.job.instance_count = j->previous_instances;
 
-    /* If the release has not changed the number of instances, a scaling since then stays. */
+    /* Keep the job's present size, which a user may have scaled, unless the release itself has changed it. */
     const struct api_stored_job_version *own = store_job_version(c->s->store, j->key, j->version);
     if (own && own->job->instance_count == j->previous_instances) what.like = record_load(c->s, j->key, c->a);
 
@@ -120,7 +121,7 @@ static const char *why_kept(struct sched *s, const struct execution *x, const st
     /* A job that a user has stopped meanwhile stays down. */
     if (j->previous_instances && !job_is_live(s, j->key)) return REMARK_CHANGED;
 
-    /* The new version may have converted the data. */
+    /* Keep a job with data on its new version, which may have converted the files. */
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
     bool has_succeeded = j->state == API_RELEASE_JOB_STATE_DONE || status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
     if (has_succeeded && job_has_data(s, j->key)) return "stays on this release, because it has data";
@@ -134,7 +135,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
 {
     if (!execution_take_turn(s, x)) return false;
 
-    /* An update in progress undoes itself. */
+    /* Turn an active update back, instead of starting another one. */
     const struct api_job_update_details *d = job_update_of(s, j);
     if (d && !update_turned_back(d))
         job_steer_update(s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, x->release->user, rollback_message(s, x));

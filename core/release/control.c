@@ -45,7 +45,8 @@ void cmd_abort_release(struct command *c)
     release_respond(c, release_of_call(c, app, number)->info);
 }
 
-/* Returns NULL after an error. */
+/* The release that a revert may restore under this number. Returns NULL, with an error in the response, if there is
+ * none. */
 static const struct api_stored_release *choose_target(struct command *c, const struct api_stored_application *app,
                                                       int32_t number)
 {
@@ -64,7 +65,8 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     return NULL;
 }
 
-/* The jobs of the target, without the consent that its author gave for that one release. */
+/* Copies the request of the target release, without options such as --prune, which its author gave for that release
+ * only. */
 static struct api_release_request revert_request(struct command *c, const struct api_release *target)
 {
     const struct api_revert_application_args *args = c->args;
@@ -92,7 +94,7 @@ static int32_t enqueue_revert(struct command *c, const struct api_stored_applica
     r->reverts_to = target->info->number;
     THRIFT_SET(draft, deploys_whole_role, c->ev->command.options.deploys_whole_role);
 
-    /* A second revert goes further back, and not to the release that this one undoes. */
+    /* Inherit the target's predecessor, so that a second revert goes further back instead of undoing this one. */
     draft->predecessor = target->predecessor;
 
     for (uint32_t i = 0; i < request.n_jobs; i++) {
@@ -122,7 +124,8 @@ static void warn_of_data(struct command *c, const struct api_release *target)
     }
 }
 
-/* A request with evenIfBlocked replaces a revert that may be blocked. */
+/* Whether the active release is the requested revert. With evenIfBlocked it never is, so that the request can replace a
+ * blocked revert. */
 static bool is_same_revert(const struct execution *x, int32_t target, bool even_if_blocked)
 {
     return x && target && x->release->reverts_to == target && !x->release->failure && !even_if_blocked;

@@ -93,7 +93,8 @@ static struct api_job_key *present_job(const struct api_release *r)
 
 void execution_fail(struct execution *x, struct api_release_failure failure)
 {
-    /* A revert goes on after the failure of one job: what it replaces is known to be bad. */
+    /* Roll a release back, but let a revert continue with its other jobs: the version that it replaces is known to be
+     * bad. */
     struct api_release *r = x->release;
     if (!r->reverts_to || failure.is_abort) r->state = API_RELEASE_STATE_ROLLING_BACK;
     x->is_changed = true;
@@ -142,7 +143,8 @@ static void conclude(struct sched *s, struct execution *x)
         app->failed = r->number;
     }
 
-    /* After a failed revert, the next one must try the same release again, and not return to the bad one. */
+    /* Mark the application as mixed, so that a revert restores the current release. A failed revert must not do that:
+     * its current release is the bad one. */
     if (r->failure && !r->reverts_to && has_left_changes(s, r)) app->is_mixed = true;
 
     x->is_changed = false;
@@ -193,7 +195,8 @@ static bool was_lost_since(const struct job *j, int64_t since_ms)
     return task_is_one_off(last->config->api) && !task_has_failed(last) && task_last_event_ms(last) >= since_ms;
 }
 
-/* Two migrations must not overlap, even if they have different names. */
+/* Waits until no batch job of the application runs, because two migrations must not overlap even under different
+ * names. */
 static bool await_earlier_runs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
@@ -205,7 +208,8 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
         struct api_job_key key = application_job(app, i);
         if (job_runs_batch(s, &key)) return execution_wait(s, x, &key, STR("Its earlier run has not ended."));
 
-        /* A lost task may still run. Only a user who has heard of the loss may start the next one. */
+        /* Fail if a run was lost after this release was requested: it may still be running, and the release's author
+         * cannot have known. */
         if (!was_lost_since(store_job(s->store, &key), r->created_ms)) continue;
         struct str reason = STR("Its earlier run was lost, so the outcome is unknown. It may still be running.");
         execution_fail(x, (struct api_release_failure){ .job = &key, .reason = reason });
@@ -229,7 +233,7 @@ static bool deploy_jobs(struct sched *s, struct operation *op)
     return is_complete;
 }
 
-/* An early service may have failed while the later jobs were deployed. */
+/* Checks each deployed service again, because an early one may have failed while the later jobs were deployed. */
 static bool confirm_services(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
@@ -259,7 +263,7 @@ static bool roll_back_group(struct sched *s, struct execution *x, bool ran_befor
     return is_complete;
 }
 
-/* A service that the release has added stops last, since the new versions of the others may need it. */
+/* Rolls the changed jobs back, and then stops the added ones, which the new versions of the others may need. */
 static bool roll_back(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
@@ -273,7 +277,8 @@ static bool finish(struct sched *s, struct operation *op)
     return !x->release->failure || operation_fail(s, op, "the release has not succeeded");
 }
 
-/* Each step reads its progress from the release, so a new leader begins with the first. The jobs have the deadlines. */
+/* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
+ * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
     { .run = await_earlier_runs },
     { .run = deploy_jobs },
@@ -307,7 +312,7 @@ static const struct operation_kind release_kind = {
     .report = report, .on_end = on_end, .free = free_execution, .has_own_history = true
 };
 
-/* `stored` is NULL for an operation that is only ended or removed. */
+/* Allocates an execution. `stored` is NULL for an inherited operation that will only be ended or removed. */
 static struct execution *new_execution(const struct api_operation *record, const struct api_stored_release *stored)
 {
     struct execution *x = xcalloc(1, sizeof(*x));
@@ -384,7 +389,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
 
 /* ---------------- a new leader ---------------- */
 
-/* The creation of a large job takes several steps, and may have been lost before anything was stored. */
+/* Begins a job again if the failover has lost its creation, which takes several steps for a large job. */
 static void repeat_lost_creations(struct sched *s, struct execution *x)
 {
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
@@ -416,7 +421,7 @@ static void inherit_operations(struct sched *s)
     }
 }
 
-/* An active release without its operation comes from a backup. */
+/* Fails an active release that has no operation. It comes from a restored backup: see releases_interrupt(). */
 static void end_interrupted_release(struct sched *s, const struct api_job_key *key)
 {
     struct api_stored_application *app = application_load(s, key);

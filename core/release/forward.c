@@ -13,7 +13,7 @@
 
 #include <assert.h>
 
-/* `job run` of a file without an application has the same times. */
+/* The client uses the same times for a file without an application. */
 enum {
     STARTUP_MS = 5000,       /* for which a new service is watched before the next job begins */
     STEADY_MS = 30 * 1000,   /* the longest time for which a service must stay available at the end */
@@ -27,7 +27,8 @@ static const struct api_release_request *request_of(struct sched *s, const struc
     return request;
 }
 
-/* These two return true, since the way forward is finished with the job. */
+/* succeed() and fail() record the job's outcome. They return true, as forward_advance() does for a job that it has
+ * finished. */
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, NULL);
@@ -41,7 +42,8 @@ static bool fail(struct sched *s, struct execution *x, struct api_release_job *j
     if (j->started_ms) failure.task_exit = job_failure_since(s, j->key, j->started_ms);
     execution_fail(x, failure);
 
-    /* Any other job keeps its state, by which the rollback knows what to undo. */
+    /* Only a revert marks the job as failed. In a release the job keeps its state, which tells the rollback what to
+     * undo. */
     if (x->release->reverts_to) execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was not restored");
     return true;
 }
@@ -58,7 +60,7 @@ enum api_release_action release_action_of(const struct api_job_configuration *jo
     return API_RELEASE_ACTION_NONE;
 }
 
-/* For the history of the job. */
+/* The message that `job history` shows for a version that this release makes. */
 static struct str version_message(const struct api_release *r, struct arena *a)
 {
     struct str text = arena_strf(a, "Release %d", r->number);
@@ -67,7 +69,8 @@ static struct str version_message(const struct api_release *r, struct arena *a)
     return arena_str(a, utf8_cut(text, LIMIT_AUDIT_MESSAGE));
 }
 
-/* A revert restores the number of instances, unless someone other than the file has chosen the present one. */
+/* Whether a revert keeps the job's present size. It does if `job scale` or --keep-instances has chosen that size, and
+ * not a file. */
 static bool revert_keeps_size(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     if (!j->previous_instances) return false;
@@ -75,7 +78,7 @@ static bool revert_keeps_size(struct sched *s, const struct execution *x, const 
     const struct api_release_request *replaced = request_find(s, x->release->application, x->release->replaces);
     if (request_of(s, x)->keep_instances || (replaced && replaced->keep_instances)) return true;
 
-    /* An update that has not succeeded may have left any number. */
+    /* Do not mistake the size that a failed update has left for a user's choice. */
     struct job_versions all = store_job_versions(s->store, j->key);
     if (!all.n || (all.v[0]->info->has_failure && all.v[0]->replaced_instances != j->previous_instances)) return false;
 
@@ -83,7 +86,7 @@ static bool revert_keeps_size(struct sched *s, const struct execution *x, const 
     return present && present->job->instance_count != j->previous_instances;
 }
 
-/* A revert takes routes back from the application's other jobs, but from no job outside it. */
+/* Whether a revert must take the job's routes back. It takes them only from other jobs of the same application. */
 static bool may_take_routes(struct sched *s, const struct execution *x, const struct api_task_config *task)
 {
     struct route_list routes = task_routes(task, &s->step.scratch);
@@ -142,7 +145,8 @@ static void note_version(struct sched *s, struct execution *x, struct api_releas
 {
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
 
-    /* The deployment may have stored what it replaces as a version of its own. */
+    /* Take the previous version from the new one, because the deployment may have just stored the replaced job as a
+     * version. */
     const struct api_stored_job_version *made = store_job_version(s->store, j->key, r->newest_release);
     if (made && j->previous_instances && r->newest_release != j->newest_version) j->previous_version = made->replaced;
 
@@ -151,7 +155,7 @@ static void note_version(struct sched *s, struct execution *x, struct api_releas
     x->is_changed = true;
 }
 
-/* The change of the job and that of the release are one transaction, so no leader begins a job twice. */
+/* Deploys the job, and records that in the release. Both are one transaction, so no leader begins a job twice. */
 static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j, bool was_updating)
 {
     const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
@@ -177,7 +181,8 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     j->version = 0;
     if (!c->deferred) note_version(s, x, j);
 
-    /* An instance that an aborted update has stopped returns by itself. The revert waits for it. */
+    /* Follow even an unchanged job if its update was just aborted: an instance that the update has stopped has yet to
+     * return. */
     if (was_updating && j->action == API_RELEASE_ACTION_NONE) j->action = API_RELEASE_ACTION_UPDATE;
 
     if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE || was_updating) return false;
@@ -200,14 +205,15 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
     note_previous(s, j);
     job_retire(c, j->key, version_message(x->release, c->a));
 
-    /* A job too many is no reason to undo a release that works. */
+    /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
     if (own_command_error(&own).p) return keep(s, x, j, "could not be stopped");
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
     return false;
 }
 
-/* A batch job has only one attempt, so it waits for an unchanged service before it that is on its way back, such as a
- * database whose volume is being moved. One that is failing may need this release. NULL: there is none. */
+/* An unchanged service before the batch job that is about to run again, such as a database whose volume is being moved;
+ * NULL: none. The batch job waits for it, because it has only one attempt. It does not wait for a failing service,
+ * which may need this release. */
 static const struct api_job_key *find_awaited_service(const struct sched *s, const struct api_release *r,
                                                       const struct api_release_job *batch)
 {
@@ -242,7 +248,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     if (r->reverts_to && job_keeps_data(s, r->application, j->key))
         return keep(s, x, j, "stays on a later release, because it has data; 'aurora job revert' takes it back");
 
-    /* A revert waits for no update. */
+    /* A revert aborts the job's active update instead of waiting for it. */
     const struct job *job = store_job(s->store, j->key);
     bool aborts = r->reverts_to && job && job->active_update;
     if (aborts)
@@ -277,7 +283,7 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return succeed(s, x, j);
     if (status == API_JOB_UPDATE_STATUS_ABORTED) return fail(s, x, j, "Its update was aborted.", why_update_failed(d));
 
-    /* The other jobs need not wait for the end of this one's rollback. */
+    /* Fail as soon as the update turns back, so that the other jobs roll back at the same time. */
     if (!update_in(status, UPDATES_ACTIVE) || update_turned_back(d))
         return fail(s, x, j, "Its update has failed.", why_update_failed(d));
     return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
@@ -303,7 +309,7 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
 
 static bool follow_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    /* The release's run is the first of its version. A user may have started another. */
+    /* Find the oldest run with the release's version, since a user may have started a later one. */
     const struct api_job_status_result *status = job_status_of(s, j);
     struct api_job_run run = { .state = API_JOB_STATE_STOPPED, .reason_code = API_JOB_REASON_RUN_UNKNOWN };
     for (uint32_t i = 0; i < status->n_runs; i++)
@@ -362,7 +368,7 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
     if (j->state == API_RELEASE_JOB_STATE_WAITING) return begin(s, x, j);
     if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return true;
 
-    /* Without Mesos, a task that has crashed would seem to have stayed available. */
+    /* Judge nothing while Mesos is disconnected: a task that has crashed would seem to be available. */
     if (!s->connected) return operation_wait(&x->op, "The scheduler is not connected to Mesos.");
     return follow(s, x, j);
 }
@@ -386,7 +392,7 @@ bool forward_confirm(struct sched *s, struct execution *x, struct api_release_jo
     if (j->action != API_RELEASE_ACTION_CREATE && j->action != API_RELEASE_ACTION_UPDATE) return true;
     if (!execution_take_turn(s, x)) return false;
 
-    /* A stop or an update since then is another command's business. */
+    /* Skip a job that another command has stopped or deployed since. */
     if (!job_is_live(s, j->key) || job_was_redeployed(s, j)) return true;
 
     const struct api_job_status_result *status = job_status_of(s, j);
@@ -396,7 +402,8 @@ bool forward_confirm(struct sched *s, struct execution *x, struct api_release_jo
     if (status->failing) {
         if (tolerates_failures(s, j, status)) return true;
 
-        /* It may have crashed only because it needed a later job of the file. So it fails if it crashes once more. */
+        /* Fail only if the service crashes again during this check. Until now it may have lacked a later job of the
+         * file. */
         bool has_crashed_again = crash && crash->timestamp_ms > s->wall_ms - waited_ms;
         if (is_late || (has_crashed_again && keeps_crashing(status)))
             return fail(s, x, j, "It has not stayed available.", status->summary);
@@ -405,7 +412,8 @@ bool forward_confirm(struct sched *s, struct execution *x, struct api_release_jo
     if (is_late) return true;
     if (crash) return watch(s, x, j, status, STEADY_MS);
 
-    /* An update has watched its instances itself. A long watch, such as the default, is meant only for that. */
+    /* Watch only a new service, since an update has watched its instances itself. Skip a long watch, such as the
+     * default, which is meant for updates. */
     if (j->action == API_RELEASE_ACTION_UPDATE || status->watch_ms > STEADY_MS) return true;
     return watch(s, x, j, status, status->watch_ms);
 }

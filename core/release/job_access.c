@@ -29,7 +29,7 @@ bool job_keeps_data(struct sched *s, const struct api_job_key *application, cons
     const struct api_stored_job_version *v = store_job_version(s->store, key, version);
     if (!v || v->info->has_failure) return false;
 
-    /* It does if a release has made its version, and none has succeeded with it. */
+    /* The job keeps its version if a release has made that version, and no release has succeeded with it. */
     const struct api_stored_application *app = application_find(s, application);
     for (uint32_t i = app ? app->n_releases : 0; i-- > 0;) {
         const struct api_stored_release *r = release_find(s, application, app->releases[i]);
@@ -52,7 +52,7 @@ const char *job_why_busy(struct sched *s, const struct api_job_key *key)
     if (j && j->active_update) return "Another update of the job has not ended.";
     if (long_command_of(s, key) || !long_commands_have_room(s)) return "Another request is in progress.";
 
-    /* The tasks of a stopped job, too, must have gone before it can start as any kind of job. */
+    /* Wait for the tasks of a stopped job too, because the file may start it as another kind of job. */
     if (job_exists(s, key) && !job_is_live(s, key)) return "Its earlier tasks have not terminated.";
     return NULL;
 }

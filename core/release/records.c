@@ -145,11 +145,11 @@ int32_t application_newest(const struct api_stored_application *app)
 
 int32_t application_revert_target(struct sched *s, const struct api_stored_application *app)
 {
-    /* A revert that is requested again does not go further back. */
+    /* During a revert, return its target, so that a repeated command does not go further back. */
     const struct api_stored_release *active = release_find(s, app->key, app->active);
     if (active && active->info->reverts_to) return active->info->reverts_to;
 
-    /* The first thing to undo is a release that has not succeeded. */
+    /* Return to the current release if a later one is active, or has left changes behind. */
     if (active || app->is_mixed) return app->current;
 
     const struct api_stored_release *current = release_find(s, app->key, app->current);
@@ -216,7 +216,8 @@ void release_drop_queued(struct sched *s, struct api_stored_application *app, in
     release_save(s, r);
 }
 
-/* A series of failures must displace neither the release that runs nor the one that a revert would restore. */
+/* Whether the history must keep the release, so that a series of failures displaces neither the current release nor the
+ * one that a revert would restore. */
 static bool must_stay(struct sched *s, const struct api_stored_application *app, int32_t number)
 {
     if (number == app->current || number == app->active || number == app->failed) return true;
@@ -247,7 +248,8 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
     struct api_stored_application *app = application_load(s, draft->info->application);
     int32_t number = draft->info->number;
 
-    /* These go first, because those of a revert point into a release that may leave the history now. */
+    /* Store the new records before trimming the history: those of a revert point into its target, which may be removed
+     * below. */
     release_save(s, draft);
     step_save_record(&s->step,
                      &(struct api_feature_record){ .kind = API_RECORD_KIND_RELEASE_REQUEST,

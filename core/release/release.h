@@ -22,8 +22,8 @@ void cmd_get_release(struct command *c);
 /* Whether the job's application has a release in progress. */
 bool release_is_active_for(struct sched *s, const struct api_job_key *job);
 
-/* For the state of a backup, before it is restored. Its releases in progress will not continue, since their migrations
- * may have run after the backup. Runs on any thread. */
+/* Removes the operations of releases from a backup before it is restored. Those releases then fail instead of
+ * continuing, because their migrations may have run after the backup. Runs on any thread. */
 void releases_interrupt(struct store *backup);
 
 #endif

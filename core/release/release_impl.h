@@ -19,11 +19,11 @@ const struct api_application_member *member_find(struct sched *s, const struct a
 
 /* A copy to change, in the step's scratch memory; blank for an unknown application. */
 struct api_stored_application *application_load(struct sched *s, const struct api_job_key *key);
-/* The same for a call. Returns NULL, with an error in the response, for an unknown one. */
+/* application_load() for the key in a call. Returns NULL, with an error in the response, for an unknown application. */
 struct api_stored_application *application_of_call(struct command *c, const struct api_job_key *key);
 void application_save(struct sched *s, struct api_stored_application *app);
 void application_remove(struct sched *s, const struct api_job_key *key);
-/* Begins or ends the problem of its failed release. application_save() does so too. */
+/* Reports or ends the problem of the application's failed release. application_save() calls this. */
 void application_report(struct sched *s, const struct api_stored_application *app);
 int32_t application_newest(const struct api_stored_application *app);
 /* What a revert restores by default; 0: nothing. */
@@ -40,10 +40,11 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
 void release_drop_queued(struct sched *s, struct api_stored_application *app, int32_t replaced_by);
 void release_save(struct sched *s, struct api_stored_release *r);
 
-/* The job becomes the application's, and leaves any other. `started_by` is 0 if it was running. */
+/* Makes the job a member of the application, and of no other. `started_by` is the release that starts the job, or 0 if
+ * it was running. */
 void member_join(struct sched *s, const struct api_job_key *application, const struct api_job_key *job,
                  int32_t started_by);
-/* An idle application goes with its last job. */
+/* Removes the job from its application, and removes an application that has no job and no active release left. */
 void member_leave(struct sched *s, const struct api_job_key *job);
 /* The job's application if that is not this one; otherwise NULL. */
 const struct api_job_key *member_of_other(struct sched *s, const struct api_job_key *application,
@@ -82,13 +83,15 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
 /* Appends the application's running jobs that the release stops. */
 void release_add_stops(struct sched *s, struct api_release *r, const struct api_release_request *request,
                        struct arena *a);
-/* Keeps the first failure, and turns the release back. Without a job, it names the one in progress. */
+/* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
+ * progress. */
 void execution_fail(struct execution *x, struct api_release_failure failure);
 /* Ends the release now, without a rollback. Its batch job is stopped. */
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
-/* One step of the scheduler deploys only one job. Returns false, and runs again soon, if it has done so. */
+/* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
+ * claimed already. */
 bool execution_take_turn(struct sched *s, struct execution *x);
-/* For a job that has to wait, so that it does not keep the others from their turns. */
+/* Gives the claim back, so that a job that has to wait does not block the others. */
 void execution_return_turn(struct sched *s);
 void execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
                     const char *remark);
@@ -102,14 +105,14 @@ bool execution_await_stop(struct sched *s, struct execution *x, const struct api
 #define REMARK_CHANGED "stays as it is, because another command has changed it"
 #define REMARK_STOPPED "was stopped, and may have done some or all of its work"
 
-/* Each does what can be done for the job now, and returns whether the release is finished with it. */
+/* Each advances the job as far as it can now, and returns whether the release is finished with it. */
 bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
-/* The same for the last check of a service that was deployed. */
+/* Checks a deployed service once more, at the end of the release. Returns whether that check is over. */
 bool forward_confirm(struct sched *s, struct execution *x, struct api_release_job *j);
 enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
                                           bool is_in_place);
-/* For keepInstances. */
+/* Gives the request the job's present number of instances, for keepInstances. */
 void request_keep_size(struct sched *s, struct api_deploy_request *request);
 
 /* ---------------- own_command.c ---------------- */
@@ -131,17 +134,18 @@ void job_retire(struct command *c, const struct api_job_key *key, struct str mes
 
 /* ---------------- job_access.c ---------------- */
 
-/* Whether it is a service or a cron job that should run. */
+/* Whether the job is a service or a cron job that should run. */
 bool job_is_live(struct sched *s, const struct api_job_key *key);
 bool job_has_data(struct sched *s, const struct api_job_key *key);
-/* Whether a rollback has left it on its new version for the sake of its data, or would. A revert does the same. */
+/* Whether the job has data, and a version from a release that has not succeeded. Rollbacks and reverts leave such a job
+ * alone. */
 bool job_keeps_data(struct sched *s, const struct api_job_key *application, const struct api_job_key *key);
 bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);
-/* NULL: it has none, or that has been pruned. */
+/* The update that the release has started for the job; NULL: there is none, or it has been pruned. */
 const struct api_job_update_details *job_update_of(const struct sched *s, const struct api_release_job *j);
-/* Gives an active update this state, if it may have it. */
+/* Moves an active update to this state, if that transition is allowed. */
 void job_steer_update(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status to,
                       struct str user, struct str message);
 /* The last task that has failed by its own fault since then; NULL: none. */
@@ -152,7 +156,7 @@ const struct api_job_status_result *job_status_of(struct sched *s, const struct 
 
 /* ---------------- release_views.c ---------------- */
 
-/* Quotes nothing private. */
+/* The release's state in a few sentences, which quote nothing private. */
 struct str release_summary(const struct api_release *r, struct arena *a);
 /* The URLs of its routes. They are not stored, since they have the ports of the edges. `request` may be NULL. */
 struct str *request_addresses(const struct sched *s, const struct api_release_request *request, uint32_t *ret_n,
@@ -161,10 +165,11 @@ struct str *request_addresses(const struct sched *s, const struct api_release_re
 struct api_release *release_show(struct sched *s, const struct api_release *stored, bool with_jobs, struct arena *a);
 void release_respond(struct command *c, const struct api_release *r);
 void release_respond_as(struct command *c, const struct api_release *r, enum api_release_origin origin);
-/* 0 means the newest. Returns NULL, with an error in the response, for an unknown one. */
+/* The release with this number, or the newest for 0. Returns NULL, with an error in the response, for an unknown
+ * one. */
 const struct api_stored_release *release_of_call(struct command *c, const struct api_stored_application *app,
                                                  int32_t number);
-/* Without `info`. It points into the request. */
+/* The version that the request would make, without `info`. It points into the request. */
 struct api_stored_job_version version_of_request(const struct api_deploy_request *request);
 /* Sets j->changes. `before` may be NULL. */
 void release_compare_job(struct api_release_job *j, const struct api_deploy_request *before,

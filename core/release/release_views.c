@@ -102,7 +102,7 @@ struct api_release *release_show(struct sched *s, const struct api_release *stor
     const struct api_release_request *request = with_jobs ? request_find(s, r->application, r->number) : NULL;
     if (request) r->addresses = request_addresses(s, request, &r->n_addresses, a);
 
-    /* The storage form has 0 for an exit status that is unknown. */
+    /* Clear the presence flag of an unknown exit status, which the store keeps as 0. */
     struct api_task_exit *e = r->failure ? r->failure->task_exit : NULL;
     if (e && !e->exit_status) e->has_exit_status = e->status == API_SCHEDULE_STATUS_FINISHED;
     return r;
@@ -183,7 +183,7 @@ static bool compare_next_job(struct sched *s, struct batched_read *read)
     const struct api_release *r = k->release;
     const struct api_release_request *before = request_find(s, r->application, r->replaces);
 
-    /* The release that it has replaced may have left the history. */
+    /* Stop after the last job. Compare nothing if the replaced release has left the history. */
     if (k->at == r->n_jobs || (r->replaces && !before)) return false;
 
     struct api_release_job *j = &r->jobs[k->at++];
