@@ -371,7 +371,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
         break;
     case API_DEPLOY_ACTION_UPDATE:
         if (update_settings_ok(c, &d->update)) started = update_start(c, d->update, terms->message);
-        if (started && !c->ev->command.options.dry_run) note_promised_size(c->s, d);
+        if (started && !c->is_dry) note_promised_size(c->s, d);
         break;
     case API_DEPLOY_ACTION_NONE:
         if (d->settings_version && !command_is_dry(c, "change the update settings."))
@@ -419,7 +419,7 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
         c->response->result = NULL;
     } else {
         if (terms.reverts_to) command_note(c, request->message.p);
-        if (c->ev->command.options.dry_run)
+        if (c->is_dry)
             preview_surge(&d, c);
         else if (d.action == API_DEPLOY_ACTION_NONE && request->source)
             version_set_source(c->s, d.job->key, request->source);
@@ -430,7 +430,7 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
 void cmd_apply_job(struct command *c)
 {
     deployment_apply(c, ((const struct api_apply_job_args *)c->args)->request, (struct change_terms){ 0 });
-    if (c->response->response_code != API_RESPONSE_CODE_OK || c->deferred || c->ev->command.options.dry_run) return;
+    if (c->response->response_code != API_RESPONSE_CODE_OK || c->deferred || c->is_dry) return;
 
     /* Other jobs show a missing secret as soon as their tasks wait for it. A cron job would only at its next run. */
     const struct api_job_configuration *cron = store_cron_job(c->s->store, c->response->result->apply_job_result->key);

@@ -66,5 +66,7 @@ void deployment_of_version(struct command *c, struct redeployment what);
 /* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);
 void job_stop(struct command *c, const struct api_job_key *key, struct str message);
+/* Stops the job. Unlike after a stop by a user, routes that it has taken over return to their earlier jobs. */
+void job_retire(struct command *c, const struct api_job_key *key, struct str message);
 
 #endif

@@ -33,16 +33,9 @@ struct str deployment_error(const struct api_response *r, struct arena *a)
 /* Executes the deployment as a dry run, so that plan and apply cannot disagree. Unset if it would be accepted. */
 static struct str find_rejection(const struct deployment *d, const struct command *c)
 {
-    struct sched_event event = *c->ev;
-    struct method method = *c->method;
-    struct api_response response = { .response_code = API_RESPONSE_CODE_OK };
-    event.command.options.dry_run = true;
-    method.writes = true;
-
-    struct command dry = { .s = c->s, .method = &method, .ev = &event, .a = c->a, .response = &response };
-    dry.quota_taken = c->quota_taken;
+    struct command dry = command_rehearsal(c);
     (void)deployment_execute(d, &dry);
-    return deployment_error(&response, c->a);
+    return deployment_error(dry.response, c->a);
 }
 
 static void add_field(struct api_job_diff *diff, struct api_field_diff field, struct arena *a)

@@ -12,14 +12,14 @@
 
 struct str command_user(const struct command *c)
 {
-    return c->ev->command.user.p ? c->ev->command.user : STR("UNSECURE");
+    return c->user.p ? c->user : STR("UNSECURE");
 }
 
 static struct validation validation_for(const struct command *c)
 {
     return (struct validation){ .config = &c->s->config,
                                 .arena = c->a,
-                                .lenient_isset = c->ev->command.lenient_isset,
+                                .lenient_isset = c->ev && c->ev->command.lenient_isset,
                                 .has_older_members = !sched_group_supports(c->s, GROUP_FEATURES_0_3),
                                 .has_members_before_0_4 = !sched_group_supports(c->s, GROUP_FEATURES_0_4),
                                 .has_members_before_0_6 = !sched_group_supports(c->s, GROUP_FEATURES_0_6),

@@ -247,7 +247,7 @@ void job_kill(struct sched *s, const struct api_job_key *key, struct str message
 /* The tasks are counted only if the answer needs their number. */
 static bool is_dry_kill(struct command *c, const struct api_job_key *key, const int32_t *ids, uint32_t n_ids)
 {
-    if (!c->ev->command.options.dry_run) return false;
+    if (!c->is_dry) return false;
     struct task_list l = job_active_tasks(c->s, key, ids, n_ids);
     uint32_t n = 0;
     for (uint32_t i = 0; i < l.n; i++) n += !task_is_leaving(l.v[i]);

@@ -51,7 +51,7 @@ bool per_agent_kill_ok(struct command *c, const struct api_job_key *key, const i
 
     /* Only Aurora's interface has clients that cannot kill a job in any other way. Their first batch looks like the
      * kill of single instances. */
-    bool is_api_v1 = c->ev->command.options.explains_arguments;
+    bool is_api_v1 = c->explains_arguments;
     if (is_api_v1) return job_is_counted(c, key);
     command_warn(c, STR("the job has one instance per agent; killed instances return in 5 minutes unless all follow"));
     return true;

@@ -103,7 +103,7 @@ static bool deploys_without_options(const struct command *c)
     static const enum api_method methods[] = { API_METHOD_CREATE_JOB, API_METHOD_START_JOB_UPDATE,
                                                API_METHOD_SCHEDULE_CRON_JOB, API_METHOD_REPLACE_CRON_TEMPLATE };
     for (size_t i = 0; i < sizeof(methods) / sizeof(*methods); i++)
-        if (c->method->idl == &api_methods[methods[i]]) return true;
+        if (c->method && c->method->idl == &api_methods[methods[i]]) return true;
     return false;
 }
 

@@ -232,7 +232,7 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
     v->info = ARENA_NEW(c->a, struct api_job_version);
     THRIFT_SET(v->info, timestamp_ms, c->s->wall_ms);
     THRIFT_SET(v, origin, terms->reverts_to ? API_VERSION_ORIGIN_REVERT : API_VERSION_ORIGIN_DEPLOYMENT);
-    if (!str_eq(c->ev->command.user, STR("UNSECURE"))) v->info->user = c->ev->command.user;
+    v->info->user = command_author(c);
 
     v->info->message = terms->message;
     v->info->source = terms->source;

@@ -215,18 +215,16 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
     const struct api_job_key *key = m->request->jobs[at].description->key;
     release_add_job(&m->found, key, API_RELEASE_ACTION_NONE);
 
-    struct own_command own;
-    struct command *c = own_command_init(&own, s, m->user);
-    own.event.command.options.dry_run = true;
-    own.event.command.options.deploys_whole_role = m->deploys_whole_role;
-    c->quota_taken = m->quota_taken;
-    try_job(c, m, at);
+    struct command c = release_command(s, m->user);
+    c.is_dry = true;
+    c.quota_taken = m->quota_taken;
+    try_job(&c, m, at);
 
-    struct str job = job_key_text(key, c->a), error = own_command_error(&own);
+    struct str job = job_key_text(key, c.a), error = deployment_error(c.response, c.a);
     if (error.p)
         m->rejections[m->n_rejections++] = arena_strf(&read->arena, "%s: %.*s", job.p, STR_ARG(error));
     else
-        keep_warnings(m, job, &own.response);
+        keep_warnings(m, job, c.response);
     return m->found.n_jobs < m->request->n_jobs;
 }
 

@@ -93,16 +93,14 @@ static bool restore(struct sched *s, struct execution *x, struct api_release_job
     const struct api_stored_job_version *previous = store_job_version(s->store, j->key, j->previous_version);
     if (j->previous_instances && !previous) return give_up(s, x, j);
 
-    struct own_command own;
-    struct command *c = own_command_init(&own, s, x->release->user);
-    own.event.command.options.deploys_whole_role = true; /* the job returns to the routes that it had */
+    struct command c = release_command(s, x->release->user);
     if (j->previous_instances)
-        redeploy(c, x, j, previous);
+        redeploy(&c, x, j, previous);
     else if (job_is_live(s, j->key))
-        job_retire(c, j->key, rollback_message(s, x));
-    if (own_command_error(&own).p) return give_up(s, x, j);
+        job_retire(&c, j->key, rollback_message(s, x));
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
 
-    const struct api_apply_job_result *applied = own.response.result ? own.response.result->apply_job_result : NULL;
+    const struct api_apply_job_result *applied = c.response->result ? c.response->result->apply_job_result : NULL;
     j->update_id = (struct str){ 0 };
     if (applied && applied->update) j->update_id = arena_str(&x->op.arena, applied->update->id);
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);

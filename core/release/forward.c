@@ -161,17 +161,16 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
     if (!wanted) return fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
 
-    struct own_command own;
-    struct command *c = own_command_init(&own, s, x->release->user);
-    own.event.command.options.deploys_whole_role = x->stored->deploys_whole_role;
+    struct command c = release_command(s, x->release->user);
     note_previous(s, j);
     if (x->release->reverts_to)
-        submit_revert(c, x, j, wanted);
+        submit_revert(&c, x, j, wanted);
     else
-        submit(c, x, wanted);
-    if (own_command_error(&own).p) return fail(s, x, j, "It was rejected.", own_command_error(&own));
+        submit(&c, x, wanted);
+    struct str error = deployment_error(c.response, c.a);
+    if (error.p) return fail(s, x, j, "It was rejected.", error);
 
-    const struct api_apply_job_result *applied = own.response.result->apply_job_result;
+    const struct api_apply_job_result *applied = c.response->result->apply_job_result;
     j->action = release_action_of(wanted->description, applied->action, applied->in_place);
     if (applied->update) j->update_id = arena_str(&x->op.arena, applied->update->id);
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
@@ -179,7 +178,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
 
     /* A large job gets its version in a later step. */
     j->version = 0;
-    if (!c->deferred) note_version(s, x, j);
+    if (!c.deferred) note_version(s, x, j);
 
     /* Follow even an unchanged job if its update was just aborted: an instance that the update has stopped has yet to
      * return. */
@@ -199,14 +198,13 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
 {
     if (!job_is_live(s, j->key)) return succeed(s, x, j);
 
-    struct own_command own;
-    struct command *c = own_command_init(&own, s, x->release->user);
+    struct command c = release_command(s, x->release->user);
     (void)version_ensure(s, j->key);
     note_previous(s, j);
-    job_retire(c, j->key, version_message(x->release, c->a));
+    job_retire(&c, j->key, version_message(x->release, c.a));
 
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
-    if (own_command_error(&own).p) return keep(s, x, j, "could not be stopped");
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return keep(s, x, j, "could not be stopped");
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
     return false;
 }

@@ -115,24 +115,13 @@ enum api_release_action release_action_of(const struct api_job_configuration *jo
 /* Gives the request the job's present number of instances, for keepInstances. */
 void request_keep_size(struct sched *s, struct api_deploy_request *request);
 
-/* ---------------- own_command.c ---------------- */
-
-/* The user of the call; unset without authentication. */
-struct str command_author(const struct command *c);
-
-/* A command that a release gives in the name of its author. It must not be moved. */
-struct own_command {
-    struct command c;
-    struct sched_event event;
-    struct api_response response;
-};
-struct command *own_command_init(struct own_command *own, struct sched *s, struct str user);
-/* Unset if the command was accepted. */
-struct str own_command_error(const struct own_command *own);
-/* Stops the job. Unlike after a stop by a user, routes that it has taken over return to their earlier jobs. */
-void job_retire(struct command *c, const struct api_job_key *key, struct str message);
-
 /* ---------------- job_access.c ---------------- */
+
+/* The command with which a release calls core/deploy, in the name of its author. */
+static inline struct command release_command(struct sched *s, struct str user)
+{
+    return command_of_feature(s, "startRelease", user);
+}
 
 /* Whether the job is a service or a cron job that should run. */
 bool job_is_live(struct sched *s, const struct api_job_key *key);

@@ -181,7 +181,7 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
 
 void routes_take(struct command *c, const struct api_task_config *task)
 {
-    if (c->response->response_code != API_RESPONSE_CODE_OK || c->ev->command.options.dry_run) return;
+    if (c->response->response_code != API_RESPONSE_CODE_OK || c->is_dry) return;
 
     struct route_list routes = task_routes(task, &c->s->step.scratch);
     for (uint32_t i = 0; i < routes.n; i++)

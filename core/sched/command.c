@@ -40,20 +40,15 @@ bool command_fail(struct command *c, enum api_response_code code, const char *fm
     return false;
 }
 
-static bool explains_arguments(const struct command *c)
-{
-    return c->ev && c->ev->command.options.explains_arguments;
-}
-
 enum api_response_code command_argument_error(const struct command *c)
 {
-    return explains_arguments(c) ? API_RESPONSE_CODE_INVALID_REQUEST : API_RESPONSE_CODE_ERROR;
+    return c->explains_arguments ? API_RESPONSE_CODE_INVALID_REQUEST : API_RESPONSE_CODE_ERROR;
 }
 
 bool command_fail_argument(struct command *c, const char *why, struct str in_aurora)
 {
     set_error(c, command_argument_error(c));
-    add_detail(c, explains_arguments(c) ? str_c(why) : in_aurora);
+    add_detail(c, c->explains_arguments ? str_c(why) : in_aurora);
     return false;
 }
 
@@ -64,7 +59,7 @@ bool command_fail_blank(struct command *c)
 
 bool command_is_dry(struct command *c, const char *would, ...)
 {
-    if (!c->ev->command.options.dry_run || !c->method->writes) return false;
+    if (!c->is_dry) return false;
     struct buf b = { 0 };
     va_list ap;
     va_start(ap, would);
@@ -129,7 +124,7 @@ void *command_normal(struct command *c, const struct tdesc *d, const void *obj)
 
 void command_workload(struct command *c, const char *prefix, int64_t n)
 {
-    stat_add(stats_intf(c->s->stats, "%s_%s", prefix, c->method->idl->name), n);
+    stat_add(stats_intf(c->s->stats, "%s_%s", prefix, c->name), n);
 }
 
 struct api_result *command_result(struct command *c)
@@ -183,6 +178,28 @@ void command_resume(struct command *c, struct sched *s, const struct method *met
 {
     struct arena *a = &s->step.update->arena;
     *c = (struct command){ .s = s, .method = method, .cookie = cookie, .a = a, .response = response_new(s, a) };
+    c->name = method->idl->name;
+}
+
+struct command command_of_feature(struct sched *s, const char *name, struct str user)
+{
+    struct arena *a = &s->step.update->arena;
+    return (struct command){
+        .s = s, .name = name, .user = user, .explains_arguments = true, .a = a, .response = response_new(s, a)
+    };
+}
+
+struct command command_rehearsal(const struct command *c)
+{
+    struct command dry = *c;
+    dry.is_dry = true;
+    dry.response = response_new(c->s, c->a);
+    return dry;
+}
+
+struct str command_author(const struct command *c)
+{
+    return str_eq(c->user, STR("UNSECURE")) ? (struct str){ 0 } : c->user;
 }
 
 /* Whether the job is as the client has seen it. */
@@ -214,6 +231,9 @@ void command_run(struct sched *s, const struct sched_event *ev)
     command_resume(&c, s, ev->command.method, ev->command.cookie);
     c.ev = ev;
     c.args = ev->command.args;
+    c.user = ev->command.user;
+    c.is_dry = ev->command.options.dry_run && c.method->writes;
+    c.explains_arguments = ev->command.options.explains_arguments;
     if (ev->command.options.wants_revision) c.revised = ev->command.options.job;
     if (ev->command.options.lag) show_lag(&c, ev->command.options.lag);
     uint32_t ops = s->step.update->n_ops;
@@ -226,7 +246,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
         c.method->run(&c);
     else
         command_fail(&c, API_RESPONSE_CODE_ERROR, "%s needs backups, and -backup_dir is not set.", c.method->idl->name);
-    if (ev->command.options.dry_run && c.method->writes) {
+    if (c.is_dry) {
         assert(s->step.update->n_ops == ops);
         assert(!c.deferred || c.method->checks_in_steps);
     }

@@ -14,19 +14,30 @@ struct call_id {
 
 struct command {
     struct sched *s;
-    const struct method *method;
+    const struct method *method;   /* NULL: a feature has given the command, and no caller waits for it */
+    const char *name;              /* of the method, for metrics */
+    struct str user;               /* the principal, or "UNSECURE"; may be unset */
+    bool is_dry;                   /* it must check everything, and change nothing */
+    bool explains_arguments;       /* see struct call_options */
     uint64_t cookie;               /* of the caller */
-    const struct sched_event *ev;  /* NULL once the command goes on in a later step; so are args */
+    const struct sched_event *ev;  /* NULL without a method, and in a later step; so are args */
     const void *args;              /* the method's struct of arguments, as the client sent it */
     struct arena *a;               /* memory that lives as long as the answer */
     struct api_response *response; /* with serverInfo and an empty list of details */
     bool deferred;                 /* answered by a later step: core/sched/long_command.h */
-    bool has_no_caller;            /* a feature has given it, so a later step sends no answer */
     struct call_id call;
     const struct api_job_key *revised; /* the job whose revision is in the answer; NULL: none */
     bool is_import;                    /* it checks a job only in order to fill a volume for it */
     struct usage quota_taken;          /* in a plan: how the jobs before it change what the role uses */
 };
+
+/* A command with which a feature changes a job in the name of a user. It has no request, so it may be passed only to
+ * functions that read neither `ev` nor `args`, such as those of core/deploy/deployment.h. `name` is for metrics. */
+struct command command_of_feature(struct sched *s, const char *name, struct str user);
+/* A dry run with the user and the options of `c`, and a response of its own. */
+struct command command_rehearsal(const struct command *c);
+/* The command's user; unset without authentication. */
+struct str command_author(const struct command *c);
 
 /* Returns false unless this is a dry run. Then the answer says what the command would do. To be called after the last
  * check, before the first change. */

@@ -57,7 +57,7 @@ static bool run_slice(struct sched *s, struct long_command *l)
 void long_command_start(struct command *c, struct long_command *l, const struct long_command_kind *kind)
 {
     l->kind = kind;
-    l->method = c->has_no_caller ? NULL : c->method;
+    l->method = c->method;
     l->cookie = c->cookie;
     l->shows_revision = c->revised != NULL;
     if (c->call.key.p)
