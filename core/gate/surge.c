@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/gate/gate_impl.h"
+#include "core/launch/plan.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/filter.h"
 #include "core/placement/fit/holds.h"
@@ -26,6 +27,7 @@
 
 enum {
     REVIEW_MS = 1000,
+    STARTUP_MS = 2000,
     PATIENCE_MS = 5 * 60 * 1000,   /* with an instance that has an agent, but does not become available */
     FULL_SIZE_MS = 15 * 60 * 1000, /* for which an update waits for room that it has lost since its plan */
     DOUBT_MS = 2 * 60 * 1000,      /* by which failed requests extend the watch of an extra */
@@ -136,10 +138,16 @@ struct str surge_to_inherit(struct command *c, const struct api_task_config *tas
     return arena_strf(c->a, "%d", surge);
 }
 
+/* Without a health check, even a task that exits at its start is available for a moment. */
+int64_t surge_startup_ms(const struct task *t)
+{
+    return launch_command(config_plan(t->config))->health_check ? 0 : STARTUP_MS;
+}
+
 struct surge_terms surge_terms_of_job(struct sched *s, const struct task *t)
 {
     int32_t most = surge_applies(t->config->api) ? surge_of_job(s, store_job_of(t)) : 0;
-    struct surge_terms terms = { .n = most > 0, .config = t->config };
+    struct surge_terms terms = { .n = most > 0, .config = t->config, .watch_ms = most ? surge_startup_ms(t) : 0 };
     if (most <= 1) return terms;
 
     struct task_list l = store_host_current_tasks(s->store, t->slave_host, LIMIT_HOST_VICTIMS, &s->step.scratch);
@@ -277,6 +285,9 @@ bool surge_is_hopeless(struct sched *s, const struct wish *w)
     const struct job *j = store_job_of(w->task);
     const struct task *blocked = find_blocked(s, j);
     if (blocked) return !fit_is_crowded_out(s, blocked) || !may_get_room(s, blocked);
+
+    /* An extra that fails shows that the task's successor would fail too, so the task stays. */
+    if (!w->even_if_blocked) return false;
 
     /* If an extra with another config fails, it is the update that fails. */
     struct task_list extras = surge_extras(s, j);

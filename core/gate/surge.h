@@ -42,11 +42,14 @@ struct str surge_to_inherit(struct command *c, const struct api_task_config *tas
 
 /* What the job's own setting asks for moving the task: an extra for each instance on its host, up to the limit. */
 struct surge_terms surge_terms_of_job(struct sched *s, const struct task *t);
+/* For how long an extra with the task's own config must run before it stands in for the task. */
+int64_t surge_startup_ms(const struct task *t);
 /* For the gate: whether the extras cover the task of the wish. Starts those that are missing. */
 enum gate_verdict surge_ask(struct sched *s, const struct wish *w, const struct surge_terms *terms);
 /* Whether an extra cannot start, or cannot be freed because the instance that it stands in for cannot. */
 bool surge_is_blocked(struct sched *s, const struct job *j);
-/* Whether waiting for an extra is in vain: not even preemption would help one that is blocked, or it keeps failing. */
+/* Whether the stop may go without its extra: not even preemption would help one that is blocked, or it keeps failing and
+ * the user has consented. */
 bool surge_is_hopeless(struct sched *s, const struct wish *w);
 /* Whether the job's own rules, a fixed port or a limit, may leave no place beside an extra however much is free. */
 bool surge_may_never_end(const struct config *config);

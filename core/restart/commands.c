@@ -117,9 +117,9 @@ static void begin_restart(struct command *c, const struct api_job_key *key, stru
     show_restart(c, r);
 }
 
-void cmd_restart_job(struct command *c)
+void restart_start(struct command *c, const struct api_restart_job_args *request)
 {
-    struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, c->args, c->a);
+    struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, request, c->a);
     struct api_restart_settings *sent = args->settings;
     args->settings = NULL; /* only the instances are normalized: the settings must keep what is unset */
     thrift_normalize(&api_restart_job_args_desc, args, c->a);
@@ -146,6 +146,11 @@ void cmd_restart_job(struct command *c)
     begin_restart(c, args->job, &r);
 }
 
+void cmd_restart_job(struct command *c)
+{
+    restart_start(c, c->args);
+}
+
 void cmd_rebalance_job(struct command *c)
 {
     const struct api_rebalance_job_args *args = command_normal(c, &api_rebalance_job_args_desc, c->args);
@@ -169,6 +174,17 @@ void cmd_rebalance_job(struct command *c)
         begin_restart(c, args->job, &r);
 }
 
+const struct api_job_restart *restart_abort(struct sched *s, const struct api_job_key *key, struct str cause)
+{
+    struct api_job_restart *r =
+        thrift_clone(&api_job_restart_desc, restart_running(store_job(s->store, key)), &s->step.scratch);
+    r->state = API_RESTART_STATE_ABORTED;
+    r->cause = cause;
+    record_check(s, key);
+    restart_save(s, key, r);
+    return r;
+}
+
 void cmd_abort_job_restart(struct command *c)
 {
     const struct api_abort_job_restart_args *args = c->args;
@@ -183,10 +199,5 @@ void cmd_abort_job_restart(struct command *c)
                        command_count(c, (uint32_t)running->total, "instance")))
         return;
 
-    struct api_job_restart *r = thrift_clone(&api_job_restart_desc, running, c->a);
-    r->state = API_RESTART_STATE_ABORTED;
-    r->cause = arena_strf(c->a, "by %.*s", STR_ARG(command_user(c)));
-    record_check(c->s, args->job);
-    restart_save(c->s, args->job, r);
-    show_restart(c, r);
+    show_restart(c, restart_abort(c->s, args->job, arena_strf(c->a, "by %.*s", STR_ARG(command_user(c)))));
 }

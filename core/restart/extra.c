@@ -1,5 +1,5 @@
-/* Whether a restart has an extra instance (core/gate/surge.h). Unlike an update, it never depends on one: whatever
- * keeps the extra from serving in time, the restart goes on without it, and says why. */
+/* Whether a restart has an extra instance (core/gate/surge.h). If there is no room, quota or time for one, the
+ * restart goes on without it, and says why. An extra that fails ends the restart. */
 #include "core/restart/restart.h"
 
 #include "core/gate/surge.h"
@@ -22,7 +22,7 @@ void restart_choose_surge(struct command *c, const struct job *j, struct api_job
         r->without_surge = STR("the restart has a batch size");
         return;
     }
-    if (c->ev->command.options.may_hide_timeout) {
+    if (c->ev && c->ev->command.options.may_hide_timeout) {
         r->without_surge = STR("a client before release 0.6 does not tell its timeout");
         return;
     }
@@ -43,7 +43,8 @@ static bool is_excused(struct sched *s, const struct task *t, const void *unused
 struct surge_terms restart_surge_terms(const struct api_job_restart *r, const struct task *t)
 {
     if (!r->uses_surge || !surge_applies(t->config->api)) return (struct surge_terms){ 0 };
-    return (struct surge_terms){ .n = 1, .config = t->config, .is_excused = is_excused };
+    return (
+        struct surge_terms){ .n = 1, .config = t->config, .watch_ms = surge_startup_ms(t), .is_excused = is_excused };
 }
 
 /* How long a task like this one needs to become available, judging by its own start. */
@@ -71,6 +72,28 @@ static bool lacks_time(struct sched *s, const struct api_job_restart *r, const s
     return n > 0 && left_ms / n - stop_ms - expected_start_ms(t) < r->settings->watch_ms;
 }
 
+static const struct watch whole_life = { .since_ms = INT64_MIN };
+
+static bool has_failed(const struct sched *s, const struct task *extra)
+{
+    return watch_failures(s, &whole_life, extra) > 0;
+}
+
+struct str restart_extra_failure(struct sched *s, const struct api_job_restart *r, const struct task *t, bool is_late)
+{
+    /* The user has accepted an outage, or the instance is down already. */
+    if (r->settings->even_if_blocked || !task_is_available(s, t)) return (struct str){ 0 };
+
+    struct task_list extras = surge_extras(s, store_job_of(t));
+    for (uint32_t i = 0; i < extras.n; i++) {
+        const struct task *extra = extras.v[i];
+        if (extra->config != t->config || task_is_available(s, extra)) continue;
+        if (has_failed(s, extra)) return watch_explain_failure(s, &whole_life, extra);
+        if (is_late && extra->slave_id.p) return STR("It has not become available in time");
+    }
+    return (struct str){ 0 };
+}
+
 const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t)
 {
     assert(r->uses_surge);
@@ -84,11 +107,12 @@ const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart
 
         bool is_late = extra->status == API_SCHEDULE_STATUS_PENDING && task_age_ms(s, extra) > PLACEMENT_MS;
         if (is_late || fit_is_crowded_out(s, extra)) obstacle = "no extra instance fits";
-
-        /* It may be unable to run beside the others, which says nothing about a regular instance. */
-        if (watch_failures(s, &(struct watch){ .since_ms = INT64_MIN }, extra))
-            obstacle = "the extra instance has failed";
+        if (has_failed(s, extra)) obstacle = "the extra instance has failed";
     }
+    /* An extra that has crashed once may be forgiven for its agent, but the restart does not go on without it. */
+    for (uint32_t i = 0; i < extras.n && !r->settings->even_if_blocked; i++)
+        if (extras.v[i]->failure_count && !obstacle) return NULL;
+
     if (!obstacle && lacks_time(s, r, t)) return "an extra instance could make the restart outlast its timeout";
     return obstacle;
 }

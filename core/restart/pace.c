@@ -274,12 +274,26 @@ static enum gate_verdict drop_surge(struct api_job_restart *r, const char *why)
     return GATE_WAITS_FOR_EXTRA;
 }
 
-/* Restarts the task if the engine allows it. A secret that is missing, or the deadline, ends the restart. */
+/* Ends the restart, and returns true, if the task's extra has failed: its own successor would fail as well. */
+static bool fail_with_extra(struct sched *s, struct api_job_restart *r, const struct task *t, bool is_late)
+{
+    struct str why = restart_extra_failure(s, r, t, is_late);
+    if (!why.p) return false;
+
+    r->state = API_RESTART_STATE_ABORTED;
+    r->cause = arena_strf(&s->step.scratch, "before instance %d, because its extra instance has failed: %.*s",
+                          t->instance_id, STR_ARG(why));
+    return true;
+}
+
+/* Restarts the task if the engine allows it. A missing secret, a failed extra or the deadline ends the restart. */
 static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const struct job *j, const struct task *t,
                                       struct api_job_restart *r)
 {
     struct arena *a = &s->step.scratch;
     struct wish w = wish_to_restart(s, p, r, t);
+    if (w.surge.n && fail_with_extra(s, r, t, false)) return GATE_WAITS_FOR_EXTRA;
+
     const char *obstacle = NULL;
     if (w.surge.n && t->status != API_SCHEDULE_STATUS_THROTTLED) obstacle = restart_surge_obstacle(s, r, t);
     if (obstacle) return drop_surge(r, obstacle);
@@ -302,6 +316,7 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (v == GATE_WAITS_FOR_CLEARING || task_may_recover(s, t)) left_ms += PATIENCE_MS;
     if (left_ms >= 0) return v;
 
+    if (w.surge.n && fail_with_extra(s, r, t, true)) return v;
     if (w.surge.n && (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT))
         return drop_surge(r, "no extra instance was available in time");
     r->state = API_RESTART_STATE_ABORTED;

@@ -29,6 +29,9 @@ void restart_save(struct sched *s, const struct api_job_key *key, struct api_job
 /* Sets the fields about surge of a new restart. */
 void restart_choose_surge(struct command *c, const struct job *j, struct api_job_restart *r);
 struct surge_terms restart_surge_terms(const struct api_job_restart *r, const struct task *t);
+/* How the task's extra has failed, as a sentence without its period, if that must end the restart. Otherwise unset.
+ * With `is_late`, it is a failure not to be available yet. */
+struct str restart_extra_failure(struct sched *s, const struct api_job_restart *r, const struct task *t, bool is_late);
 /* Why the task, which is the next one, should not wait for an extra; NULL: it should. */
 const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t);
 
@@ -44,6 +47,10 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
 
 /* ---------------- commands.c ---------------- */
 
+/* What restartJob does. */
+void restart_start(struct command *c, const struct api_restart_job_args *request);
+/* Ends the job's running restart. `cause` completes "Aborted ...". Returns the restart, in the step's scratch memory. */
+const struct api_job_restart *restart_abort(struct sched *s, const struct api_job_key *key, struct str cause);
 void cmd_restart_job(struct command *c);
 void cmd_rebalance_job(struct command *c);
 void cmd_abort_job_restart(struct command *c);

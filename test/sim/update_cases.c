@@ -804,15 +804,9 @@ static void expect_restart_without_surge(struct cluster *c, const char *why)
     EXPECT_VERSIONS(c, "1");
 }
 
-static void a_restart_never_depends_on_its_extra(struct cluster *c, uint64_t seed)
+static void restart_and_crash_extra(struct cluster *c, const char *arguments)
 {
-    start_with(c, 1, seed, (struct file){ .version = 1, .options = OPTION("surge", 1) });
-    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'batchSize':1}"));
-    expect_restart_without_surge(c, "batch size");
-    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'timeoutMs':4000}"));
-    expect_restart_without_surge(c, "timeout");
-
-    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    EXPECT(c, scenario_call(&c->x, "restartJob", arguments));
     for (int i = 0; i < 1000 && !process_of(c, 1); i++) model_run(c->x.m, 10);
     assert_non_null(process_of(c, 1));
     model_exit_now(c->x.m, process_of(c, 1), RIG_FAILED);
@@ -820,6 +814,22 @@ static void a_restart_never_depends_on_its_extra(struct cluster *c, uint64_t see
     /* A new leader does not know that the agent works, and overlooks the first failure there. */
     for (int i = 0; i < 500 && !process_of(c, 1); i++) model_run(c->x.m, 10);
     if (process_of(c, 1)) model_exit_now(c->x.m, process_of(c, 1), RIG_FAILED);
+}
+
+static void a_restart_needs_no_room_for_its_extra(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'batchSize':1}"));
+    expect_restart_without_surge(c, "batch size");
+    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'timeoutMs':4000}"));
+    expect_restart_without_surge(c, "timeout");
+
+    /* Only with consent does it go on after a failure of the extra. */
+    const struct model_process *working = process_of(c, 0);
+    restart_and_crash_extra(c, "");
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, scenario_status(&c->x)->restarts->state == API_RESTART_STATE_ABORTED && model_serves(working));
+    restart_and_crash_extra(c, ",'settings':{'evenIfBlocked':true}");
     expect_restart_without_surge(c, "has failed");
 
     scenario_set_quota(&c->x, 1);
@@ -910,7 +920,7 @@ int main(int argc, char **argv)
         CASE(only_a_second_crash_outweighs_spreading),
         CASE(an_update_returns_to_the_agent_of_one_crash),
         CASE(a_restart_keeps_all_instances_up),
-        CASE(a_restart_never_depends_on_its_extra),
+        CASE(a_restart_needs_no_room_for_its_extra),
         CASE(a_restart_passes_a_blocked_instance),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
