@@ -90,7 +90,7 @@ const struct method method_table[] = {
     REMOVES(ABORT_RELEASE, .urgent = true, .job = "application", .is_for_application = true, .also_for = "applyJob",
             .optional = "number", .run = cmd_abort_release),
     REMOVES(REVERT_APPLICATION, .urgent = true, .job = "application", .is_for_application = true,
-            .also_for = "applyJob", .optional = "number evenIfBlocked", .run = cmd_revert_application),
+            .also_for = "applyJob", .optional = "number evenIfBlocked keepDataJobs", .run = cmd_revert_application),
     REMOVES(SCALE_JOB, .job = "job", .run = cmd_scale_job),
     REMOVES(RESTART_JOB, .job = "job", .optional = "instances settings restartId", .also_for = "restartShards",
             .checks_in_steps = true, .run = cmd_restart_job),

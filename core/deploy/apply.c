@@ -28,8 +28,16 @@
 #include "core/update/update.h"
 #include "core/routes/routes.h"
 
+static bool stays_at_zero(const struct deployment *d, struct command *c)
+{
+    if (!d->request->stays_at_zero || !d->job->task_config->is_service || d->config->is_per_agent) return false;
+    return !d->job->cron_schedule.p && record_is_at_zero(record_load(c->s, d->job->key, c->a));
+}
+
 static enum api_deploy_action choose_action(struct deployment *d, struct command *c)
 {
+    if (d->stays_at_zero) return API_DEPLOY_ACTION_NONE;
+
     const struct api_job_configuration *template = store_cron_job(c->s->store, d->job->key);
     if (d->job->cron_schedule.p)
         return template && jobspec_job_equivalent(template, d->job) ? API_DEPLOY_ACTION_NONE
@@ -274,6 +282,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     d->config = config_accept(c, d->job->task_config);
     if (!d->config) return false;
     d->update.config = config_ref(d->config);
+    d->stays_at_zero = stays_at_zero(d, c);
     d->action = choose_action(d, c);
     if (request->follows_update) d->under_way = deployment_find_own_update(d, c);
     if (d->under_way) {

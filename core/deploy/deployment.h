@@ -14,8 +14,9 @@ struct deployment {
     struct config *config;             /* of job->task_config; a counted reference */
     enum api_deploy_action action;
     bool is_in_place;                                /* it makes a version, and restarts nothing */
-    struct api_stored_job_version *settings_version; /* set if the request changes nothing but `update` */
-    struct api_field_diff new_settings;              /* that change */
+    bool stays_at_zero;                              /* the job was scaled to 0, and gets only the version */
+    struct api_stored_job_version *settings_version; /* set if the request makes a version and changes no task */
+    struct api_field_diff new_settings;              /* its change of `update`, if any */
     struct update_request update; /* has the settings, terms and diff of any action; a cron job has no diff */
     struct task_list staying;     /* the tasks that keep running, by instance */
     struct pinned_starts pinned;
@@ -59,9 +60,13 @@ struct redeployment {
     const struct api_job_record *like;            /* if set, the job gets its instances, whatever its own count */
     struct str message;
     bool is_revert, even_if_blocked;
+    bool stays_at_zero; /* as in DeployRequest */
 };
 /* history.c: deploys it as applyJob would. */
 void deployment_of_version(struct command *c, struct redeployment what);
+/* history.c: the earlier job with the present `data.backup`, since a revert must not turn backups off. In `a`. */
+struct api_job_configuration job_with_present_backup(struct sched *s, const struct api_job_configuration *earlier,
+                                                     struct arena *a);
 
 /* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);

@@ -7,6 +7,43 @@
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/task_backup.h"
+#include "core/thrift/task_data.h"
+
+/* ---------------- backups ---------------- */
+
+/* Replaces the option of the task with that of `from`, which may lack it. */
+static void copy_option(struct api_task_config *task, const struct api_task_config *from, const char *key,
+                        struct arena *a)
+{
+    struct api_metadata *all = ARENA_ARRAY(a, struct api_metadata, task->n_metadata + 1);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < task->n_metadata; i++)
+        if (!str_eq(task->metadata[i].key, str_c(key))) all[n++] = task->metadata[i];
+    struct str value = task_option(from, key);
+    if (value.p) all[n++] = (struct api_metadata){ str_c(key), arena_str(a, value) };
+    THRIFT_SET(task, metadata, all);
+    task->n_metadata = n;
+}
+
+struct api_job_configuration job_with_present_backup(struct sched *s, const struct api_job_configuration *earlier,
+                                                     struct arena *a)
+{
+    struct api_job_configuration job = *earlier;
+    const struct api_task_config *present = record_job(s, record_load(s, job.key, a)).task_config;
+    if (!task_option(present, OPTION_DATA_BACKUP).p || !task_data_mb(job.task_config)) return job;
+
+    /* The policy of a batch job is not valid for a service. */
+    if (present->is_service != job.task_config->is_service) return job;
+
+    job.task_config = thrift_clone(&api_task_config_desc, job.task_config, a);
+    copy_option(job.task_config, present, OPTION_DATA_BACKUP, a);
+
+    /* The time zone of a cron job belongs to its schedule, which does go back. */
+    if (!job.cron_schedule.p) copy_option(job.task_config, present, OPTION_TIME_ZONE, a);
+    thrift_normalize(&api_task_config_desc, job.task_config, a);
+    return job;
+}
 
 /* ---------------- the default of a revert ---------------- */
 
@@ -23,7 +60,8 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     const struct job *j = store_job(s->store, r->key);
     struct api_job_configuration job = record_job(s, r);
     if (r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_ENDED) return true;
-    if (!version_matches(v, &job)) return true;
+    struct api_job_configuration restored = job_with_present_backup(s, v->job, &s->step.scratch);
+    if (!version_matches(&(struct api_stored_job_version){ .job = &restored }, &job)) return true;
 
     /* After a failed or aborted update, some instances are not the job's version. */
     const struct config *first = NULL;
@@ -36,7 +74,7 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     return false;
 }
 
-/* The newest version that became available, whose update did not fail, and that would change the job. A cron or batch
+/* The newest version that became available, whose update and release did not fail, and that would change the job. A cron or batch
  * job has no healthy instance to lose, so failing that, it may return to a version that has never been tried. */
 static const struct api_stored_job_version *previous_version(struct sched *s, const struct api_job_record *r,
                                                              const struct job_versions *all)
@@ -46,7 +84,7 @@ static const struct api_stored_job_version *previous_version(struct sched *s, co
         const struct api_stored_job_version *v = all->v[i];
         bool has_run = version_was_available(r, v->info->number);
         bool is_untried = !untried && r->kind != API_JOB_KIND_SERVICE && !has_failed_run(r, v->info->number);
-        if (v->info->has_failure || !(has_run || is_untried) || !would_change_job(s, r, v)) continue;
+        if (version_is_bad(r, v) || !(has_run || is_untried) || !would_change_job(s, r, v)) continue;
         if (has_run) return v;
         untried = v;
     }
@@ -98,6 +136,7 @@ void cmd_get_job_history(struct command *c)
         *shown = *(struct api_job_version *)thrift_clone(&api_job_version_desc, all.v[i]->info, c->a);
         shown->has_changes = false;
         shown->n_changes = 0;
+        if (version_release_has_failed(record, shown->number)) THRIFT_SET(shown, release_has_failed, true);
 
         /* The record knows a scaling of release 0.2.0 by the version that was scaled. */
         int32_t scaled = all.v[version_before_scaling(&all, i)]->info->number;
@@ -201,6 +240,7 @@ void deployment_of_version(struct command *c, struct redeployment what)
     struct api_deploy_request request = { .description = thrift_clone(&api_job_configuration_desc, &job, c->a),
                                           .message = what.message,
                                           .even_if_blocked = what.even_if_blocked };
+    if (what.stays_at_zero) THRIFT_SET(&request, stays_at_zero, true);
     if (task_is_per_agent(job.task_config)) request.description->instance_count = 1;
     struct api_metadata deadline = { .key = STR(OPTION_PROGRESS_DEADLINE) };
     if (version) {
@@ -227,7 +267,7 @@ void cmd_revert_job(struct command *c)
                                     STR_ARG(args->message));
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
-    deployment_of_version(c, (struct redeployment){ .job = *v->job,
+    deployment_of_version(c, (struct redeployment){ .job = job_with_present_backup(c->s, v->job, c->a),
                                                     .version = v,
                                                     .like = keeps_size ? record : NULL,
                                                     .message = message,

@@ -74,6 +74,7 @@ static void add_diffs(const struct deployment *d, struct command *c, struct api_
     if (!groups.n && d->config->n_bytes <= jobspec_diff_budget(d->config->api)) {
         const struct api_job_configuration *present = store_cron_job(c->s->store, d->job->key);
         const struct job *j = store_job(c->s->store, d->job->key);
+        if (d->stays_at_zero) before.task_config = record_job(c->s, record_load(c->s, d->job->key, c->a)).task_config;
         if (j && job_follows_agents(j)) {
             before = record_job(c->s, j->record);
             before.instance_count = 1;
@@ -81,14 +82,14 @@ static void add_diffs(const struct deployment *d, struct command *c, struct api_
         if (!present && before.instance_count && before.task_config) present = &before;
         plan->diffs[plan->n_diffs++] = jobspec_diff(present, d->job, c->a);
     }
-    if (d->settings_version && plan->n_diffs) add_field(plan->diffs, d->new_settings, c->a);
+    if (d->new_settings.field.p && plan->n_diffs) add_field(plan->diffs, d->new_settings, c->a);
     if (!plan->n_diffs || plan->n_diffs < groups.n)
         command_warn(c, STR("the diff is incomplete, because the job's configurations are too large or too many"));
 }
 
 static struct api_quota_plan *plan_quota(const struct deployment *d, struct command *c, int32_t added)
 {
-    if (d->config->quota_class != QUOTA_PROD_SHARED) return NULL;
+    if (d->config->quota_class != QUOTA_PROD_SHARED || d->stays_at_zero) return NULL;
 
     struct str role = d->job->key->role;
     struct usage used = quota_used(c->s, role, QUOTA_PROD_SHARED);

@@ -50,6 +50,12 @@ static void scale_running_service(struct command *c, struct task_list present, i
         remove_instances(c, present, count, message);
 }
 
+static void scale_to_zero(struct command *c, const struct api_job_key *key, struct str message)
+{
+    job_stop(c, key, message);
+    if (c->response->response_code == API_RESPONSE_CODE_OK && !c->is_dry) record_scaled_to_zero(c->s, key);
+}
+
 /* Completes "Job ... ", or returns NULL. */
 static const char *find_obstacle(const struct job *stored, const struct api_job_record *r, struct task_list present,
                                  int32_t count)
@@ -112,6 +118,7 @@ void cmd_scale_job(struct command *c)
     bool has_gaps = !is_cron && present.n && present.v[present.n - 1]->instance_id >= before;
     if (args->instances == before && !has_gaps) {
         command_note(c, arena_strf(c->a, "The job already has %s.", command_count(c, (uint32_t)before, "instance")).p);
+        if (!before && !c->is_dry) record_scaled_to_zero(c->s, args->job);
         return;
     }
 
@@ -122,7 +129,7 @@ void cmd_scale_job(struct command *c)
     else if (!before)
         job_resume(c, r, args->instances);
     else if (!args->instances)
-        job_stop(c, args->job, message);
+        scale_to_zero(c, args->job, message);
     else
         scale_running_service(c, present, args->instances, message);
 

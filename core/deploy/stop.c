@@ -91,11 +91,12 @@ const struct sched_feature stop_feature = { .on_job_changed = complete_stop };
 
 /* ---------------- start ---------------- */
 
-/* The newest version whose update was not aborted, failed or rolled back, or NULL. */
-static const struct api_stored_job_version *last_good_version(const struct job_versions *all)
+/* The newest version whose update and release have not failed, or NULL. */
+static const struct api_stored_job_version *last_good_version(const struct api_job_record *r,
+                                                              const struct job_versions *all)
 {
     for (uint32_t i = 0; i < all->n; i++)
-        if (!all->v[i]->info->has_failure) return all->v[i];
+        if (!version_is_bad(r, all->v[i])) return all->v[i];
     return NULL;
 }
 
@@ -104,10 +105,18 @@ void job_resume(struct command *c, const struct api_job_record *r, int32_t insta
     const struct api_stored_job_version *version = store_job_version(c->s->store, r->key, r->release);
     struct api_job_configuration job = record_job(c->s, r);
 
-    /* A user who kills a job after a failed update does not want that version back. */
-    if (r->goal == API_JOB_GOAL_ENDED && version && version->info->has_failure) {
+    /* Do not fall back to an earlier version of a batch job, which would run an old migration. */
+    bool release_has_failed = version_release_has_failed(r, r->release);
+    if (release_has_failed && r->kind == API_JOB_KIND_BATCH) {
+        reject(c, r->key,
+               "has the version of a release that has failed. Run its file, or revert to a version by number");
+        return;
+    }
+
+    /* Skip the version of a failed release. A user who kills a job after a failed update does not want that back either. */
+    if (release_has_failed || (r->goal == API_JOB_GOAL_ENDED && version && version->info->has_failure)) {
         struct job_versions all = store_job_versions(c->s->store, r->key);
-        version = last_good_version(&all);
+        version = last_good_version(r, &all);
         job = version ? *version->job : (struct api_job_configuration){ 0 };
     }
     if (!job.task_config) {

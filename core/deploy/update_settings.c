@@ -53,6 +53,14 @@ void update_settings_compare(struct deployment *d, struct command *c)
     struct api_job_configuration job = job_of_tasks(d->update.config->api, d->job->instance_count);
     struct api_stored_job_version *draft = version_draft(c, job, terms);
 
+    /* A job at zero stores the version now, and starts with it when it is scaled up. */
+    struct api_job_configuration present = record_job(c->s, record_load(c->s, d->job->key, c->a));
+    if (d->stays_at_zero && !version_matches(draft, &present)) {
+        d->settings_version = draft;
+        d->is_in_place = true;
+        return;
+    }
+
     /* A file without any settings, such as an export, leaves them alone. */
     if (!terms->reverts_to && !update_settings_diff(NULL, draft, c->a).field.p) return;
     inherit_surge(c, draft);

@@ -92,7 +92,7 @@ static struct str find_obstacle(struct sched *s, const struct item *it, enum api
     if (!s->connected) return STR("the scheduler is not connected to Mesos");
 
     /* Postpone a backup that stops the instance, because a stopped database would fail the release. */
-    if (mode == API_BACKUP_MODE_STOPPED && release_is_active_for(s, it->api->job))
+    if (mode == API_BACKUP_MODE_STOPPED && release_is_at_work_for(s, it->api->job))
         return STR("a release of its application is in progress");
 
     struct transfer_refusal refusal;

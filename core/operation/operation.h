@@ -44,9 +44,10 @@ struct operation_kind {
 struct operation {
     struct api_operation record;
     const struct operation_kind *kind;
-    const struct operation_step *step; /* NULL: it was inherited, and has not been continued */
-    struct str needed_host;            /* where it has yet to launch a task; may be unset */
-    struct buf message;                /* what it waits for, or why it has failed */
+    const struct operation_step *step;   /* NULL: it was inherited, and has not been continued */
+    struct str needed_host;              /* where it has yet to launch a task; may be unset */
+    const struct api_job_key *migration; /* of a release: its batch job in progress, or NULL. See migrations.h. */
+    struct buf message;                  /* what it waits for, or why it has failed */
     struct arena arena;
     /* On the monotonic clock. */
     int64_t began_ms;

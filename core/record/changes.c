@@ -143,6 +143,14 @@ void record_stopped(struct sched *s, const struct api_job_key *key, const struct
     record_store(s, r);
 }
 
+void record_scaled_to_zero(struct sched *s, const struct api_job_key *key)
+{
+    struct api_job_record *r = edit_record(s, key);
+    if (r->goal != API_JOB_GOAL_STOPPED) return;
+    THRIFT_SET(r, scaled_to_zero, true);
+    record_store(s, r);
+}
+
 /* ---------------- cron templates ---------------- */
 
 void record_scheduled(struct sched *s, const struct api_job_configuration *template, struct deployed_version version)
@@ -193,7 +201,8 @@ void record_update_began(struct sched *s, const struct api_job_key *key, int32_t
                                  .instance_ids = r->instance_ids,
                                  .stopped = r->stopped };
     r->before_update = r->has_goal && r->goal != API_JOB_GOAL_RUNNING ? &idle : NULL;
-    r->has_update_keeps_size = r->update_keeps_size = false;
+    r->has_update_keeps_size = r->update_keeps_size = r->has_release_watch = false;
+    r->release_watch = API_RELEASE_WATCH_NO_RELEASE;
     adopt_service(s, r, instances, kept, version);
     record_store(s, r);
 }
@@ -205,12 +214,22 @@ void record_update_keeps_size(struct sched *s, const struct api_job_key *key)
     record_store(s, r);
 }
 
+void record_update_is_released(struct sched *s, const struct api_job_key *key, enum api_release_watch watch)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    THRIFT_SET(r, release_watch, watch);
+    record_store(s, r);
+}
+
 void record_settings_changed(struct sched *s, const struct api_job_key *key, struct deployed_version version)
 {
     if (!version.to_store) return;
     version_store(s, version.to_store);
     struct api_job_record *r = edit_record(s, key);
-    if (version_was_available(r, r->release)) version_set_available(r, version.number);
+    if (record_is_at_zero(r))
+        r->stopped = version.to_store->job;
+    else if (version_was_available(r, r->release))
+        version_set_available(r, version.number);
     version_adopt(r, version.number, s->wall_ms);
     record_store(s, r);
 }

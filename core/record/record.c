@@ -71,7 +71,10 @@ void record_set_goal(struct api_job_record *r, enum api_job_kind kind, enum api_
     if (!r->has_goal || r->goal != goal || r->kind != kind) r->changed_ms = now_ms;
     THRIFT_SET(r, kind, kind);
     THRIFT_SET(r, goal, goal);
-    if (goal != API_JOB_GOAL_STOPPED) r->stopped = NULL;
+    if (goal != API_JOB_GOAL_STOPPED) {
+        r->stopped = NULL;
+        r->has_scaled_to_zero = r->scaled_to_zero = false;
+    }
     if (kind == API_JOB_KIND_SERVICE) r->n_runs = 0;
 }
 

@@ -77,16 +77,24 @@ bool record_awaits_more_kills(const struct sched *s, const struct api_job_record
 void record_killed(struct sched *s, const struct api_job_key *key, bool killed_any, enum kill_scope scope);
 /* `job` is what startJob will start; NULL if the state has no room for it. */
 void record_stopped(struct sched *s, const struct api_job_key *key, const struct api_job_configuration *job);
+/* Follows the stop of a service that a user has scaled to 0. Releases and reverts keep that size like any other. */
+void record_scaled_to_zero(struct sched *s, const struct api_job_key *key);
+static inline bool record_is_at_zero(const struct api_job_record *r)
+{
+    return r->has_goal && r->goal == API_JOB_GOAL_STOPPED && r->scaled_to_zero;
+}
 /* The job has one instance per agent, and gets this version without an update. `kept` is that of change_terms. */
 void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
                                struct deployed_version version);
-/* The version differs from the present one only in its update settings. */
+/* The version changes no task: it differs only in its update settings, or the job is at zero. */
 void record_settings_changed(struct sched *s, const struct api_job_key *key, struct deployed_version version);
 /* Precedes the update's first event. */
 void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
                          const struct instance_set *kept, struct deployed_version version);
 /* The plan of that update has not warned that the job will be short of instances. */
 void record_update_keeps_size(struct sched *s, const struct api_job_key *key);
+/* That update is a part of a release. */
+void record_update_is_released(struct sched *s, const struct api_job_key *key, enum api_release_watch watch);
 void record_update_changed(struct sched *s, const struct api_job_update_details *d);
 
 /* ---------------- versions: versions.c ---------------- */
@@ -122,6 +130,14 @@ static inline const struct api_job_restart *restart_running(const struct job *j)
 /* For how long an instance must stay available. `v` may be NULL. */
 int32_t version_watch_ms(const struct api_stored_job_version *v);
 bool version_was_available(const struct api_job_record *r, int32_t number);
+/* Whether a release has made the version, and has not succeeded. */
+bool version_release_has_failed(const struct api_job_record *r, int32_t number);
+void version_set_release_outcome(struct sched *s, const struct api_job_key *key, int32_t number, bool has_failed);
+/* Whether the version's update or its release has failed. It is then deployed only by its number. */
+static inline bool version_is_bad(const struct api_job_record *r, const struct api_stored_job_version *v)
+{
+    return v->info->has_failure || version_release_has_failed(r, v->info->number);
+}
 
 enum proof {
     PROOF_WATCHED, /* instances must have been available for the version's watch time */

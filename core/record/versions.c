@@ -136,6 +136,31 @@ void version_set_available(struct api_job_record *r, int32_t number)
     if (r->available_releases[i] < number) r->available_releases[i] = number;
 }
 
+bool version_release_has_failed(const struct api_job_record *r, int32_t number)
+{
+    for (uint32_t i = 0; i < r->n_failed_versions; i++)
+        if (r->failed_versions[i] == number) return true;
+    return false;
+}
+
+void version_set_release_outcome(struct sched *s, const struct api_job_key *key, int32_t number, bool has_failed)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    if (version_release_has_failed(r, number) == has_failed || !store_job_version(s->store, key, number)) return;
+
+    /* Drop the numbers of versions that are no longer stored, which bounds the set. */
+    int32_t *failed = ARENA_ARRAY(&s->step.scratch, int32_t, r->n_failed_versions + 1);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->n_failed_versions; i++) {
+        int32_t other = r->failed_versions[i];
+        if (other != number && store_job_version(s->store, key, other)) failed[n++] = other;
+    }
+    if (has_failed) failed[n++] = number;
+    THRIFT_SET(r, failed_versions, failed);
+    r->n_failed_versions = n;
+    record_store(s, r);
+}
+
 static bool has_never_failed(const struct sched *s, const struct task *t)
 {
     const struct task *ancestor = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;

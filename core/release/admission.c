@@ -8,6 +8,7 @@
 #include "core/routes/routes.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/job_options.h"
 
 #include <assert.h>
@@ -27,6 +28,8 @@ struct admission {
     struct route_list routes[LIMIT_RELEASE_JOBS];
     struct str rejections[LIMIT_RELEASE_JOBS], warnings[LIMIT_RELEASE_JOBS];
     uint32_t n_rejections, n_warnings;
+    struct str stale;     /* a sentence on the first job that `force` might change; may be unset */
+    struct str restarted; /* the names of the unchanged services that it restarts; may be unset */
 };
 
 /* ---------------- the form of the request ---------------- */
@@ -154,6 +157,26 @@ static bool is_as_released(const struct api_deploy_request *released, const stru
     return jobspec_job_equivalent(&before, job);
 }
 
+static void add_warning(struct admission *m, struct str job, const char *text)
+{
+    if (m->n_warnings < LIMIT_RELEASE_JOBS)
+        m->warnings[m->n_warnings++] = arena_strf(&m->read.arena, "%s: %s", job.p, text);
+}
+
+/* Notes what `force` does, or would do, to a job that the file leaves unchanged. */
+static void note_force(struct sched *s, struct admission *m, const struct api_job_configuration *job)
+{
+    struct arena *a = &m->read.arena;
+    if (m->request->force && job_is_restarted_by_force(s, job))
+        m->restarted =
+            arena_strf(a, "%.*s%s%.*s", STR_ARG(m->restarted), m->restarted.n ? ", " : "", STR_ARG(job->key->name));
+
+    const char *why = m->request->force || m->stale.p ? NULL : job_why_stale(s, job);
+    if (why)
+        m->stale =
+            arena_strf(a, "%s %s. 'aurora job run --force' makes a release anyway.", job_key_text(job->key, a).p, why);
+}
+
 static void note_deployment(struct command *c, struct admission *m, struct api_deploy_request *job,
                             const struct deployment *d)
 {
@@ -169,6 +192,12 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     j->action = release_action_of(d->job, d->action, d->settings_version != NULL);
     if (m->is_plan) release_compare_job(j, released, job, &m->read.arena);
     if (!is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
+
+    if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)
+        note_force(c->s, m, job->description);
+    if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && is_as_released(released, job->description) &&
+        job_keeps_data(c->s, app, j->key))
+        command_warn(c, STR("the job has stayed on a later version because of its data, and this file takes it back"));
 
     /* A batch job does not count as a change, and takes no quota from later jobs, since it ends before they begin. */
     if (j->action == API_RELEASE_ACTION_RUN) return;
@@ -187,8 +216,8 @@ static void try_job(struct command *c, struct admission *m, uint32_t at)
     if (m->request->keep_instances) request_keep_size(c->s, job);
     if (!fits_release(c, m, at) || !deployment_init(&d, c, job, (struct change_terms){ 0 })) return;
 
-    /* Check only the settings of a busy job. The release will wait for it, and makes the other checks then. */
-    if (!job_why_busy(c->s, d.job->key))
+    /* Check only the settings of a job that is busy or must be stopped first. The release makes the other checks then. */
+    if (!job_why_busy(c->s, d.job->key) && !job_changes_kind(c->s, d.job))
         (void)deployment_execute(&d, c);
     else if (d.job->task_config->is_service)
         (void)update_settings_ok(c, &d.update);
@@ -199,11 +228,9 @@ static void try_job(struct command *c, struct admission *m, uint32_t at)
 
 static void keep_warnings(struct admission *m, struct str job, const struct api_response *r)
 {
-    for (uint32_t i = 0; i < r->n_details && m->n_warnings < LIMIT_RELEASE_JOBS; i++) {
+    for (uint32_t i = 0; i < r->n_details; i++) {
         struct str text = r->details[i].message;
-        if (str_has_prefix(text, JOBSPEC_WARNING))
-            m->warnings[m->n_warnings++] =
-                arena_strf(&m->read.arena, "%s: %s", job.p, text.p + strlen(JOBSPEC_WARNING));
+        if (str_has_prefix(text, JOBSPEC_WARNING)) add_warning(m, job, text.p + strlen(JOBSPEC_WARNING));
     }
 }
 
@@ -269,6 +296,19 @@ static void note_failing_services(struct command *c, const struct api_release *f
     }
 }
 
+static void list_down_services(struct command *c, const struct api_release *found)
+{
+    struct api_release_result *result = c->response->result->release_result;
+    result->down_jobs = ARENA_ARRAY(c->a, struct api_job_key, found->n_jobs);
+    for (const struct api_release_job *j = found->jobs; j < found->jobs + found->n_jobs; j++) {
+        const struct job *job = store_job(c->s->store, j->key);
+        if (!job || !job->record || job->record->kind != API_JOB_KIND_SERVICE) continue;
+        if (job->record->state != API_JOB_STATE_FAILING || job_running_healthy(job)) continue;
+        result->down_jobs[result->n_down_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, j->key, c->a);
+    }
+    result->has_down_jobs = result->n_down_jobs > 0;
+}
+
 /* An application that has no job and no active release, so that its record can be reused; NULL: there is none. */
 static const struct api_stored_application *find_empty_application(const struct sched *s)
 {
@@ -315,6 +355,10 @@ static void make_release(struct command *c, struct admission *m, const struct ap
         command_note(c, arena_strf(c->a, "This %s release %d, which has not begun.",
                                    m->is_plan ? "would replace" : "replaces", app->queued)
                             .p);
+    if (m->restarted.p)
+        command_note(c, arena_strf(c->a, "--force %s these unchanged services: %s.",
+                                   m->is_plan ? "would restart" : "restarts", m->restarted.p)
+                            .p);
     if (m->is_plan) {
         release_add_stops(c->s, r, m->request, c->a);
         r->addresses = request_addresses(c->s, m->request, &r->n_addresses, c->a);
@@ -346,7 +390,7 @@ static void decide(struct command *c, struct batched_read *read)
     /* Make a release even without changes while another one is active: that may replace what matches the file now. */
     const struct api_stored_release *current = release_find(c->s, app->key, app->current);
     bool is_settled = current && !app->active && app->current == m->compared;
-    if (check_left_jobs(c, app, m->request) || m->has_changes || !is_settled) {
+    if (check_left_jobs(c, app, m->request) || m->has_changes || m->request->force || !is_settled) {
         if (is_within_limits(c, app, m->request)) make_release(c, m, app);
         return;
     }
@@ -357,7 +401,9 @@ static void decide(struct command *c, struct batched_read *read)
         app->is_mixed = false;
         application_save(c->s, app);
     }
+    if (m->stale.p) command_note(c, m->stale.p);
     release_respond_as(c, current->info, API_RELEASE_ORIGIN_UNCHANGED);
+    list_down_services(c, &m->found);
 }
 
 static const struct batched_read_kind admission_kind = { check_next_job, decide };

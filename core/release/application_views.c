@@ -145,7 +145,7 @@ static void read_timeline(struct sched *s, const struct api_stored_application *
         const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
         const struct api_release_job *j = r ? release_job(r->info, job) : NULL;
         const struct api_deploy_request *request = request_job(request_find(s, app->key, app->releases[i]), job);
-        if (!j || !request || j->state == API_RELEASE_JOB_STATE_WAITING) continue;
+        if (!j || !request || !j->started_ms) continue;
 
         /* Skip a release that has left the job unchanged, unless that release has succeeded. */
         bool has_succeeded = r->info->state == API_RELEASE_STATE_SUCCEEDED;
@@ -179,6 +179,8 @@ static struct str job_note(struct sched *s, const struct api_stored_application 
 
     bool is_wanted = request_job(request_find(s, app->key, app->current), r->key) != NULL;
     bool is_live = job_is_live(s, r->key);
+    if (record_is_at_zero(r)) return STR("It was scaled to 0.");
+    if (job_runs_other_version(s, r->key)) return STR("A run of another version is still in progress.");
     if (is_wanted && !is_live) return STR("It was stopped outside a release.");
     if (is_live && !release) return STR("It was changed outside a release.");
 
@@ -190,6 +192,11 @@ static struct str job_note(struct sched *s, const struct api_stored_application 
         return arena_strf(a, "It has stayed on release %d, which has not succeeded.", release);
 
     if (!is_wanted && app->current) return arena_strf(a, "It is not in release %d.", app->current);
+
+    const struct api_stored_release *current = release_find(s, app->key, app->current);
+    const struct api_release_job *j = current ? release_job(current->info, r->key) : NULL;
+    if (is_live && release != app->current && j && j->state == API_RELEASE_JOB_STATE_KEPT)
+        return arena_strf(a, "Release %d, a revert, has left it as it was.", app->current);
     if (is_live && release != app->current) return STR("It was reverted outside a release.");
     return (struct str){ 0 };
 }

@@ -3,6 +3,7 @@
 
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
+#include "core/restart/restart.h"
 #include "core/sched/long_command.h"
 #include "core/store/update_status.h"
 #include "core/tasks/update_configs.h"
@@ -21,19 +22,97 @@ static bool give_up(struct sched *s, struct execution *x, struct api_release_job
     return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
 }
 
+static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    /* A revert that goes on takes back only a job with data, whose part of the revert has thereby failed. */
+    if (!execution_is_turned_back(x))
+        return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
+                      "has returned to the version that it had; --keep-data-jobs leaves it there");
+
+    bool has_bad_run = job_runs_other_version(s, j->key);
+    return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
+}
+
 static struct str rollback_message(struct sched *s, const struct execution *x)
 {
     return arena_strf(&s->step.scratch, "Rollback of release %d", x->release->number);
 }
 
+/* Deploys a stored version. With `instances` of 0, the job keeps its size. Returns false if that is rejected. */
+static bool redeploy(struct sched *s, struct execution *x, struct api_release_job *j,
+                     const struct api_stored_job_version *v, int32_t instances)
+{
+    const struct api_deploy_request *request =
+        request_job(request_find(s, x->release->application, x->release->number), j->key);
+    struct command c = release_command(s, x->release->user);
+    struct redeployment what = { .job = *v->job,
+                                 .version = v,
+                                 .like = instances ? NULL : record_load(s, j->key, c.a),
+                                 .message = rollback_message(s, x),
+                                 .is_revert = true,
+                                 .even_if_blocked = request && request->even_if_blocked,
+                                 .stays_at_zero = true };
+    what.job.instance_count = instances;
+    deployment_of_version(&c, what);
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return false;
+
+    job_adopt_update(s, x, j, c.response);
+    execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
+    return true;
+}
+
+/* ---------------- jobs with data ---------------- */
+
+/* Whether a job whose previous version does not start should go to the release's version again. That one has had the
+ * files last, and may have converted them. */
+static bool may_resume(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    if (j->is_resuming || !job_is_live(s, j->key) || !job_has_data(s, j->key)) return false;
+
+    /* The version that a revert has just failed to start would fail again. */
+    const struct api_release_failure *failure = x->release->failure;
+    if (x->release->reverts_to && !failure->is_abort && job_key_eq(failure->job, j->key)) return false;
+
+    return store_job_version(s->store, j->key, j->version) != NULL;
+}
+
+/* For a job that has not become available with its previous version. */
+static bool resume_or_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    if (!may_resume(s, x, j)) return give_up(s, x, j);
+    const char *busy = job_why_busy(s, j->key);
+    if (busy) return execution_wait(s, x, j->key, str_c(busy));
+    if (!execution_take_turn(s, x)) return false;
+
+    if (!redeploy(s, x, j, store_job_version(s->store, j->key, j->version), 0)) return give_up(s, x, j);
+    THRIFT_SET(j, is_resuming, true);
+    j->version = record_load(s, j->key, &s->step.scratch)->release;
+    return false;
+}
+
 /* ---------------- following ---------------- */
 
-/* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for a new
- * one that restores the previous version. */
+/* Waits until a service that has its version is available with it. */
+static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    enum { RECOVERY_MS = 5000 }; /* for which an instance that has crashed must stay available */
+    const struct api_job_status_result *status = job_status_of(s, j);
+    bool is_up = status->available == status->active;
+    if (status->overdue.p || (!is_up && status->state == API_JOB_STATE_FAILING)) return resume_or_give_up(s, x, j);
+    if (!is_up || (status->failing && status->steady_ms < RECOVERY_MS))
+        return execution_wait(s, x, j->key, status->summary);
+
+    if (!j->is_resuming) return succeed(s, x, j);
+    return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                  "stays on this release, because its previous version has not started on its data");
+}
+
+/* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for one that
+ * the rollback has started. */
 static enum api_job_update_status wanted_outcome(const struct sched *s, const struct api_release_job *j)
 {
     const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
-    if (own && str_eq(own->info->update_id, j->update_id)) return API_JOB_UPDATE_STATUS_ROLLED_BACK;
+    if (!j->is_resuming && own && str_eq(own->info->update_id, j->update_id)) return API_JOB_UPDATE_STATUS_ROLLED_BACK;
     return API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
 }
 
@@ -41,7 +120,11 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
 {
     const struct api_job_update_details *d = job_update_of(s, j);
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
-    if (status == wanted_outcome(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, NULL);
+
+    /* An update does not always wait for the instances that it restores, but the jobs after one with data must. */
+    if (status == wanted_outcome(s, j))
+        return job_is_live(s, j->key) && job_has_data(s, j->key) ? follow_service(s, x, j) : succeed(s, x, j);
+    if (status == API_JOB_UPDATE_STATUS_FAILED) return resume_or_give_up(s, x, j);
     if (!update_in(status, UPDATES_ACTIVE)) return give_up(s, x, j);
 
     /* Apply the job's deadline here, because the updater has none while it rolls back. */
@@ -53,7 +136,12 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->update_id.p) return follow_update(s, x, j);
-    return execution_await_stop(s, x, j->key) && finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, NULL);
+    if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being changed."));
+
+    /* A service that the release had stopped is back only when it is available. */
+    bool was_started = j->action == API_RELEASE_ACTION_STOP || j->is_resuming;
+    if (was_started && job_is_live(s, j->key) && !store_cron_job(s->store, j->key)) return follow_service(s, x, j);
+    return execution_await_stop(s, x, j->key) && succeed(s, x, j);
 }
 
 /* ---------------- beginning ---------------- */
@@ -61,50 +149,64 @@ static bool follow(struct sched *s, struct execution *x, struct api_release_job 
 /* Stops a batch job that is still running. Its work cannot be undone. */
 static bool stop_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return true;
     if (!long_command_of(s, j->key)) {
         if (!job_runs_batch(s, j->key) || (j->version && job_was_redeployed(s, j)))
-            return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, REMARK_STOPPED);
+            return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
         if (job_size(s, store_job(s->store, j->key))) job_kill(s, j->key, rollback_message(s, x), "release", 0);
     }
     return execution_wait(s, x, j->key, STR("It is stopping."));
 }
 
-static void redeploy(struct command *c, const struct execution *x, const struct api_release_job *j,
-                     const struct api_stored_job_version *previous)
+/* Ends the restart of a job that the release has not changed. */
+static bool stop_restart(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    struct redeployment what = {
-        .job = *previous->job, .version = previous, .message = rollback_message(c->s, x), .is_revert = true
-    };
-    what.job.instance_count = j->previous_instances;
+    const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
+    if (running && str_eq(running->id, j->restart_id))
+        (void)restart_abort(s, j->key, STR("because its release has ended"));
+    return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
+}
 
-    /* Keep the job's present size, which a user may have scaled, unless the release itself has changed it. */
-    const struct api_stored_job_version *own = store_job_version(c->s->store, j->key, j->version);
-    if (own && own->job->instance_count == j->previous_instances) what.like = record_load(c->s, j->key, c->a);
+/* Stops a job that the release has started. */
+static bool retire(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    struct command c = release_command(s, x->release->user);
+    if (job_is_live(s, j->key)) job_retire(&c, j->key, rollback_message(s, x));
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
 
-    const struct api_deploy_request *request =
-        request_job(request_find(c->s, x->release->application, x->release->number), j->key);
-    what.even_if_blocked = request && request->even_if_blocked;
-    deployment_of_version(c, what);
+    /* Only a job that was at zero has a previous version and no previous instances. */
+    if (j->previous_version) record_scaled_to_zero(s, j->key);
+    j->update_id = (struct str){ 0 };
+    execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
+    return follow(s, x, j);
+}
+
+/* Stops a job whose kind the release has changed. From then on it is restored like one that the release has stopped. */
+static bool stop_for_other_kind(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    struct command c = release_command(s, x->release->user);
+    job_retire(&c, j->key, rollback_message(s, x));
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
+
+    j->action = API_RELEASE_ACTION_STOP;
+    x->is_changed = true;
+    return execution_wait(s, x, j->key, STR("It is stopping."));
 }
 
 static bool restore(struct sched *s, struct execution *x, struct api_release_job *j)
 {
+    bool has_stayed_at_zero = !j->previous_instances && j->previous_version && j->action == API_RELEASE_ACTION_UPDATE;
+    if (!j->previous_instances && !has_stayed_at_zero) return retire(s, x, j);
+
     const struct api_stored_job_version *previous = store_job_version(s->store, j->key, j->previous_version);
-    if (j->previous_instances && !previous) return give_up(s, x, j);
+    if (!previous) return give_up(s, x, j);
+    if (job_changes_kind(s, previous->job)) return stop_for_other_kind(s, x, j);
 
-    struct command c = release_command(s, x->release->user);
-    if (j->previous_instances)
-        redeploy(&c, x, j, previous);
-    else if (job_is_live(s, j->key))
-        job_retire(&c, j->key, rollback_message(s, x));
-    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
-
-    const struct api_apply_job_result *applied = c.response->result ? c.response->result->apply_job_result : NULL;
-    j->update_id = (struct str){ 0 };
-    if (applied && applied->update) j->update_id = arena_str(&x->op.arena, applied->update->id);
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
-    return follow(s, x, j);
+    /* Keep the job's present size, which a user may have scaled, unless the release itself has changed it. */
+    const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
+    bool keeps_size = own && own->job->instance_count == j->previous_instances;
+    const struct api_task_config *task = previous->job->task_config;
+    if (redeploy(s, x, j, previous, keeps_size ? 0 : j->previous_instances)) return follow(s, x, j);
+    return order_postpone(x, j, task) ? false : give_up(s, x, j);
 }
 
 /* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
@@ -116,13 +218,17 @@ static const char *why_kept(struct sched *s, const struct execution *x, const st
     if (member_of_other(s, x->release->application, j->key)) return REMARK_CHANGED;
     if (j->action == API_RELEASE_ACTION_STOP) return NULL;
 
-    /* A job that a user has stopped meanwhile stays down. */
-    if (j->previous_instances && !job_is_live(s, j->key)) return REMARK_CHANGED;
+    /* A job that a user has stopped meanwhile stays down. One that was scaled to 0 gets its version back. */
+    bool is_at_zero = record_is_at_zero(record_load(s, j->key, &s->step.scratch));
+    if (j->previous_instances && !job_is_live(s, j->key) && !is_at_zero) return REMARK_CHANGED;
 
     /* Keep a job with data on its new version, which may have converted the files. */
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
     bool has_succeeded = j->state == API_RELEASE_JOB_STATE_DONE || status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
     if (has_succeeded && job_has_data(s, j->key)) return "stays on this release, because it has data";
+
+    /* A revert leaves no job with data on a version that does not start, whatever that version's settings say. */
+    if (x->release->reverts_to && job_has_data(s, j->key)) return NULL;
 
     if (d && status == API_JOB_UPDATE_STATUS_FAILED && !d->update->instructions->settings->rollback_on_failure)
         return "stays as it is, because its update.rollback is false";
@@ -153,9 +259,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
 
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (j->action == API_RELEASE_ACTION_NONE) return true;
+    if (j->action == API_RELEASE_ACTION_NONE) return stop_restart(s, x, j);
     if (j->action == API_RELEASE_ACTION_RUN) return stop_run(s, x, j);
-    if (j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) return follow(s, x, j);
-    if (j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_DONE) return begin(s, x, j);
-    return true;
+    return j->state == API_RELEASE_JOB_STATE_ROLLING_BACK ? follow(s, x, j) : begin(s, x, j);
 }

@@ -1,11 +1,10 @@
 /* abortRelease and revertApplication. */
 #include "core/release/release_impl.h"
 
+#include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
 #include "core/record/record.h"
-
-#include <assert.h>
 
 static struct str abort_reason(struct command *c)
 {
@@ -65,31 +64,113 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     return NULL;
 }
 
-/* Copies the request of the target release, without options such as --prune, which its author gave for that release
- * only. */
-static struct api_release_request revert_request(struct command *c, const struct api_release *target)
+/* Appends the jobs, with or without data, that ran beside the target although its file lacked them, and that a later
+ * release has stopped. */
+static void add_pruned_jobs(struct command *c, const struct api_stored_application *app, int32_t target, bool with_data,
+                            struct api_release_request *request)
+{
+    const struct api_release_request *original = request_find(c->s, app->key, target);
+    size_t bytes = tbinary_size(&api_release_request_desc, original) + tbinary_size(&api_release_request_desc, request);
+    for (uint32_t i = 0; i < app->n_job_names; i++) {
+        struct api_job_key key = application_job(app, i);
+        if (request_job(original, &key) || job_is_live(c->s, &key) || job_has_data(c->s, &key) != with_data) continue;
+        const struct api_stored_job_version *v =
+            store_job_version(c->s->store, &key, version_beside_release(c->s, app, target, &key));
+        if (!v || job_is_batch(v->job)) continue;
+
+        bytes += store_job_version_bytes(c->s->store, v);
+        if (bytes > (size_t)2 * LIMIT_RELEASE_BYTES) {
+            command_warn(c, arena_strf(c->a, "job %.*s stays stopped, because the revert would be too large",
+                                       STR_ARG(key.name)));
+            continue;
+        }
+        request->jobs[request->n_jobs++] = (struct api_deploy_request){ .description = v->job,
+                                                                        .settings = v->settings,
+                                                                        .has_metadata = true,
+                                                                        .metadata = v->metadata,
+                                                                        .n_metadata = v->n_metadata };
+    }
+}
+
+/* Copies the request of the target release, without options such as --prune, which its author gave for that release only. */
+static struct api_release_request revert_request(struct command *c, const struct api_stored_application *app,
+                                                 int32_t target)
 {
     const struct api_revert_application_args *args = c->args;
-    const struct api_release_request *original = request_find(c->s, target->application, target->number);
+    const struct api_release_request *original = request_find(c->s, app->key, target);
     struct api_release_request request = *original;
     request.message = args->message;
-    request.prune = request.adopt = request.full_watch = false;
-    request.jobs = ARENA_ARRAY(c->a, struct api_deploy_request, request.n_jobs);
-    for (uint32_t i = 0; i < request.n_jobs; i++) {
-        request.jobs[i] = original->jobs[i];
-        request.jobs[i].take_routes = false;
-        THRIFT_SET(&request.jobs[i], start_empty, true); /* it returns to the files that it had */
-        THRIFT_SET(&request.jobs[i], even_if_blocked, args->even_if_blocked);
+    request.prune = request.adopt = request.full_watch = request.force = false;
+    request.jobs = ARENA_ARRAY(c->a, struct api_deploy_request, original->n_jobs + app->n_job_names);
+    request.n_jobs = 0;
+
+    /* A pruned job with data comes first, since the file does not say which of its jobs need it. */
+    add_pruned_jobs(c, app, target, true, &request);
+    for (uint32_t i = 0; i < original->n_jobs; i++) request.jobs[request.n_jobs++] = original->jobs[i];
+    add_pruned_jobs(c, app, target, false, &request);
+
+    for (struct api_deploy_request *job = request.jobs; job < request.jobs + request.n_jobs; job++) {
+        struct api_job_configuration *restored = ARENA_NEW(c->a, struct api_job_configuration);
+        *restored = job_with_present_backup(c->s, job->description, c->a);
+        job->description = restored;
+        job->take_routes = false;
+        THRIFT_SET(job, start_empty, true); /* it returns to the files that it had */
+        THRIFT_SET(job, even_if_blocked, args->even_if_blocked);
     }
     return request;
 }
 
-/* Returns the number of the new release. */
-static int32_t enqueue_revert(struct command *c, const struct api_stored_application *app,
-                              const struct api_stored_release *target)
+/* The present config of a running job with data that the revert would change; NULL for any other job. */
+static const struct api_task_config *data_job_to_change(struct command *c, const struct api_job_key *application,
+                                                        const struct api_deploy_request *wanted)
 {
-    struct api_release_request request = revert_request(c, target->info);
-    struct api_stored_release *draft = release_draft(c->s, app, &request, command_author(c));
+    const struct api_job_key *key = wanted->description->key;
+    if (job_is_batch(wanted->description) || !job_has_data(c->s, key) || job_keeps_data(c->s, application, key))
+        return NULL;
+
+    const struct api_stored_job_version version = version_of_request(wanted);
+    struct api_job_configuration present = record_job(c->s, record_load(c->s, key, c->a));
+    return version_matches(&version, &present) ? NULL : present.task_config;
+}
+
+/* Whether both configs run the same program, whatever their resources are. */
+static bool has_same_program(const struct api_task_config *a, const struct api_task_config *b)
+{
+    struct api_task_config x = { .container = a->container, .executor_config = a->executor_config };
+    struct api_task_config y = { .container = b->container, .executor_config = b->executor_config };
+    return thrift_compare(&api_task_config_desc, &x, &y) == 0;
+}
+
+/* Marks the jobs with data that stay, and warns of the others. ret->dataJobs gets those whose program changes. */
+static void review_data_jobs(struct command *c, struct api_release *r, const struct api_release_request *request,
+                             struct api_release_result *ret)
+{
+    const struct api_revert_application_args *args = c->args;
+    THRIFT_SET(ret, data_jobs, ARENA_ARRAY(c->a, struct api_job_key, r->n_jobs));
+    for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        const struct api_deploy_request *wanted = request_job(request, j->key);
+        const struct api_task_config *present = data_job_to_change(c, r->application, wanted);
+        if (!present) continue;
+
+        if (args->keep_data_jobs && job_is_live(c->s, j->key)) {
+            j->state = API_RELEASE_JOB_STATE_KEPT;
+            j->remark = STR("stays as it is, because of --keep-data-jobs");
+            j->finished_ms = c->s->wall_ms;
+            continue;
+        }
+        command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
+                                   STR_ARG(j->key->name), r->reverts_to));
+        data_warn_of_retention(c, wanted->description->task_config);
+        if (!has_same_program(present, wanted->description->task_config))
+            ret->data_jobs[ret->n_data_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, j->key, c->a);
+    }
+}
+
+static struct api_stored_release *draft_revert(struct command *c, const struct api_stored_application *app,
+                                               const struct api_stored_release *target,
+                                               const struct api_release_request *request)
+{
+    struct api_stored_release *draft = release_draft(c->s, app, request, command_author(c));
     struct api_release *r = draft->info;
     r->reverts_to = target->info->number;
     THRIFT_SET(draft, deploys_whole_role, c->ev->command.options.deploys_whole_role);
@@ -97,38 +178,40 @@ static int32_t enqueue_revert(struct command *c, const struct api_stored_applica
     /* Inherit the target's predecessor, so that a second revert goes further back instead of undoing this one. */
     draft->predecessor = target->predecessor;
 
-    for (uint32_t i = 0; i < request.n_jobs; i++) {
-        const struct api_job_configuration *job = request.jobs[i].description;
+    for (uint32_t i = 0; i < request->n_jobs; i++) {
+        const struct api_job_configuration *job = request->jobs[i].description;
         if (job_is_batch(job)) continue;
         const struct api_release_job *original = release_job(target->info, job->key);
         release_add_job(r, job->key, job->cron_schedule.p ? API_RELEASE_ACTION_SCHEDULE : API_RELEASE_ACTION_UPDATE);
-        if (original) r->jobs[r->n_jobs - 1].version = original->version;
+        r->jobs[r->n_jobs - 1].version =
+            original ? original->version : version_beside_release(c->s, app, r->reverts_to, job->key);
     }
-    release_enqueue(c->s, draft, &request);
-    return r->number;
+    return draft;
 }
 
-static void warn_of_data(struct command *c, const struct api_release *target)
+static bool will_change_data_job(struct sched *s, const struct api_release *r)
 {
-    const struct api_release_request *request = request_find(c->s, target->application, target->number);
-    for (uint32_t i = 0; i < request->n_jobs; i++) {
-        const struct api_stored_job_version wanted = version_of_request(&request->jobs[i]);
-        const struct api_job_key *key = wanted.job->key;
-        if (job_is_batch(wanted.job) || !job_has_data(c->s, key)) continue;
-
-        struct api_job_configuration present = record_job(c->s, record_load(c->s, key, c->a));
-        if (version_matches(&wanted, &present) || job_keeps_data(c->s, target->application, key)) continue;
-        command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
-                                   STR_ARG(key->name), target->number));
-        data_warn_of_retention(c, wanted.job->task_config);
-    }
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+        if (j->state <= API_RELEASE_JOB_STATE_IN_PROGRESS && job_has_data(s, j->key)) return true;
+    return false;
 }
 
-/* Whether the active release is the requested revert. With evenIfBlocked it never is, so that the request can replace a
- * blocked revert. */
-static bool is_same_revert(const struct execution *x, int32_t target, bool even_if_blocked)
+/* The queued or active revert that the call only repeats; NULL: there is none. */
+static const struct api_release *find_same_revert(struct command *c, const struct api_stored_application *app,
+                                                  int32_t target)
 {
-    return x && target && x->release->reverts_to == target && !x->release->failure && !even_if_blocked;
+    /* With evenIfBlocked, the call replaces a revert that may be blocked. */
+    const struct api_revert_application_args *args = c->args;
+    const struct api_stored_release *last = release_find(c->s, app->key, app->queued ? app->queued : app->active);
+    if (!last || !target || args->even_if_blocked) return NULL;
+
+    /* A release that is queued behind a revert does not hide it. */
+    if (!last->info->reverts_to) last = release_find(c->s, app->key, app->active);
+    const struct api_release *r = last ? last->info : NULL;
+    if (!r || r->reverts_to != target || (args->keep_data_jobs && will_change_data_job(c->s, r))) return NULL;
+
+    /* Follow it even after the failure of a job, since it is still restoring the others. */
+    return r->state == API_RELEASE_STATE_ROLLING_BACK ? NULL : r;
 }
 
 void cmd_revert_application(struct command *c)
@@ -138,23 +221,31 @@ void cmd_revert_application(struct command *c)
     if (!app || !audit_message_ok(c, args->message)) return;
 
     int32_t wanted = args->number ? args->number : application_revert_target(c->s, app);
-    struct execution *x = execution_find(c->s, app->key);
-    if (is_same_revert(x, wanted, args->even_if_blocked)) {
-        release_respond_as(c, x->release, API_RELEASE_ORIGIN_UNDER_WAY);
+    const struct api_release *same = find_same_revert(c, app, wanted);
+    if (same) {
+        release_respond_as(c, same, API_RELEASE_ORIGIN_UNDER_WAY);
         return;
     }
 
     const struct api_stored_release *target = choose_target(c, app, wanted);
     if (!target) return;
-    warn_of_data(c, target->info);
-    if (command_is_dry(c, "revert to release %d.", wanted)) return;
 
-    int32_t number = enqueue_revert(c, app, target);
+    struct api_release_request request = revert_request(c, app, wanted);
+    struct api_stored_release *draft = draft_revert(c, app, target, &request);
+    struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
+    review_data_jobs(c, draft->info, &request, preview);
+    if (command_is_dry(c, "revert to release %d.", wanted)) {
+        preview->release = release_show(c->s, draft->info, true, c->a);
+        THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);
+        command_result(c)->release_result = preview;
+        return;
+    }
+
+    int32_t number = draft->info->number;
+    release_enqueue(c->s, draft, &request);
+    struct execution *x = execution_find(c->s, app->key);
     struct str reason = arena_strf(c->a, "Release %d, a revert, has gone ahead of it.", number);
-    if (x) execution_abandon(c->s, x, (struct api_release_failure){ .reason = reason, .is_abort = true });
+    if (x) execution_overtake(c->s, x, reason, args->even_if_blocked);
     execution_begin_next(c->s, app->key);
-
-    x = execution_find(c->s, app->key);
-    assert(x && x->release->number == number);
-    release_respond_as(c, x->release, API_RELEASE_ORIGIN_NEW);
+    release_respond_as(c, release_find(c->s, app->key, number)->info, API_RELEASE_ORIGIN_NEW);
 }

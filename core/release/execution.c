@@ -3,14 +3,21 @@
 
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/record/record.h"
 #include "core/store/operation_records.h"
+#include "core/store/update_status.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
+#include "core/update/engine.h"
 
 #include <assert.h>
 
-enum { DETAILS_BYTES = 2048 };
+enum {
+    DETAILS_BYTES = 2048,
+    IDLE_MS = 10 * 1000, /* for which a release must be blocked or paused before it counts as only waiting */
+};
 
 struct releases {
     bool is_turn_taken; /* in this step */
@@ -29,10 +36,16 @@ struct execution *execution_find(const struct sched *s, const struct api_job_key
     return NULL;
 }
 
-bool release_is_active_for(struct sched *s, const struct api_job_key *job)
+static bool only_waits(const struct sched *s, const struct execution *x)
+{
+    return x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
+}
+
+bool release_is_at_work_for(struct sched *s, const struct api_job_key *job)
 {
     const struct api_application_member *member = member_find(s, job);
-    return member && execution_find(s, member->application);
+    const struct execution *x = member ? execution_find(s, member->application) : NULL;
+    return x && !only_waits(s, x);
 }
 
 uint32_t executions_count(const struct sched *s)
@@ -71,8 +84,25 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
     buf_reset(&x->op.message);
 }
 
+static void count_wait(struct sched *s, struct execution *x, const struct api_job_key *job)
+{
+    const struct job *j = store_job(s->store, job);
+    const struct api_job_update_details *d = j ? j->active_update : NULL;
+    x->waits.all++;
+    if (d && update_in(d->update->summary->state->status, UPDATES_PAUSED)) {
+        x->waits.paused++;
+        return;
+    }
+
+    /* An update may be watching one instance while another lacks room. */
+    bool may_be_watching = d && !update_is_stuck(s, j) && !gate_holdup(s, j->text) &&
+                           update_idle_ms(s, d) < d->update->instructions->settings->min_wait_in_instance_running_ms;
+    x->waits.blocked += !may_be_watching && job_is_blocked(s, job);
+}
+
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why)
 {
+    count_wait(s, x, job);
     if (!why.n) why = STR("Its update is in progress.");
     return operation_wait(&x->op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
 }
@@ -125,6 +155,28 @@ static bool has_left_changes(struct sched *s, const struct api_release *r)
     return false;
 }
 
+static bool has_failed_rollback(const struct api_release *r)
+{
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+        if (j->state == API_RELEASE_JOB_STATE_FAILED && j->action != API_RELEASE_ACTION_RUN) return true;
+    return false;
+}
+
+/* Records the outcome with the versions that the release has made, so that `job revert` and `job start` avoid bad ones. */
+static void mark_versions(struct sched *s, const struct api_release *r)
+{
+    /* The versions of a revert are those of a release that has succeeded. */
+    if (r->reverts_to) return;
+
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        if (!j->version || (r->failure && j->action == API_RELEASE_ACTION_NONE)) continue;
+
+        /* A job that stays for the sake of its data may run with no other version. */
+        bool keeps_data = j->state == API_RELEASE_JOB_STATE_KEPT && job_has_data(s, j->key);
+        version_set_release_outcome(s, j->key, j->version, r->failure && !keeps_data);
+    }
+}
+
 static void conclude(struct sched *s, struct execution *x)
 {
     struct api_release *r = x->release;
@@ -138,6 +190,7 @@ static void conclude(struct sched *s, struct execution *x)
         app->is_mixed = false;
     } else if (r->failure->is_abort) {
         r->state = API_RELEASE_STATE_ABORTED;
+        if (has_failed_rollback(r)) app->failed = r->number;
     } else {
         r->state = API_RELEASE_STATE_FAILED;
         app->failed = r->number;
@@ -147,6 +200,7 @@ static void conclude(struct sched *s, struct execution *x)
      * its current release is the bad one. */
     if (r->failure && !r->reverts_to && has_left_changes(s, r)) app->is_mixed = true;
 
+    mark_versions(s, r);
     x->is_changed = false;
     release_save(s, x->stored);
     application_save(s, app);
@@ -159,7 +213,7 @@ static void leave_jobs(struct sched *s, struct execution *x)
         if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) continue;
         if (j->action == API_RELEASE_ACTION_RUN) {
             job_kill(s, j->key, STR("Its release has ended"), "release", 0);
-            execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, REMARK_STOPPED);
+            execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
         } else {
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
         }
@@ -174,11 +228,104 @@ void execution_abandon(struct sched *s, struct execution *x, struct api_release_
     (void)operation_fail(s, &x->op, failure.reason.p);
 }
 
+/* ---------------- giving way ---------------- */
+
+static bool moves_data(struct sched *s, const struct api_release_job *j)
+{
+    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) return false;
+    return j->update_id.p && job_is_data_service(s, j->key);
+}
+
+static bool execution_moves_data(struct sched *s, const struct execution *x)
+{
+    for (uint32_t i = 0; i < x->release->n_jobs; i++)
+        if (moves_data(s, &x->release->jobs[i])) return true;
+    return false;
+}
+
+static void abort_updates(struct sched *s, const struct execution *x, struct str reason)
+{
+    for (uint32_t i = 0; i < x->release->n_jobs; i++) {
+        const struct api_job_update_details *d = job_update_of(s, &x->release->jobs[i]);
+        if (d) job_steer_update(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
+    }
+}
+
+void execution_overtake(struct sched *s, struct execution *x, struct str reason, bool is_urgent)
+{
+    struct api_release_failure failure = { .reason = reason, .is_abort = true };
+    if (is_urgent || !execution_moves_data(s, x)) {
+        execution_abandon(s, x, failure);
+        return;
+    }
+    execution_fail(x, failure);
+    release_save(s, x->stored);
+    operation_wake(s, &x->op);
+}
+
+/* The rollback of a release that a revert has overtaken. It takes back only the jobs with data that were being changed. */
+static bool settle_data_jobs(struct sched *s, struct execution *x)
+{
+    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
+        if (moves_data(s, j)) (void)backward_advance(s, x, j);
+    if (execution_moves_data(s, x)) return false;
+    leave_jobs(s, x);
+    return true;
+}
+
+/* NULL: no release is queued. */
+static const struct api_release *find_queued(struct sched *s, const struct execution *x)
+{
+    const struct api_stored_application *app = application_find(s, x->release->application);
+    const struct api_stored_release *queued = app && app->queued ? release_find(s, app->key, app->queued) : NULL;
+    return queued ? queued->info : NULL;
+}
+
+/* Lets the queued release take the place of this one, which is blocked. A release is rolled back first. A rollback or a
+ * revert has nothing to return to, and ends. */
+static void give_way(struct sched *s, struct execution *x, int32_t successor)
+{
+    struct str reason = arena_strf(&s->step.scratch, "It could not go on, so release %d has replaced it.", successor);
+    struct api_release_failure failure = { .reason = reason, .is_abort = true };
+    x->idle_since_ms = 0;
+    if (!x->release->failure) x->release->replaced_by = successor;
+    if (!execution_goes_back(x)) {
+        execution_fail(x, failure);
+        operation_tick_within(&x->op, 1);
+        return;
+    }
+    abort_updates(s, x, reason);
+    execution_abandon(s, x, failure);
+}
+
+/* Ends a run of a step that is not complete, and returns false. Notes whether the release only waits. */
+static bool review_waits(struct sched *s, struct execution *x)
+{
+    struct waits waits = x->waits;
+    if (!waits.all || waits.blocked + waits.paused < waits.all)
+        x->idle_since_ms = 0;
+    else if (!x->idle_since_ms)
+        x->idle_since_ms = s->mono_ms;
+
+    /* A paused update waits for its own user, and not for another file. */
+    const struct api_release *queued = only_waits(s, x) && !waits.paused ? find_queued(s, x) : NULL;
+    if (queued) give_way(s, x, queued->number);
+    return false;
+}
+
 /* ---------------- the steps ---------------- */
 
-static bool is_turned_back(const struct execution *x)
+/* Returns whether all jobs of the scope are finished. */
+static bool advance_jobs(struct sched *s, struct execution *x, enum order_scope scope)
 {
-    return x->release->state == API_RELEASE_STATE_ROLLING_BACK;
+    const struct api_release *queued = execution_is_turned_back(x) ? find_queued(s, x) : NULL;
+    bool was_turned_back = execution_is_turned_back(x);
+    x->waits = (struct waits){ 0 };
+    bool is_complete = queued && queued->reverts_to ? settle_data_jobs(s, x) : order_advance(s, x, scope);
+    if (!is_complete && execution_is_turned_back(x) == was_turned_back) return review_waits(s, x);
+
+    x->idle_since_ms = 0;
+    return true;
 }
 
 static bool will_run_batch(const struct api_release *r)
@@ -201,7 +348,8 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     const struct api_release *r = x->release;
-    if (is_turned_back(x) || !will_run_batch(r) || r->jobs[0].state != API_RELEASE_JOB_STATE_WAITING) return true;
+    if (execution_is_turned_back(x) || !will_run_batch(r) || r->jobs[0].state != API_RELEASE_JOB_STATE_WAITING)
+        return true;
 
     const struct api_stored_application *app = application_load(s, r->application);
     for (uint32_t i = 0; i < app->n_job_names; i++) {
@@ -221,16 +369,7 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
 static bool deploy_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    bool is_complete = true;
-    for (uint32_t i = 0; i < x->release->n_jobs && !is_turned_back(x); i++) {
-        struct api_release_job *j = &x->release->jobs[i];
-        if (j->action == API_RELEASE_ACTION_STOP || forward_advance(s, x, j)) continue;
-
-        /* A release keeps the order of its file, and a revert does all jobs concurrently. */
-        if (!x->release->reverts_to) return false;
-        is_complete = false;
-    }
-    return is_complete;
+    return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_DEPLOYMENTS);
 }
 
 /* Checks each deployed service again, because an early one may have failed while the later jobs were deployed. */
@@ -238,7 +377,7 @@ static bool confirm_services(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     if (x->release->reverts_to) return true;
-    for (; x->n_confirmed < x->release->n_jobs && !is_turned_back(x); x->n_confirmed++)
+    for (; x->n_confirmed < x->release->n_jobs && !execution_is_turned_back(x); x->n_confirmed++)
         if (!forward_confirm(s, x, &x->release->jobs[x->n_confirmed])) return false;
     return true;
 }
@@ -246,28 +385,13 @@ static bool confirm_services(struct sched *s, struct operation *op)
 static bool stop_other_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    bool is_complete = true;
-    for (uint32_t i = 0; i < x->release->n_jobs && !x->release->failure; i++)
-        if (!forward_advance(s, x, &x->release->jobs[i])) is_complete = false;
-    return is_complete;
+    return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
-/* Returns whether all jobs of one group are back: those that ran before the release, or the others. */
-static bool roll_back_group(struct sched *s, struct execution *x, bool ran_before)
-{
-    bool is_complete = true;
-    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        bool goes_first = j->previous_instances || j->action == API_RELEASE_ACTION_RUN;
-        if (goes_first == ran_before && !backward_advance(s, x, j)) is_complete = false;
-    }
-    return is_complete;
-}
-
-/* Rolls the changed jobs back, and then stops the added ones, which the new versions of the others may need. */
 static bool roll_back(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    return !is_turned_back(x) || (roll_back_group(s, x, true) && roll_back_group(s, x, false));
+    return !execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
 static bool finish(struct sched *s, struct operation *op)
@@ -291,9 +415,21 @@ static const struct operation_step steps[] = {
 
 /* ---------------- the operation ---------------- */
 
+/* Tells drains, transfers and preemption which batch job to wait for: core/operation/migrations.h. */
+static void publish_migration(struct execution *x)
+{
+    x->op.migration = NULL;
+    for (uint32_t i = 0; x->release && i < x->release->n_jobs; i++) {
+        const struct api_release_job *j = &x->release->jobs[i];
+        if (j->action == API_RELEASE_ACTION_RUN && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS)
+            x->op.migration = j->key;
+    }
+}
+
 static void report(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
+    publish_migration(x);
     if (x->is_changed) release_save(s, x->stored);
     x->is_changed = false;
 }
@@ -322,6 +458,7 @@ static struct execution *new_execution(const struct api_operation *record, const
 
     x->stored = thrift_clone(&api_stored_release_desc, stored, &x->op.arena);
     x->release = x->stored->info;
+    publish_migration(x);
     return x;
 }
 
@@ -346,7 +483,8 @@ static bool stops_job(struct sched *s, const struct api_release *r, const struct
 
     /* A revert stops what later releases have added. */
     const struct api_application_member *member = member_find(s, job);
-    return member && member->started_by > r->reverts_to && !job_has_data(s, job);
+    if (!member || member->started_by <= r->reverts_to || job_has_data(s, job)) return false;
+    return !version_beside_release(s, application_load(s, r->application), r->reverts_to, job);
 }
 
 void release_add_stops(struct sched *s, struct api_release *r, const struct api_release_request *request,

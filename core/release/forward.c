@@ -3,6 +3,7 @@
 
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
+#include "core/restart/restart.h"
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"
 #include "core/status/status.h"
@@ -27,20 +28,28 @@ static const struct api_release_request *request_of(struct sched *s, const struc
     return request;
 }
 
+static void note_failure(struct sched *s, struct execution *x, const struct api_release_job *j, const char *reason,
+                         struct str details)
+{
+    struct api_release_failure failure = { .job = j->key, .reason = str_c(reason), .details = details };
+    if (j->started_ms) failure.task_exit = job_failure_since(s, j->key, j->started_ms);
+    execution_fail(x, failure);
+}
+
 /* succeed() and fail() record the job's outcome. They return true, as forward_advance() does for a job that it has
  * finished. */
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, NULL);
+    bool has_bad_run =
+        x->release->reverts_to && j->action == API_RELEASE_ACTION_SCHEDULE && job_runs_other_version(s, j->key);
+    execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
     return true;
 }
 
 static bool fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
                  struct str details)
 {
-    struct api_release_failure failure = { .job = j->key, .reason = str_c(reason), .details = details };
-    if (j->started_ms) failure.task_exit = job_failure_since(s, j->key, j->started_ms);
-    execution_fail(x, failure);
+    note_failure(s, x, j, reason, details);
 
     /* Only a revert marks the job as failed. In a release the job keeps its state, which tells the rollback what to
      * undo. */
@@ -103,11 +112,12 @@ static void submit_revert(struct command *c, const struct execution *x, const st
                           const struct api_deploy_request *wanted)
 {
     struct api_stored_job_version version = version_of_request(wanted);
-    version.info = &(struct api_job_version){ .number = j->version };
+    version.info = &(struct api_job_version){ .number = j->version ? j->version : j->previous_version };
     struct redeployment what = { .job = *wanted->description,
                                  .version = &version,
                                  .message = version_message(x->release, c->a),
                                  .is_revert = true,
+                                 .stays_at_zero = true,
                                  .even_if_blocked = wanted->even_if_blocked };
     if (revert_keeps_size(c->s, x, j)) what.like = record_load(c->s, j->key, c->a);
     deployment_of_version(c, what);
@@ -122,6 +132,7 @@ void request_keep_size(struct sched *s, struct api_deploy_request *request)
     const struct api_job_record *r = record_load(s, job->key, &s->step.scratch);
     if (r->kind == API_JOB_KIND_BATCH || r->goal == API_JOB_GOAL_ENDED || r->per_agent || !r->instances) return;
     job->instance_count = r->instances;
+    if (record_is_at_zero(r)) THRIFT_SET(request, stays_at_zero, true);
 }
 
 static void submit(struct command *c, const struct execution *x, const struct api_deploy_request *wanted)
@@ -136,6 +147,7 @@ static void note_previous(struct sched *s, struct api_release_job *j)
 {
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
     j->newest_version = r->newest_release;
+    if (record_is_at_zero(r)) j->previous_version = r->release;
     if (!job_is_live(s, j->key)) return;
     j->previous_version = r->release;
     j->previous_instances = r->instances;
@@ -155,26 +167,44 @@ static void note_version(struct sched *s, struct execution *x, struct api_releas
     x->is_changed = true;
 }
 
+/* Whether the job's last update was aborted since this revert was requested. */
+static bool was_interrupted(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    struct job_versions all = store_job_versions(s->store, j->key);
+    if (!x->release->reverts_to || !all.n || !all.v[0]->info->has_failure || !job_is_live(s, j->key)) return false;
+
+    const struct api_job_update_details *d =
+        job_update_of(s, &(struct api_release_job){ .key = j->key, .update_id = all.v[0]->info->update_id });
+    const struct api_job_update_state *end = d ? d->update->summary->state : NULL;
+    return end && end->status == API_JOB_UPDATE_STATUS_ABORTED &&
+           end->last_modified_timestamp_ms >= x->release->created_ms;
+}
+
+static bool complete(struct sched *s, struct execution *x, struct api_release_job *j);
+
 /* Deploys the job, and records that in the release. Both are one transaction, so no leader begins a job twice. */
-static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j, bool was_updating)
+static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
     if (!wanted) return fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
 
     struct command c = release_command(s, x->release->user);
+    bool was_updating = was_interrupted(s, x, j);
     note_previous(s, j);
     if (x->release->reverts_to)
         submit_revert(&c, x, j, wanted);
     else
         submit(&c, x, wanted);
     struct str error = deployment_error(c.response, c.a);
+    if (error.p && order_postpone(x, j, wanted->description->task_config)) return false;
     if (error.p) return fail(s, x, j, "It was rejected.", error);
 
     const struct api_apply_job_result *applied = c.response->result->apply_job_result;
     j->action = release_action_of(wanted->description, applied->action, applied->in_place);
-    if (applied->update) j->update_id = arena_str(&x->op.arena, applied->update->id);
+    job_adopt_update(s, x, j, c.response);
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
-    member_join(s, x->release->application, j->key, j->previous_instances ? 0 : x->release->number);
+    bool starts_job = !j->previous_instances && (!j->previous_version || j->action == API_RELEASE_ACTION_CREATE);
+    member_join(s, x->release->application, j->key, starts_job ? x->release->number : 0);
 
     /* A large job gets its version in a later step. */
     j->version = 0;
@@ -185,7 +215,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     if (was_updating && j->action == API_RELEASE_ACTION_NONE) j->action = API_RELEASE_ACTION_UPDATE;
 
     if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE || was_updating) return false;
-    return succeed(s, x, j);
+    return complete(s, x, j);
 }
 
 static bool keep(struct sched *s, struct execution *x, struct api_release_job *j, const char *remark)
@@ -194,6 +224,7 @@ static bool keep(struct sched *s, struct execution *x, struct api_release_job *j
     return true;
 }
 
+/* Stops a job that the file lacks, or one that it turns from a service into a cron job or back. */
 static bool stop(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!job_is_live(s, j->key)) return succeed(s, x, j);
@@ -204,7 +235,12 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
     job_retire(&c, j->key, version_message(x->release, c.a));
 
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
-    if (c.response->response_code != API_RESPONSE_CODE_OK) return keep(s, x, j, "could not be stopped");
+    struct str error = deployment_error(c.response, c.a);
+    if (error.p && j->action == API_RELEASE_ACTION_STOP) return keep(s, x, j, "could not be stopped");
+    if (error.p) return fail(s, x, j, "It could not be stopped.", error);
+
+    j->action = API_RELEASE_ACTION_STOP;
+    j->version = 0;
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
     return false;
 }
@@ -222,6 +258,20 @@ static const struct api_job_key *find_awaited_service(const struct sched *s, con
         if (!job->n_in[API_SCHEDULE_STATUS_RUNNING] && job->record->state != API_JOB_STATE_FAILING) return j->key;
     }
     return NULL;
+}
+
+void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    const struct job *job = x->release->reverts_to ? store_job(s->store, j->key) : NULL;
+    if (!job || !job->active_update || member_of_other(s, x->release->application, j->key)) return;
+
+    /* Let a job with data return to the version that has run on its files, unless that is blocked. */
+    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    bool is_urgent = (wanted && wanted->even_if_blocked) || job_is_blocked(s, j->key);
+    if (update_turned_back(job->active_update) && job_has_data(s, j->key) && !is_urgent) return;
+
+    job_steer_update(s, job->active_update, API_JOB_UPDATE_STATUS_ABORTED, x->release->user,
+                     version_message(x->release, &s->step.scratch));
 }
 
 static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -246,19 +296,57 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     if (r->reverts_to && job_keeps_data(s, r->application, j->key))
         return keep(s, x, j, "stays on a later release, because it has data; 'aurora job revert' takes it back");
 
-    /* A revert aborts the job's active update instead of waiting for it. */
-    const struct job *job = store_job(s->store, j->key);
-    bool aborts = r->reverts_to && job && job->active_update;
-    if (aborts)
-        job_steer_update(s, job->active_update, API_JOB_UPDATE_STATUS_ABORTED, r->user,
-                         version_message(r, &s->step.scratch));
-
+    forward_interrupt(s, x, j);
     const char *busy = job_why_busy(s, j->key);
     if (busy) {
         execution_return_turn(s);
         return execution_wait(s, x, j->key, str_c(busy));
     }
-    return stops ? stop(s, x, j) : deploy(s, x, j, aborts);
+
+    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);
+}
+
+/* ---------------- restarting ---------------- */
+
+static bool has_task_from_before(const struct job *job, int64_t ms)
+{
+    const struct task *t = NULL;
+    for (int i = 0; job && i < LIMIT_STATUS_LOOKS && (t = store_job_previous(job, t)); i++)
+        if (t->slave_id.p && !t->is_extra && !task_is_leaving(t) && t->events[0].timestamp_ms < ms) return true;
+    return false;
+}
+
+/* For a job whose deployment has succeeded. With `force`, a service whose tasks it has not replaced is restarted. */
+static bool complete(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    const struct api_deploy_request *wanted = request_of(s, x)->force ? request_job(request_of(s, x), j->key) : NULL;
+    const struct job *job = store_job(s->store, j->key);
+    if (!wanted || !job_is_restarted_by_force(s, wanted->description) || !has_task_from_before(job, j->started_ms))
+        return succeed(s, x, j);
+    if (restart_running(job)) return execution_wait(s, x, j->key, STR("Another restart of the job has not ended."));
+
+    struct command c = release_command(s, x->release->user);
+    struct api_restart_settings settings = { .has_even_if_blocked = true, .even_if_blocked = wanted->even_if_blocked };
+    restart_start(&c, &(struct api_restart_job_args){ .job = j->key, .settings = &settings });
+    struct str error = deployment_error(c.response, c.a);
+    if (error.p) return fail(s, x, j, "Its restart was rejected.", error);
+
+    j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
+    x->is_changed = true;
+    return false;
+}
+
+static bool follow_restart(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    struct api_job_status_result *status = ARENA_NEW(&s->step.scratch, struct api_job_status_result);
+    restart_describe(s, record_load(s, j->key, &s->step.scratch), status, &s->step.scratch);
+    for (const struct api_job_restart *r = status->restarts; r < status->restarts + status->n_restarts; r++) {
+        if (!str_eq(r->id, j->restart_id)) continue;
+        if (r->state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
+        if (r->state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, status->restart_summary);
+    }
+    return fail(s, x, j, "Its restart has not succeeded.", status->restart_summary);
 }
 
 /* ---------------- following ---------------- */
@@ -278,13 +366,19 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (!d) return fail(s, x, j, "Its update is no longer stored.", (struct str){ 0 });
 
     enum api_job_update_status status = d->update->summary->state->status;
-    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return succeed(s, x, j);
+    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return complete(s, x, j);
     if (status == API_JOB_UPDATE_STATUS_ABORTED) return fail(s, x, j, "Its update was aborted.", why_update_failed(d));
 
+    if (update_in(status, UPDATES_ACTIVE) && !update_turned_back(d))
+        return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
+
     /* Fail as soon as the update turns back, so that the other jobs roll back at the same time. */
-    if (!update_in(status, UPDATES_ACTIVE) || update_turned_back(d))
+    if (!x->release->reverts_to || !job_has_data(s, j->key))
         return fail(s, x, j, "Its update has failed.", why_update_failed(d));
-    return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
+
+    /* A revert goes on with the other jobs, but only after this one has returned to the version that ran. */
+    note_failure(s, x, j, "Its earlier version has not started on its data.", why_update_failed(d));
+    return backward_advance(s, x, j);
 }
 
 static bool await_instances(struct sched *s, struct execution *x, struct api_release_job *j,
@@ -305,6 +399,18 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
     return "Its run has failed.";
 }
 
+/* A task's own time limit counts only while it runs, so the release applies it to the wait for room as well. */
+static bool has_waited_too_long(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    int64_t limit_ms = wanted ? option_positive(task_option(wanted->description->task_config, OPTION_TIME_LIMIT)) : 0;
+    if (!limit_ms || s->wall_ms - j->started_ms < limit_ms || !job_is_blocked(s, j->key)) return false;
+
+    /* If other instances have run, count from the end of the last one. */
+    const struct task *last = store_job_last_terminal(store_job(s->store, j->key));
+    return !last || task_age_ms(s, last) >= limit_ms;
+}
+
 static bool follow_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     /* Find the oldest run with the release's version, since a user may have started a later one. */
@@ -313,6 +419,8 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
     for (uint32_t i = 0; i < status->n_runs; i++)
         if (status->runs[i].version == j->version) run = status->runs[i];
 
+    if (run.state == API_JOB_STATE_RUNNING && has_waited_too_long(s, x, j))
+        return fail(s, x, j, "It could not start within its time_limit.", status->summary);
     if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
     if (run.state == API_JOB_STATE_SUCCEEDED) return succeed(s, x, j);
 
@@ -345,12 +453,24 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
 
     int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;
     if (watch_ms > STARTUP_MS && !request_of(s, x)->full_watch) watch_ms = STARTUP_MS;
-    return watch(s, x, j, status, watch_ms) && succeed(s, x, j);
+    return watch(s, x, j, status, watch_ms) && complete(s, x, j);
+}
+
+static bool follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    if (!execution_await_stop(s, x, j->key)) return false;
+    if (!request_job(request_of(s, x), j->key)) return succeed(s, x, j);
+
+    /* The job was stopped in order to change its kind. */
+    const char *busy = job_why_busy(s, j->key);
+    if (busy) return execution_wait(s, x, j->key, str_c(busy));
+    return execution_take_turn(s, x) && deploy(s, x, j);
 }
 
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (j->action == API_RELEASE_ACTION_STOP) return execution_await_stop(s, x, j->key) && succeed(s, x, j);
+    if (j->action == API_RELEASE_ACTION_STOP) return follow_stop(s, x, j);
+    if (j->restart_id.p) return follow_restart(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
 
     if (!j->version) {

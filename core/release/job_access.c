@@ -2,8 +2,10 @@
 #include "core/release/release_impl.h"
 
 #include "core/jobs/checks.h"
+#include "core/launch/plan.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
+#include "core/status/older_secrets.h"
 #include "core/status/status.h"
 #include "core/thrift/task_data.h"
 #include "core/update/engine.h"
@@ -20,6 +22,75 @@ bool job_has_data(struct sched *s, const struct api_job_key *key)
 {
     const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
     return task && task_data_mb(task) > 0;
+}
+
+bool job_is_data_service(struct sched *s, const struct api_job_key *key)
+{
+    const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
+    return task && task->is_service && task_data_mb(task) > 0;
+}
+
+bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted)
+{
+    if (job_is_batch(wanted) || !job_is_live(s, wanted->key)) return false;
+    return !store_cron_job(s->store, wanted->key) != !wanted->cron_schedule.p;
+}
+
+bool job_runs_other_version(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    const struct task *t = j && j->cron ? store_job_previous(j, NULL) : NULL;
+    return t && thrift_compare(&api_task_config_desc, t->config->api, j->cron->task_config) != 0;
+}
+
+const char *job_why_stale(struct sched *s, const struct api_job_configuration *job)
+{
+    struct arena *a = &s->step.scratch;
+    const struct job *j = job->task_config->is_service ? store_job(s->store, job->key) : NULL;
+    struct api_cluster_notice notice;
+    if (j && older_secret_notice_of(s, j, a, &s->step.sla_looks, &notice))
+        return "runs with an older value of a secret";
+
+    /* Each run of a cron job pulls for itself. */
+    if (job->cron_schedule.p || !launch_plan_make(job->task_config, a)->always_pulls) return NULL;
+    return "has \"pull: always\", and its tag may name another image now";
+}
+
+bool job_is_restarted_by_force(struct sched *s, const struct api_job_configuration *job)
+{
+    if (!job->task_config->is_service || !job_is_live(s, job->key)) return false;
+
+    /* The restart of a job with data is an outage, so it needs a reason. */
+    return !task_data_mb(job->task_config) || job_why_stale(s, job);
+}
+
+const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_job *j)
+{
+    const struct job *job = store_job(s->store, j->key);
+    const struct task *last = job ? store_job_last_terminal(job) : NULL;
+    bool has_ended_task = last && last->slave_id.p && task_last_event_ms(last) >= j->started_ms;
+    bool has_placed_task = job && job->n_tasks - job->n_terminal > job->n_in[API_SCHEDULE_STATUS_PENDING];
+    if (has_ended_task || has_placed_task) return "was stopped, and may have done some or all of its work";
+    return "was stopped before it had started";
+}
+
+static enum api_release_watch choose_watch(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    /* Each instance with data has files of its own, which the version may reject. */
+    const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
+    if (job_has_data(s, j->key) || (request && request->full_watch)) return API_RELEASE_WATCH_EACH_TASK;
+    return execution_goes_back(x) ? API_RELEASE_WATCH_NO_TASK : API_RELEASE_WATCH_FIRST_TASK;
+}
+
+void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
+                      const struct api_response *applied)
+{
+    const struct api_apply_job_result *result = applied->result ? applied->result->apply_job_result : NULL;
+    j->update_id = (struct str){ 0 };
+    if (!result || !result->update) return;
+
+    j->update_id = arena_str(&x->op.arena, result->update->id);
+    record_update_is_released(s, j->key, choose_watch(s, x, j));
 }
 
 bool job_keeps_data(struct sched *s, const struct api_job_key *application, const struct api_job_key *key)

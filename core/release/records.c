@@ -146,6 +146,8 @@ int32_t application_newest(const struct api_stored_application *app)
 int32_t application_revert_target(struct sched *s, const struct api_stored_application *app)
 {
     /* During a revert, return its target, so that a repeated command does not go further back. */
+    const struct api_stored_release *queued = release_find(s, app->key, app->queued);
+    if (queued && queued->info->reverts_to) return queued->info->reverts_to;
     const struct api_stored_release *active = release_find(s, app->key, app->active);
     if (active && active->info->reverts_to) return active->info->reverts_to;
 
@@ -163,6 +165,19 @@ struct api_job_key application_job(const struct api_stored_application *app, uin
 }
 
 /* ---------------- releases ---------------- */
+
+int32_t version_beside_release(struct sched *s, const struct api_stored_application *app, int32_t number,
+                               const struct api_job_key *job)
+{
+    /* The first later release that came to the job has recorded what was running. */
+    for (uint32_t i = 0; i < app->n_releases; i++) {
+        const struct api_stored_release *r =
+            app->releases[i] > number ? release_find(s, app->key, app->releases[i]) : NULL;
+        const struct api_release_job *j = r ? release_job(r->info, job) : NULL;
+        if (j && j->started_ms) return j->previous_instances ? j->previous_version : 0;
+    }
+    return 0;
+}
 
 struct api_stored_release *release_draft(struct sched *s, const struct api_stored_application *app,
                                          const struct api_release_request *request, struct str user)

@@ -19,8 +19,8 @@ void cmd_get_task_releases(struct command *c);
 /* release_views.c */
 void cmd_get_release(struct command *c);
 
-/* Whether the job's application has a release in progress. */
-bool release_is_active_for(struct sched *s, const struct api_job_key *job);
+/* Whether the job's application has a release in progress that does more than wait for room or for a user. */
+bool release_is_at_work_for(struct sched *s, const struct api_job_key *job);
 
 /* Removes the operations of releases from a backup before it is restored. Those releases then fail instead of
  * continuing, because their migrations may have run after the backup. Runs on any thread. */

@@ -4,6 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/operation/operation.h"
+#include "core/placement/fit/fit.h"
 #include "core/release/release.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
@@ -50,6 +51,11 @@ void member_leave(struct sched *s, const struct api_job_key *job);
 const struct api_job_key *member_of_other(struct sched *s, const struct api_job_key *application,
                                           const struct api_job_key *job);
 
+/* The version that ran beside release `number` although its file lacked the job, if a later release has stopped or
+ * changed the job. Otherwise 0. */
+int32_t version_beside_release(struct sched *s, const struct api_stored_application *app, int32_t number,
+                               const struct api_job_key *job);
+
 /* NULL if the job is not there. `request` may be NULL. */
 const struct api_deploy_request *request_job(const struct api_release_request *request, const struct api_job_key *job);
 const struct api_release_job *release_job(const struct api_release *r, const struct api_job_key *job);
@@ -66,6 +72,13 @@ static inline bool job_is_batch(const struct api_job_configuration *job)
 
 /* ---------------- execution.c ---------------- */
 
+/* What the jobs of a release have waited for in one run of its steps. */
+struct waits {
+    uint32_t all;
+    uint32_t blocked; /* job_is_blocked() */
+    uint32_t paused;  /* updates that need a user, such as canaries */
+};
+
 /* The active release of an application. */
 struct execution {
     struct operation op;               /* first member */
@@ -73,6 +86,9 @@ struct execution {
     struct api_release *release;       /* stored->info */
     bool is_changed;                   /* the copy must be stored in this step */
     uint32_t n_confirmed;              /* jobs that have passed the last check */
+    bool *is_postponed;                /* for each job: order_postpone(). NULL: none is */
+    struct waits waits;
+    int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
 };
 
 /* NULL: the application has no active release. */
@@ -86,6 +102,8 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
 /* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
  * progress. */
 void execution_fail(struct execution *x, struct api_release_failure failure);
+/* Ends the release for a revert that is queued. Unless `is_urgent`, a job with data that is being changed returns first. */
+void execution_overtake(struct sched *s, struct execution *x, struct str reason, bool is_urgent);
 /* Ends the release now, without a rollback. Its batch job is stopped. */
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
 /* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
@@ -100,14 +118,55 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
 /* Returns false while the tasks of a stopped job terminate. */
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
+static inline bool execution_is_turned_back(const struct execution *x)
+{
+    return x->release->state == API_RELEASE_STATE_ROLLING_BACK;
+}
+
+/* Whether it restores an earlier release, as a rollback or a revert. */
+static inline bool execution_goes_back(const struct execution *x)
+{
+    return execution_is_turned_back(x) || x->release->reverts_to;
+}
+
+/* ---------------- order.c ---------------- */
+
+enum order_scope {
+    ORDER_DEPLOYMENTS, /* a job that is to be stopped goes only if its room is needed */
+    ORDER_EVERYTHING,
+};
+/* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are finished. */
+bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
+/* For a job whose deployment was rejected. Returns true if it gets another attempt, after all other jobs. */
+bool order_postpone(struct execution *x, const struct api_release_job *j, const struct api_task_config *task);
+
+/* ---------------- room.c ---------------- */
+
+/* The jobs that a release has yet to stop. */
+struct leavers {
+    struct api_release_job **v;
+    uint32_t n;
+};
+
+/* Whether the job cannot go on for lack of room, quota or a secret. */
+bool job_is_blocked(struct sched *s, const struct api_job_key *key);
+/* The leaver that must stop so that the blocked job fits; NULL: stopping them would not help. */
+struct api_release_job *room_find_blocker(struct sched *s, const struct api_job_key *key, struct leavers leavers);
+/* Whether the instances of a job with data fit their agents with this config, at the latest without the leavers. */
+enum fit_verdict room_for_data(struct sched *s, const struct api_job_configuration *job, struct leavers leavers);
+/* Whether the job can be deployed as well now as after the extra instances of other jobs have gone. */
+bool room_beside_extras(struct sched *s, const struct api_deploy_request *request);
+
 /* ---------------- forward.c, backward.c ---------------- */
 
 #define REMARK_CHANGED "stays as it is, because another command has changed it"
-#define REMARK_STOPPED "was stopped, and may have done some or all of its work"
+#define REMARK_RUN_CONTINUES "has its earlier version, but a run that began before continues"
 
 /* Each advances the job as far as it can now, and returns whether the release is finished with it. */
 bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
+void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
 /* Checks a deployed service once more, at the end of the release. Returns whether that check is over. */
 bool forward_confirm(struct sched *s, struct execution *x, struct api_release_job *j);
 enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
@@ -129,6 +188,21 @@ bool job_has_data(struct sched *s, const struct api_job_key *key);
 /* Whether the job has data, and a version from a release that has not succeeded. Rollbacks and reverts leave such a job
  * alone. */
 bool job_keeps_data(struct sched *s, const struct api_job_key *application, const struct api_job_key *key);
+/* Whether it is a service with data, or was one when it was stopped. */
+bool job_is_data_service(struct sched *s, const struct api_job_key *key);
+/* Whether the job is a live service and `wanted` a cron job, or the reverse. It must then be stopped first. */
+bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted);
+/* Whether a cron job has a run in progress with another config than that of its schedule. */
+bool job_runs_other_version(struct sched *s, const struct api_job_key *key);
+/* Why a restart might change the job although its config has not, as a predicate; NULL: there is no such sign. */
+const char *job_why_stale(struct sched *s, const struct api_job_configuration *job);
+/* Whether ReleaseRequest.force restarts the job, if nothing else does. */
+bool job_is_restarted_by_force(struct sched *s, const struct api_job_configuration *job);
+/* The remark for a batch job that the release stops. */
+const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_job *j);
+/* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
+void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
+                      const struct api_response *applied);
 bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);

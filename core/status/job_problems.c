@@ -340,6 +340,9 @@ static struct finding find_failed_update(const struct inquiry *q)
 {
     if (!q->j->n_ended_updates || q->j->active_update || job_is_stopped(q->j)) return NO_PROBLEM;
 
+    /* The problem of the failed release reports its updates too. */
+    if (q->r->release_watch != API_RELEASE_WATCH_NO_RELEASE) return NO_PROBLEM;
+
     struct api_job_update_query query = { .job_key = q->r->key, .has_limit = true, .limit = 1 };
     struct update_list latest = store_updates(q->s->store, &query, q->a);
     q->v->cost += q->j->n_ended_updates;

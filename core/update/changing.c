@@ -23,7 +23,7 @@ static void on_news(struct sched *s, struct replacement *r);
 struct watch updater_watch(const struct updater *u, int64_t since_ms)
 {
     return (struct watch){ .is_wanted = true,
-                           .ms = u->settings->min_wait_in_instance_running_ms,
+                           .ms = u->watch_ms,
                            .since_ms = since_ms,
                            .max_failures = u->settings->max_per_instance_failures,
                            .judges_requests = u->forward,
@@ -138,6 +138,7 @@ static bool has_limits(struct sched *s, const struct wish *w)
 static struct wish prepare_attempt(struct sched *s, struct instance *i, const struct task *t, bool is_counted)
 {
     struct updater *u = i->updater;
+    watch_once_review(s, u, true);
     struct wish w = wish_to_replace(s, i, t);
     if (extras_delay_stop(s, i, t) || restore_spares(s, u, t)) {
         w.turn = WISH_DELAYED;

@@ -239,6 +239,12 @@ bool update_is_stuck(const struct sched *s, const struct job *j)
     return a && a->updater && updater_is_stuck(a->updater);
 }
 
+bool update_is_finishing(const struct sched *s, const struct job *j)
+{
+    const struct active_update *a = j->active_update ? find(s, &j->key) : NULL;
+    return a && a->updater && updater_is_finishing(s, a->updater);
+}
+
 /* ---------------- work ---------------- */
 
 static void fail(struct sched *s, const struct active_update *a, bool forward)

@@ -17,6 +17,8 @@ bool update_pulse(struct sched *s, const struct api_job_update_key *key);
 struct str update_waiting_for(const struct sched *s, const struct api_job_update_details *d, struct arena *a);
 /* Whether the job has a rolling update that is stuck. */
 bool update_is_stuck(const struct sched *s, const struct job *j);
+/* Whether the job has an update of a release whose version has passed its watch, and no old task serves any more. */
+bool update_is_finishing(const struct sched *s, const struct job *j);
 
 /* Removes the statistics of a job that has no tasks any more. */
 void update_remove_stats(struct sched *s, const struct api_job_key *job);

@@ -36,7 +36,7 @@ struct surge_terms extras_terms(const struct instance *i)
     if (n < 1) n = 1;
     return (struct surge_terms){ .n = n < u->surge ? (int32_t)n : u->surge,
                                  .config = i->target,
-                                 .watch_ms = u->forward ? u->settings->min_wait_in_instance_running_ms : 0,
+                                 .watch_ms = u->forward ? u->watch_ms : 0,
                                  .limit_with_others = u->forward && u->n_ended == u->n_failed ? u->surge : 0,
                                  .is_excused = is_excused,
                                  .arg = u };
@@ -82,7 +82,7 @@ void extras_review(struct sched *s, struct updater *u)
 
 bool extras_are_watched(const struct sched *s, const struct updater *u)
 {
-    int64_t ms = u->settings->min_wait_in_instance_running_ms;
+    int64_t ms = u->watch_ms;
     const struct job *j = job_of_update(s, u);
     uint32_t left = u->forward ? j->n_extra : 0;
     for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra)

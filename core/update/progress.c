@@ -142,7 +142,7 @@ static void describe_watched(const struct updater *u, const int32_t *ids, int n,
 {
     buf_addf(out, "%s%s %d", out->len ? " " : "", n > 1 ? "Instances" : "Instance", ids[0]);
     for (int k = 1; k < n; k++) buf_addf(out, "%s%d", k + 1 < n ? ", " : " and ", ids[k]);
-    buf_addf(out, " must stay healthy for %g s.", u->settings->min_wait_in_instance_running_ms / 1000.0);
+    buf_addf(out, " must stay healthy for %g s.", u->watch_ms / 1000.0);
 }
 
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a)
@@ -173,8 +173,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     if (n_watched) describe_watched(u, watched, n_watched, &out);
     if (u->surge && !surge_describe(s, store_job(s->store, u->details->update->summary->key->job), &out) &&
         extras_are_watched(s, u))
-        buf_addf(&out, " An extra instance must stay healthy for %g s.",
-                 u->settings->min_wait_in_instance_running_ms / 1000.0);
+        buf_addf(&out, " An extra instance must stay healthy for %g s.", u->watch_ms / 1000.0);
     if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
 
     struct str text = arena_str(a, str_c(buf_cstr(&out)));

@@ -109,6 +109,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     if (in->desired_state) u->version = store_intern_config(s->store, in->desired_state->task);
     u->may_launch = !forward || !u->version || u->even_if_blocked;
     u->n_events = d->n_instance_events;
+    u->watch_ms = in->settings->min_wait_in_instance_running_ms;
     u->resumed_ms = last_resume(d);
     u->canaries = forward ? canary_limit(d) : 0;
     u->carried = carryover_of(in);
@@ -501,6 +502,7 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         return UPDATER_BUSY;
     }
     if (in_place_work(s, u)) return UPDATER_BUSY;
+    watch_once_review(s, u, u->extras.have_changed);
     if (u->extras.have_changed) extras_review(s, u);
     bool has_failed = updater_has_too_many_failures(u) || u->restore.has_failed;
     if (has_failed && !restore_delays_failure(s, u)) return UPDATER_FAILED;

@@ -37,5 +37,7 @@ int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int
 
 /* The task of an instance has changed. */
 void updater_task_changed(struct sched *s, struct updater *u, const struct task *t);
+/* See update_is_finishing(). */
+bool updater_is_finishing(const struct sched *s, const struct updater *u);
 
 #endif

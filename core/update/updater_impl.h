@@ -105,6 +105,8 @@ struct updater {
         int64_t at;                /* position of restore_start_next() */
         struct sched_timer rescan; /* until more is known of a task that this search has passed over */
     } restore;
+    int32_t watch_ms;     /* for the tasks that start from now on: watch_once.c */
+    bool has_passed_once; /* the version has passed one whole watch, and needs no other */
     bool lacks_proof; /* that is why the update fails */
     int32_t surge;    /* surge_of_update() */
     struct {
@@ -235,6 +237,10 @@ bool extras_adopt(struct sched *s, const struct instance *i);
 bool extras_delay_stop(struct sched *s, const struct instance *i, const struct task *t);
 /* For an update that has nothing else to do. Returns whether it must wait for extras to terminate. */
 bool extras_retire(struct sched *s, struct updater *u);
+
+/* ---- watch_once.c ---- */
+/* Brings updater.watch_ms up to date. Only `with_extras` does it visit the job's tasks. */
+void watch_once_review(struct sched *s, struct updater *u, bool with_extras);
 
 /* ---- progress.c ---- */
 /* Starts the progress deadline again, if the update has one. */

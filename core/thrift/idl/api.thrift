@@ -1142,6 +1142,8 @@ struct DeployRequest {
   20: optional bool takeRoutes
   /** Lets `storage` take the place of the job's volumes, whose files are not copied. */
   21: optional bool startEmpty
+  /** A service that scaleJob has set to 0 gets the version, and stays at 0. */
+  30: optional bool staysAtZero
   /** Kept with the version, also if nothing else changes. */
   8: optional JobSource source
   /** Kept with a new version. Jobs that are deployed together have the same; 0: none. */
@@ -1287,6 +1289,8 @@ struct JobVersion {
   7: optional list<FieldDiff> changes
   /** Whether most of its instances have ever stayed available, or one of its runs has succeeded. */
   8: optional bool available
+  /** A release has made it, and has not succeeded. */
+  30: optional bool releaseHasFailed
   /** Those of the DeployRequest. */
   58: optional JobSource source
   59: optional i32 fileDigest
@@ -1661,8 +1665,10 @@ struct ReleaseRequest {
   7: optional bool adopt
   /** Services and cron jobs that exist keep their number of instances. */
   8: optional bool keepInstances
-  /** A new service must stay up for its whole update.watch, even if that is longer than 30 seconds. */
+  /** Every instance must stay up for its whole update.watch, also in a new service and after the first has passed. */
   9: optional bool fullWatch
+  /** Make a release even if nothing has changed, and restart the unchanged services. */
+  30: optional bool force
 }
 
 /** A release has ended from SUCCEEDED on. */
@@ -1722,6 +1728,10 @@ struct ReleaseJob {
   11: optional string remark
   /** Against the release in `replaces`. Only in a plan, and from getRelease with withChanges. */
   12: optional list<FieldDiff> changes
+  /** Of the restart that it gets in place of an update, with ReleaseRequest.force. */
+  30: optional string restartId
+  /** Its earlier version has not started on its data, so the update takes it to the release's version again. */
+  31: optional bool isResuming
 }
 
 struct ReleaseFailure {
@@ -1779,6 +1789,10 @@ struct ReleaseResult {
   1: Release release
   /** From planRelease, startRelease and revertApplication. */
   2: optional ReleaseOrigin origin
+  /** From a dry run of revertApplication: the jobs with data whose image or command would go back. */
+  30: optional list<JobKey> dataJobs
+  /** With UNCHANGED: the services that are failing, and have no available instance. */
+  31: optional list<JobKey> downJobs
 }
 
 enum ApplicationState {
@@ -2502,7 +2516,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Rolls the release in progress back, and drops the queued one. With a number, it applies only to that release. */
   Response abortRelease(1: JobKey application, 2: i32 number, 3: string message)
   /** Makes a release that restores the services and cron jobs of an earlier one. It goes ahead of all others. */
-  Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked)
+  Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs)
   /** Sets the number of instances of a service or a cron job. No instance is restarted. */
   Response scaleJob(1: JobKey job, 2: i32 instances)
   /**

@@ -94,6 +94,16 @@ struct IdleJob {
   6: optional api.JobConfiguration stopped
 }
 
+/** Which tasks of an update must pass the whole watch. The others get a short one. */
+enum ReleaseWatch {
+  /** All, and the update is no part of a release. */
+  NO_RELEASE = 0,
+  EACH_TASK = 1,
+  FIRST_TASK = 2,
+  /** The version has passed in an earlier release. */
+  NO_TASK = 3
+}
+
 /** See core/record/record.h. */
 struct JobRecord {
   1: api.JobKey key
@@ -135,6 +145,12 @@ struct JobRecord {
   23: optional list<api.JobRestart> restarts
   /** The plan of its last update found room for the extras beside all instances. */
   24: optional bool updateKeepsSize
+  /** The versions that releases have made which have not succeeded. */
+  30: optional set<i32> failedVersions
+  /** With the goal STOPPED: scaleJob has stopped it. */
+  31: optional bool scaledToZero
+  /** Of its last update. */
+  32: optional ReleaseWatch releaseWatch
 }
 
 struct SaveJobRecord {

@@ -1,0 +1,304 @@
+/* The one planner of releases, rollbacks and reverts: it decides whose turn it is, and forward.c or backward.c then
+ * advances that job. README.md has the rules. The order follows from the stored release, so every leader agrees. */
+#include "core/release/release_impl.h"
+
+#include "core/gate/gate.h"
+#include "core/record/record.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/tasks.h"
+#include "core/update/engine.h"
+#include "core/volumes/copies.h"
+
+enum {
+    RETURN_MS = 2 * 60 * 1000, /* for which later jobs wait for a job with data that something else has stopped */
+    START_MS = 30 * 1000,      /* for which a job with data waits for a task of a later job that is on its way */
+};
+
+/* Of a job, in the release's present direction. */
+enum progress { NOT_BEGUN, UNDER_WAY, FINISHED };
+
+/* Which of the jobs after it a job keeps from beginning. */
+enum hold_back {
+    HOLDS_NONE,
+    HOLDS_SOME, /* its version has passed, so only batch jobs wait, and those that need the room of its extras */
+    HOLDS_ALL,
+};
+
+struct plan {
+    struct sched *s;
+    struct execution *x;
+    bool is_rollback;
+    const struct api_release_request *request;
+    struct api_release_job **deployed; /* in their order */
+    uint32_t n_deployed;
+    struct leavers leavers; /* that have not begun to stop */
+    struct leavers stopping;
+};
+
+/* ---------------- the jobs ---------------- */
+
+static enum progress progress_of(const struct plan *p, const struct api_release_job *j)
+{
+    if (j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK)
+        return UNDER_WAY;
+    if (!p->is_rollback) return j->state == API_RELEASE_JOB_STATE_WAITING ? NOT_BEGUN : FINISHED;
+
+    /* A rollback has work with each service and cron job that the release has changed. */
+    bool was_changed = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
+    return j->state == API_RELEASE_JOB_STATE_DONE && was_changed ? NOT_BEGUN : FINISHED;
+}
+
+/* Whether the present direction ends with the job stopped. */
+static bool is_leaver(const struct plan *p, const struct api_release_job *j)
+{
+    if (!p->is_rollback) return j->action == API_RELEASE_ACTION_STOP && !request_job(p->request, j->key);
+    return !j->previous_instances &&
+           (j->action == API_RELEASE_ACTION_CREATE || j->action == API_RELEASE_ACTION_SCHEDULE);
+}
+
+static bool is_postponed(const struct plan *p, const struct api_release_job *j)
+{
+    return p->x->is_postponed && p->x->is_postponed[j - p->x->release->jobs];
+}
+
+/* The file does not say where the jobs belong that a rollback starts again. One with data may be needed by any job of
+ * the file, and any other may need those. */
+enum rank { RANK_FIRST, RANK_IN_FILE, RANK_LAST };
+
+static enum rank rank_of(const struct plan *p, const struct api_release_job *j)
+{
+    if (j->action != API_RELEASE_ACTION_STOP || request_job(p->request, j->key)) return RANK_IN_FILE;
+    return job_is_data_service(p->s, j->key) ? RANK_FIRST : RANK_LAST;
+}
+
+static void add_leaver(struct plan *p, struct api_release_job *j)
+{
+    if (progress_of(p, j) == FINISHED) return;
+
+    /* In a rollback, IN_PROGRESS still refers to the job's creation. */
+    bool is_stopping =
+        j->state == (p->is_rollback ? API_RELEASE_JOB_STATE_ROLLING_BACK : API_RELEASE_JOB_STATE_IN_PROGRESS);
+    struct leavers *list = is_stopping ? &p->stopping : &p->leavers;
+    list->v[list->n++] = j;
+}
+
+static struct plan make_plan(struct sched *s, struct execution *x)
+{
+    const struct api_release *r = x->release;
+    struct arena *a = &s->step.scratch;
+    struct plan p = { .s = s,
+                      .x = x,
+                      .is_rollback = execution_is_turned_back(x),
+                      .request = request_find(s, r->application, r->number),
+                      .deployed = ARENA_ARRAY(a, struct api_release_job *, r->n_jobs),
+                      .leavers.v = ARENA_ARRAY(a, struct api_release_job *, r->n_jobs),
+                      .stopping.v = ARENA_ARRAY(a, struct api_release_job *, r->n_jobs) };
+
+    for (enum rank rank = RANK_FIRST; rank <= RANK_LAST; rank++)
+        for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+            if (rank_of(&p, j) == rank && !is_leaver(&p, j) && !is_postponed(&p, j)) p.deployed[p.n_deployed++] = j;
+
+    for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+        if (is_leaver(&p, j)) add_leaver(&p, j);
+    return p;
+}
+
+/* Returns whether the job is finished. In a revert, a job with data may be on its way back by itself. */
+static bool advance(const struct plan *p, struct api_release_job *j)
+{
+    if (progress_of(p, j) == FINISHED) return true;
+    if (p->is_rollback || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) return backward_advance(p->s, p->x, j);
+    return forward_advance(p->s, p->x, j);
+}
+
+static bool has_turned(const struct plan *p)
+{
+    return execution_is_turned_back(p->x) != p->is_rollback;
+}
+
+/* ---------------- jobs with data ---------------- */
+
+/* What the way back will deploy for a job with data that has not begun; NULL: it will replace and start no task. */
+static const struct api_job_configuration *data_job_wanted(const struct plan *p, const struct api_release_job *j)
+{
+    struct sched *s = p->s;
+    if (!execution_goes_back(p->x) || !job_is_data_service(s, j->key)) return NULL;
+
+    /* A rollback keeps every such job that it has not stopped. */
+    if (p->is_rollback) {
+        const struct api_stored_job_version *v = store_job_version(s->store, j->key, j->previous_version);
+        return v && j->action == API_RELEASE_ACTION_STOP ? v->job : NULL;
+    }
+
+    const struct api_deploy_request *wanted = request_job(p->request, j->key);
+    if (!wanted || !job_is_live(s, j->key)) return wanted ? wanted->description : NULL;
+
+    struct api_stored_job_version version = version_of_request(wanted);
+    struct api_job_configuration present = record_job(s, record_load(s, j->key, &s->step.scratch));
+    if (version_matches(&version, &present) || job_keeps_data(s, p->x->release->application, j->key)) return NULL;
+    return wanted->description;
+}
+
+/* Whether a restart, a drain or a backup has just taken an instance of the job down. */
+static bool is_about_to_return(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !j->record || j->record->goal != API_JOB_GOAL_RUNNING || j->record->state == API_JOB_STATE_FAILING)
+        return false;
+
+    const struct task *newest = store_job_previous(j, NULL);
+    if (!newest || job_running_healthy(j) == j->n_tasks - j->n_terminal) return false;
+    return task_age_ms(s, newest) < RETURN_MS || transfer_held_until_ms(s, key, ANY_INSTANCE) >= s->mono_ms;
+}
+
+static bool any_later_job_is(const struct plan *p, uint32_t at, enum progress progress)
+{
+    while (++at < p->n_deployed)
+        if (progress_of(p, p->deployed[at]) == progress) return true;
+    return false;
+}
+
+/* Whether a later job is replacing a task, for this release or for the one that it has overtaken. */
+static bool has_starting_clients(const struct plan *p, uint32_t at)
+{
+    if (any_later_job_is(p, at, UNDER_WAY)) return true;
+    while (++at < p->n_deployed) {
+        const struct job *j = store_job(p->s->store, p->deployed[at]->key);
+        const struct task *t = j ? store_job_previous(j, NULL) : NULL;
+        if (t && !status_in(t->status, ST(RUNNING) | ST(THROTTLED)) && task_age_ms(p->s, t) < START_MS) return true;
+    }
+    return false;
+}
+
+/* Whether a job with data may go back now. If it lacks room that later jobs may free, *ret_yields lets those go first. */
+static bool data_job_may_begin(const struct plan *p, uint32_t at, bool *ret_yields)
+{
+    const struct api_release_job *j = p->deployed[at];
+    const struct api_job_configuration *wanted = data_job_wanted(p, j);
+    if (!wanted) return true;
+
+    enum fit_verdict room = room_for_data(p->s, wanted, p->leavers);
+    if (room == FIT_UNKNOWN) return execution_wait(p->s, p->x, j->key, STR("It waits for Mesos to offer its agent."));
+
+    *ret_yields = room != FIT_YES && (any_later_job_is(p, at, UNDER_WAY) || any_later_job_is(p, at, NOT_BEGUN));
+    if (*ret_yields) return false;
+
+    /* Do not stop it under clients that are starting, since many exit if they cannot connect. */
+    return !job_is_live(p->s, j->key) || !has_starting_clients(p, at);
+}
+
+/* ---------------- whose turn it is ---------------- */
+
+static enum hold_back hold_back_of(const struct plan *p, const struct api_release_job *j)
+{
+    bool has_data = job_is_data_service(p->s, j->key);
+    if (progress_of(p, j) == FINISHED) return has_data && is_about_to_return(p->s, j->key) ? HOLDS_ALL : HOLDS_NONE;
+    if (has_data) return HOLDS_ALL;
+
+    /* On the way back, the version that is being replaced is bad, so the other services go together. */
+    if (execution_goes_back(p->x)) return HOLDS_NONE;
+
+    const struct job *job = j->update_id.p ? store_job(p->s->store, j->key) : NULL;
+    return job && update_is_finishing(p->s, job) ? HOLDS_SOME : HOLDS_ALL;
+}
+
+static bool may_pass(const struct plan *p, const struct api_release_job *j, enum hold_back held)
+{
+    if (held != HOLDS_SOME) return held == HOLDS_NONE;
+    const struct api_deploy_request *wanted = request_job(p->request, j->key);
+    return wanted && !job_is_batch(wanted->description) && room_beside_extras(p->s, wanted);
+}
+
+/* Returns whether all jobs that are deployed have finished. */
+static bool advance_deployments(const struct plan *p)
+{
+    bool is_complete = true;
+    enum hold_back held = HOLDS_NONE;
+    const struct api_release_job *holder = NULL;
+    for (uint32_t at = 0; at < p->n_deployed && !has_turned(p); at++) {
+        struct api_release_job *j = p->deployed[at];
+        bool yields = false;
+        if (progress_of(p, j) == NOT_BEGUN && !may_pass(p, j, held)) {
+            is_complete = false;
+            if (progress_of(p, holder) == FINISHED)
+                (void)execution_wait(p->s, p->x, holder->key, STR("It is not available yet."));
+            if (!p->is_rollback) forward_interrupt(p->s, p->x, j);
+        } else if (progress_of(p, j) == NOT_BEGUN && !data_job_may_begin(p, at, &yields)) {
+            is_complete = false;
+        } else if (!advance(p, j)) {
+            is_complete = false;
+        }
+
+        enum hold_back own = yields || held == HOLDS_ALL ? HOLDS_NONE : hold_back_of(p, j);
+        if (own <= held) continue;
+        held = own;
+        holder = j;
+    }
+    return is_complete;
+}
+
+/* ---------------- jobs that are stopped ---------------- */
+
+/* Returns whether all jobs of the list have finished. */
+static bool advance_each(const struct plan *p, struct leavers jobs)
+{
+    bool is_complete = true;
+    for (uint32_t i = 0; i < jobs.n; i++) is_complete &= advance(p, jobs.v[i]);
+    return is_complete;
+}
+
+/* Stops one leaver ahead of its turn if a blocked job needs its room. */
+static void make_room(const struct plan *p)
+{
+    for (uint32_t at = 0; at < p->n_deployed && p->leavers.n; at++) {
+        const struct api_release_job *j = p->deployed[at];
+        if (progress_of(p, j) != UNDER_WAY || !job_is_blocked(p->s, j->key)) continue;
+
+        struct api_release_job *blocker = room_find_blocker(p->s, j->key, p->leavers);
+        if (!blocker) continue;
+        (void)advance(p, blocker);
+        return;
+    }
+}
+
+/* A service that a revert has failed to restore may still need the jobs that its release has added. */
+static bool leavers_are_needed(const struct plan *p)
+{
+    for (uint32_t at = 0; at < p->n_deployed && !p->is_rollback; at++)
+        if (p->deployed[at]->state == API_RELEASE_JOB_STATE_FAILED && !job_has_data(p->s, p->deployed[at]->key))
+            return true;
+    return false;
+}
+
+/* ---------------- the whole ---------------- */
+
+bool order_postpone(struct execution *x, const struct api_release_job *j, const struct api_task_config *task)
+{
+    /* Only the way back is not checked in advance, and only quota can be freed by the other jobs. */
+    if (!execution_goes_back(x) || config_quota_class(task) != QUOTA_PROD_SHARED) return false;
+    if (!x->is_postponed) x->is_postponed = ARENA_ARRAY(&x->op.arena, bool, x->release->n_jobs);
+    if (x->is_postponed[j - x->release->jobs]) return false;
+    x->is_postponed[j - x->release->jobs] = true;
+    return true;
+}
+
+bool order_advance(struct sched *s, struct execution *x, enum order_scope scope)
+{
+    struct plan p = make_plan(s, x);
+    bool is_deployed = advance_deployments(&p);
+    if (has_turned(&p)) return false;
+
+    /* Stop one job at a time for room, since the first may be enough. */
+    bool have_stopped = advance_each(&p, p.stopping);
+    if (!is_deployed && !p.stopping.n) make_room(&p);
+    if (!is_deployed || scope == ORDER_DEPLOYMENTS) return is_deployed;
+
+    /* The other leavers stop last, since the versions that are being replaced may need them. */
+    if (!leavers_are_needed(&p)) have_stopped &= advance_each(&p, p.leavers);
+    if (!have_stopped) return false;
+
+    bool is_complete = true;
+    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
+        if (is_postponed(&p, j)) is_complete &= advance(&p, j);
+    return is_complete;
+}

@@ -1,0 +1,51 @@
+/* A release watches a version once. After one task has passed the whole watch, the others need only show that they
+ * start. The release says so in the job's record (ReleaseWatch in storage.thrift). */
+#include "core/gate/surge.h"
+#include "core/record/record.h"
+#include "core/tasks/availability.h"
+#include "core/traffic/traffic.h"
+#include "core/update/updater_impl.h"
+
+enum { SHORT_WATCH_MS = 5000 };
+
+static bool extra_has_passed(struct sched *s, const struct updater *u, const struct job *j)
+{
+    struct task_list extras = surge_extras(s, j);
+    for (uint32_t i = 0; i < extras.n; i++) {
+        const struct task *t = extras.v[i];
+        if (t->config != u->version || !task_is_available(s, t) || error_rate_doubts(s, t)) continue;
+        if (task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms) return true;
+    }
+    return false;
+}
+
+static bool has_passed_once(struct sched *s, const struct updater *u, bool with_extras)
+{
+    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    enum api_release_watch watch = j && j->record ? j->record->release_watch : API_RELEASE_WATCH_NO_RELEASE;
+    if (watch == API_RELEASE_WATCH_NO_TASK) return true;
+
+    /* Each canary gets the whole watch. */
+    if (watch != API_RELEASE_WATCH_FIRST_TASK || u->canaries) return false;
+
+    /* A rollback returns to the version of an earlier release. */
+    if (!u->forward || u->n_passed) return true;
+    return with_extras && extra_has_passed(s, u, j);
+}
+
+void watch_once_review(struct sched *s, struct updater *u, bool with_extras)
+{
+    if (u->has_passed_once || !has_passed_once(s, u, with_extras)) return;
+    u->has_passed_once = true;
+    if (u->watch_ms > SHORT_WATCH_MS) u->watch_ms = SHORT_WATCH_MS;
+}
+
+bool updater_is_finishing(const struct sched *s, const struct updater *u)
+{
+    if (!u->forward || !u->has_passed_once || u->n_failed || u->at < u->plan.total || u->deferred) return false;
+    for (const struct instance *i = u->working; i; i = i->working_next) {
+        const struct task *t = instance_task(s, i);
+        if (t && t->config != i->target && t->status != API_SCHEDULE_STATUS_KILLING) return false;
+    }
+    return true;
+}
