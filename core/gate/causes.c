@@ -1,6 +1,7 @@
 /* The table of causes, and which cause yields to which. */
 #include "core/gate/gate_impl.h"
 
+#include "core/operation/migrations.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/record/record.h"
 #include "core/store/update_status.h"
@@ -85,6 +86,8 @@ static bool is_at_work(const struct sched *s, enum gate_rival rival, const struc
         return is_being_drained(s, j);
     case RIVAL_MASS_FAILURE:
         return is_mass_failure(s);
+    case RIVAL_MIGRATION:
+        return t && migration_needs(s, t);
     case RIVALS:
         break;
     }

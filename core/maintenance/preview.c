@@ -3,6 +3,7 @@
 #include "core/gate/surge.h"
 #include "core/maintenance/maintenance.h"
 #include "core/maintenance/plan.h"
+#include "core/operation/migrations.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/health.h"
@@ -133,6 +134,23 @@ static void report_group(struct sched *s, struct preview *x, const struct leavin
         add_remarks(s, x, g);
 }
 
+static void add_host(struct sched *s, struct preview *x, struct str host)
+{
+    drain_plan_add_host(s, x->plan, host);
+    if (!migrations_exist(s)) return;
+
+    struct task_list l = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    s->step.sla_looks += l.n;
+    for (uint32_t i = 0; i < l.n; i++) {
+        if (!migration_needs(s, l.v[i])) continue;
+        const char *predicate =
+            "is the migration of a release. The drain waits for its end, and kills it only at the timeout.";
+        if (l.v[i]->config->api->is_service)
+            predicate = "stays until the migration of a release has ended, or the drain's timeout.";
+        add_sentence(x, store_job_of(l.v[i]), x->result.notes, &x->result.n_notes, predicate);
+    }
+}
+
 static const struct leaving_group *next_group(const struct leaving_group *g)
 {
     return (const struct leaving_group *)g->by_config.next;
@@ -141,8 +159,7 @@ static const struct leaving_group *next_group(const struct leaving_group *g)
 static enum slice next_slice(struct sched *s, struct long_command *l)
 {
     struct preview *x = container_of(l, struct preview, command);
-    while (x->n_added < x->args->n_hosts && step_has_capacity(&s->step))
-        drain_plan_add_host(s, x->plan, x->args->hosts[x->n_added++]);
+    while (x->n_added < x->args->n_hosts && step_has_capacity(&s->step)) add_host(s, x, x->args->hosts[x->n_added++]);
     if (!x->is_planned) {
         if (x->n_added < x->args->n_hosts || !drain_plan_advance(s, x->plan)) return SLICE_MORE;
         x->is_planned = true;

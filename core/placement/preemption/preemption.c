@@ -11,6 +11,7 @@
  * Nothing is found or used until preemption_slot_search_initial_delay after a registration: before all offers are in, a
  * task may only seem to fit nowhere. */
 #include "core/base/limits.h"
+#include "core/operation/migrations.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
@@ -273,13 +274,14 @@ static void on_slice(struct sched *s, struct sched_timer *t)
 }
 
 /* A task that may be gone cannot be preempted. Nothing touches its agent when it turns out to be there, so no result
- * lasts while there are such tasks. */
+ * lasts while there are such tasks. The same holds for the tasks that a migration needs. */
 static void forget_if_in_doubt(struct sched *s)
 {
     struct brake_state b;
     brake_look(s, &b);
-    if (b.waiting || s->preemption->had_doubts) victim_index_forget(s);
-    s->preemption->had_doubts = b.waiting > 0;
+    bool has_doubts = b.waiting || migrations_exist(s);
+    if (has_doubts || s->preemption->had_doubts) victim_index_forget(s);
+    s->preemption->had_doubts = has_doubts;
 }
 
 /* A search that takes longer than the interval goes on. */

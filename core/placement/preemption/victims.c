@@ -5,6 +5,7 @@
  * a new leader does not preempt a second time. Other tasks that are being killed do not count, nor do those on an agent
  * that Mesos cannot reach: preempting them makes no room. */
 #include "core/base/limits.h"
+#include "core/operation/migrations.h"
 #include "core/placement/agents/black_holes.h"
 #include "core/placement/assign/assignment.h"
 #include "core/placement/fit/fixed_ports.h"
@@ -65,7 +66,7 @@ static void insert(const struct sched *s, struct victims *all, const struct vict
 
 bool can_be_preempted(const struct sched *s, const struct task *t)
 {
-    return status_in(t->status, PREEMPTIBLE_STATES) && !brake_doubts(s, t->id);
+    return status_in(t->status, PREEMPTIBLE_STATES) && !brake_doubts(s, t->id) && !migration_delays_preemption(s, t);
 }
 
 /* The tasks of its job that are listed already would go first. */

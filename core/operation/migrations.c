@@ -1,0 +1,50 @@
+#include "core/operation/migrations.h"
+
+#include "core/launch/plan.h"
+#include "core/operation/operation.h"
+
+enum { PREEMPTION_PATIENCE_MS = 10 * 60 * 1000 };
+
+static bool has_launched_task(const struct job *j)
+{
+    if (!j) return false;
+    return j->n_in[API_SCHEDULE_STATUS_ASSIGNED] || j->n_in[API_SCHEDULE_STATUS_STARTING] ||
+           j->n_in[API_SCHEDULE_STATUS_RUNNING];
+}
+
+/* The job of a running migration that needs the task; NULL: there is none. */
+static const struct job *find_migration(const struct sched *s, const struct task *t)
+{
+    /* A task without an agent serves no migration, and is none. */
+    if (!s->operations->active || !t->slave_id.p) return NULL;
+    if (t->config->api->is_service && !config_plan(t->config)->has_data) return NULL;
+
+    const struct api_job_key *own = task_job(t);
+    for (const struct operation *op = s->operations->active; op; op = op->next) {
+        const struct api_job_key *key = op->migration;
+        if (!key || !str_eq(key->role, own->role) || !str_eq(key->environment, own->environment)) continue;
+        if (!t->config->api->is_service && !str_eq(key->name, own->name)) continue;
+
+        const struct job *j = store_job(s->store, key);
+        if (has_launched_task(j)) return j;
+    }
+    return NULL;
+}
+
+bool migration_needs(const struct sched *s, const struct task *t)
+{
+    return find_migration(s, t) != NULL;
+}
+
+bool migration_delays_preemption(const struct sched *s, const struct task *t)
+{
+    const struct job *j = t->status == API_SCHEDULE_STATUS_PREEMPTING ? NULL : find_migration(s, t);
+    return j && task_age_ms(s, store_job_previous(j, NULL)) < PREEMPTION_PATIENCE_MS;
+}
+
+bool migrations_exist(const struct sched *s)
+{
+    for (const struct operation *op = s->operations->active; op; op = op->next)
+        if (op->migration) return true;
+    return false;
+}
