@@ -14,8 +14,8 @@
 static struct {
     struct job_key key;
     struct job_pattern pattern;
-    int number;
     const char *message;
+    struct revert_options revert;
 } o;
 
 static const struct option key_options[] = {
@@ -236,7 +236,9 @@ static const struct option abort_options[] = {
 
 static const struct option revert_options[] = {
     GROUP(abort_options),
-    VALUE("to", 0, "RELEASE", parse_count, &o.number, "default: the last good one before the present one"),
+    VALUE("to", 0, "RELEASE", parse_count, &o.revert.number, "default: the last good one before the present one"),
+    FLAG("keep-data-jobs", 0, &o.revert.keep_data_jobs, "leave jobs with \"data\" on their present version"),
+    FLAG("yes", 'y', &o.revert.yes, "do not ask before a job with \"data\" gets an earlier image"),
     GROUP(blocked_options),
     OPTIONS_END,
 };
@@ -254,14 +256,17 @@ static enum status status_of_call(enum status st)
 
 static enum status revert(void)
 {
-    return status_of_call(release_revert(&o.key, o.number, o.message));
+    o.revert.message = o.message;
+    return status_of_call(release_revert(&o.key, o.revert));
 }
 
 const struct verb app_revert = {
     .name = "revert",
     .summary = "Return all services and cron jobs to an earlier release",
-    .description = "It needs no file, runs no batch job, and updates all services concurrently. A release in progress "
-                   "is aborted, and is what the revert undoes by default.",
+    .description = "It needs no file, and runs no batch job. A job with \"data\" returns before the jobs after it in "
+                   "the file, and "
+                   "the other services return concurrently. A release in progress is aborted, and is what the revert "
+                   "undoes by default.",
     .options = revert_options,
     .run = revert,
 };

@@ -18,7 +18,7 @@
 static struct {
     struct job_key key;
     const char *file, *message;
-    bool exit_code, keep_instances, take_routes, start_empty, prune, adopt;
+    bool exit_code, keep_instances, take_routes, start_empty, prune, adopt, force;
 } o;
 
 static const struct option file_options[] = {
@@ -30,6 +30,7 @@ static const struct option file_options[] = {
     GROUP(jobfile_options),
     FLAG("prune", 0, &o.prune, "at the end, stop the application's jobs that the file lacks"),
     FLAG("adopt", 0, &o.adopt, "take jobs over from other applications"),
+    FLAG("force", 0, &o.force, "release an unchanged file, for a reused image tag or a changed secret"),
     OPTIONS_END,
 };
 
@@ -70,6 +71,8 @@ static enum status keep_size(struct set_job *j)
 
     int32_t size = present_size(j, r->result ? r->result->job_status_result : NULL);
     if (size) j->request.description->instance_count = size;
+    if (size && r->result->job_status_result->reason_code == API_JOB_REASON_STOPPED)
+        THRIFT_SET(&j->request, stays_at_zero, true);
     return rpc_check(r);
 }
 
@@ -88,6 +91,7 @@ static void complete_release(const struct job_set *set)
     r->message = str_c(o.message);
     THRIFT_SET(r, prune, o.prune);
     THRIFT_SET(r, adopt, o.adopt);
+    if (o.force) THRIFT_SET(r, force, true);
     THRIFT_SET(r, keep_instances, o.keep_instances);
     THRIFT_SET(r, full_watch, rollout_has_full_watch());
     THRIFT_SET(r, jobs, ARENA_ARRAY(&client.arena, struct api_deploy_request, set->n));
@@ -111,6 +115,9 @@ static enum status read_jobs(struct job_set *set)
         complete_release(set);
     else if (o.prune || o.adopt)
         return fail(STATUS_USAGE, "--prune and --adopt need a whole file with \"application\".");
+    else if (o.force)
+        return fail(STATUS_USAGE,
+                    "--force needs a whole file with \"application\". For one job, use 'aurora job restart'.");
 
     file_set_digest(set);
     if (!o.key.cluster && !set->release) file_track_jobs(o.file, set);
@@ -172,7 +179,9 @@ static void print_plan(const struct set_job *j)
         printf("%s is not valid.\n", j->key.text);
         return;
     }
-    if (p->action == API_DEPLOY_ACTION_NONE && p->in_place)
+    if (p->action == API_DEPLOY_ACTION_NONE && p->in_place && j->request.stays_at_zero)
+        printf("Would change %s, which stays at 0 instances.\n", j->key.text);
+    else if (p->action == API_DEPLOY_ACTION_NONE && p->in_place)
         printf("Would change the update settings of %s.\n", j->key.text);
     else if (p->action == API_DEPLOY_ACTION_NONE)
         printf("No changes to %s.\n", j->key.text);
@@ -331,11 +340,13 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
 
     struct str deadline = metadata_value(j->request.metadata, j->request.n_metadata, STR(OPTION_PROGRESS_DEADLINE));
     ret->settings = j->request.settings;
-    ret->rollout = (struct rollout){ .cluster = j->cluster,
-                                     .key = &j->key,
-                                     .applied = applied,
-                                     .deadline_ms = option_positive(deadline),
-                                     .result = &ret->result };
+    ret->rollout =
+        (struct rollout){ .cluster = j->cluster,
+                          .key = &j->key,
+                          .applied = applied,
+                          .stops_job = j->request.stays_at_zero && applied && applied->action == API_DEPLOY_ACTION_NONE,
+                          .deadline_ms = option_positive(deadline),
+                          .result = &ret->result };
     st = rollout_follow(&ret->rollout);
     if (!st && applied && !client.json) print_urls(applied->urls, applied->n_urls);
     return st;
@@ -458,6 +469,8 @@ static enum status run_release(struct job_set *set)
     struct api_start_release_args args = { set->release };
     st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_IF_KNOWN, &started);
     if (st == STATUS_REFUSED) return fail(st, "No job was deployed.");
+    if (!st && o.force && started->origin == API_RELEASE_ORIGIN_UNCHANGED)
+        return fail(STATUS_REFUSED, "--force needs release 0.8 or later on the leading scheduler.");
     return st ? st : release_follow(set->v->cluster, started, GOAL_SUCCESS);
 }
 

@@ -27,6 +27,8 @@ static void print_version(const struct api_job_version *v, bool is_current)
     if (v->user.n) printf(", by %s", one_line(v->user));
     if (v->has_failure)
         printf(", %s", update_status_text(v->failure));
+    else if (v->release_has_failed)
+        printf(", its release has not succeeded");
     else if (v->has_available && !v->available && !is_current)
         printf(", never available");
     printf("%s%s\n", v->message.n ? ": " : "", one_line(v->message));
@@ -98,7 +100,8 @@ static enum status revert_each(void)
     struct key_list keys;
     enum status st = keys_of_file(job_is_lasting, &keys);
     if (!st && keys.application)
-        return release_revert(&(struct job_key){ .cluster = keys.v->cluster, .job = *keys.application }, 0, o.message);
+        return release_revert(&(struct job_key){ .cluster = keys.v->cluster, .job = *keys.application },
+                              (struct revert_options){ .message = o.message });
     if (!st && keys.n != 1) st = file_keep_last_changed(&keys);
     if (st) return st;
     rollout_warn_of_lost_order(keys.n);
@@ -128,7 +131,7 @@ static enum status scale(void)
     enum status st = only_key_of_file(job_is_lasting, &o.key);
     if (st) return st;
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
-    struct rollout rollout = { .key = &o.key, .stops_job = o.instances == 0, .action = "SCALE" };
+    struct rollout rollout = { .key = &o.key, .stops_job = o.instances == 0, .is_scaling = true, .action = "SCALE" };
     return rollout_call(&rollout, API_METHOD_SCALE_JOB, &args);
 }
 

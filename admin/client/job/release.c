@@ -51,6 +51,7 @@ static const char *outcome_of_job(const struct api_release_job *j)
         [API_RELEASE_ACTION_RUN] = "succeeded",  [API_RELEASE_ACTION_STOP] = "stopped",
     };
     if (j->remark.n) return one_line(j->remark);
+    if (j->state == API_RELEASE_JOB_STATE_DONE && j->restart_id.n) return "restarted";
     if (j->state == API_RELEASE_JOB_STATE_DONE && (size_t)j->action < sizeof(done) / sizeof(*done))
         return done[j->action];
     return enum_words(&api_release_job_state_enum, j->state);
@@ -164,7 +165,7 @@ static bool has_ended(const struct api_release *r)
 static enum status status_of(const struct api_release *r, enum release_goal goal)
 {
     if (!has_ended(r) || r->state == API_RELEASE_STATE_SUCCEEDED) return STATUS_OK;
-    if (goal == GOAL_SUCCESS) return r->state == API_RELEASE_STATE_REPLACED ? STATUS_REPLACED : STATUS_FAILED;
+    if (goal == GOAL_SUCCESS) return r->replaced_by ? STATUS_REPLACED : STATUS_FAILED;
 
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         if (j->state == API_RELEASE_JOB_STATE_FAILED && j->action != API_RELEASE_ACTION_RUN) return STATUS_FAILED;
@@ -178,6 +179,9 @@ static enum status show_outcome(const struct cluster *c, const struct api_releas
     enum status st = status_of(r, goal);
     if (client.json) print_json(&api_release_result_desc, result);
     if (st) return fail(st, "%s", one_line(r->summary));
+    if (result->n_down_jobs)
+        return fail(STATUS_FAILED, "No changes, but %s is down. 'aurora job status' says why.",
+                    job_key_text(result->down_jobs, &client.arena).p);
     if (client.json) return STATUS_OK;
 
     const char *name = job_key_text(r->application, &client.arena).p, *key = job_text(c->name, r->application);
@@ -265,18 +269,52 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     return st ? st : show_outcome(c, &result, goal);
 }
 
-enum status release_revert(const struct job_key *application, int32_t number, const char *message)
+/* Asks the user about each job with data whose image would go back. */
+static enum status confirm_data_jobs(struct cluster *c, struct api_revert_application_args *args)
+{
+    const struct api_release_result *plan =
+        diagnosis_try_dry_run(c, API_METHOD_REVERT_APPLICATION, args, &client.arena).release_result;
+    if (!plan || !plan->release || !plan->n_data_jobs) return STATUS_OK;
+
+    /* The answer holds for this release, even if another one succeeds meanwhile. */
+    THRIFT_SET(args, number, plan->release->reverts_to);
+    for (uint32_t i = 0; i < plan->n_data_jobs; i++) {
+        struct str question = arena_strf(
+            &client.arena,
+            "%s has data, which its version in release %d may be unable to read. Take it back to that version?",
+            job_key_text(&plan->data_jobs[i], &client.arena).p, args->number);
+        if (!user_agrees(question.p))
+            return fail(STATUS_FAILED,
+                        "Nothing was changed. 'aurora app revert --keep-data-jobs' reverts only the other jobs.");
+    }
+    return STATUS_OK;
+}
+
+static enum status call_revert(struct cluster *c, const struct api_revert_application_args *args,
+                               const struct api_release_result **ret)
+{
+    if (!args->keep_data_jobs) return release_call(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, ret);
+
+    /* A scheduler before 0.8 must reject the call, and not ignore the argument. */
+    struct api_response *r;
+    enum status st = rpc_ask_strictly(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, &r);
+    return st ? st : take_release(r, ret);
+}
+
+enum status release_revert(const struct job_key *application, struct revert_options options)
 {
     struct api_job_key key = application->job;
-    struct api_revert_application_args args = { .application = &key, .message = str_c(message) };
-    if (number) THRIFT_SET(&args, number, number);
+    struct api_revert_application_args args = { .application = &key, .message = str_c(options.message) };
+    if (options.number) THRIFT_SET(&args, number, options.number);
+    if (options.keep_data_jobs) THRIFT_SET(&args, keep_data_jobs, true);
     if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
 
     struct cluster *c;
     const struct api_release_result *started;
     enum status st = cluster_find(application->cluster, &c);
     if (!st) st = rpc_wait_ready(c);
-    if (!st) st = release_call(c, API_METHOD_REVERT_APPLICATION, &args, RPC_ONCE, &started);
+    if (!st && !options.yes && !options.keep_data_jobs && user_can_be_asked()) st = confirm_data_jobs(c, &args);
+    if (!st) st = call_revert(c, &args, &started);
     if (st) return st;
 
     if (!client.json) printf("Reverting to release %d.\n", started->release->reverts_to);

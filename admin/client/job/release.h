@@ -13,8 +13,14 @@ enum release_goal { GOAL_SUCCESS, GOAL_ROLLBACK };
 
 /* Prints a line for each job, and the outcome. STATUS_FAILED or STATUS_REPLACED if that is not the goal. */
 enum status release_follow(struct cluster *c, const struct api_release_result *started, enum release_goal goal);
-/* `app revert`; 0 lets the scheduler choose the release. */
-enum status release_revert(const struct job_key *application, int32_t number, const char *message);
+
+struct revert_options {
+    int number; /* 0 lets the scheduler choose the release */
+    const char *message;
+    bool keep_data_jobs, yes;
+};
+/* `app revert`. At a terminal, it asks before a job with data gets an earlier image. */
+enum status release_revert(const struct job_key *application, struct revert_options options);
 
 /* NULL: none. */
 const struct api_release *release_last_failed(const struct api_application *app);

@@ -184,6 +184,13 @@ static void judge_run(const struct rollout *r, struct outcome *o)
     o->message = describe_ended_run(run);
 }
 
+static int32_t count_stopping(const struct api_job_status_result *s)
+{
+    int32_t n = 0;
+    for (uint32_t i = 0; i < s->n_instances; i++) n += s->instances[i].status == API_SCHEDULE_STATUS_KILLING;
+    return n;
+}
+
 static void judge_job(const struct rollout *r, struct arena *a, struct outcome *o)
 {
     const struct api_job_status_result *s = o->status;
@@ -202,6 +209,11 @@ static void judge_job(const struct rollout *r, struct arena *a, struct outcome *
     bool has_stayed_up = s->is_service && s->active && s->available == s->active && s->steady_ms >= MAX_WATCH_MS &&
                          s->steady_ms >= watch_ms;
     if (s->state == API_JOB_STATE_RUNNING && (!s->is_service || s->steady_ms < watch_ms)) return;
+
+    /* A scaling does not fail for an earlier crash. Wait until the instances that stay have recovered, or crash again. */
+    bool is_recovering =
+        s->state == API_JOB_STATE_FAILING && s->available && s->available + count_stopping(s) == s->active;
+    if (r->is_scaling && is_recovering && !has_stayed_up) return;
 
     o->message = s->summary.p;
     o->failed =

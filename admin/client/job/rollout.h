@@ -30,6 +30,7 @@ struct rollout {
     const struct job_key *key;
     const struct api_apply_job_result *applied;     /* NULL after scaling or stopping */
     bool stops_job;                                 /* no instance is the goal */
+    bool is_scaling;                                /* instances may have crashed before it */
     bool is_start;                                  /* the job exists already */
     const char *action;                             /* without `applied`, for --json */
     const struct api_job_status_result *before_run; /* of a cron job whose next run is the goal */

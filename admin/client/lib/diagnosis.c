@@ -13,12 +13,13 @@
 
 enum { TAIL_LINES = 10, EXAMINED_CHECKS = 3 };
 
-struct api_result diagnosis_try(struct cluster *c, enum api_method method, const void *args, struct arena *a)
+static struct api_result try_call(struct cluster *c, enum api_method method, const char *query, const void *args,
+                                  struct arena *a)
 {
     struct buf body = { 0 };
     json_write(&body, api_methods[method].args, args, JSON_PLAIN);
     struct http_exchange x = { .cluster = c,
-                               .path = arena_strf(a, "/api/v1/%s", api_methods[method].name).p,
+                               .path = arena_strf(a, "/api/v1/%s%s", api_methods[method].name, query).p,
                                .body = { buf_cstr(&body), (uint32_t)body.len },
                                .content_type = "application/json" };
     http_run(&x);
@@ -28,6 +29,16 @@ struct api_result diagnosis_try(struct cluster *c, enum api_method method, const
     http_release(&x);
     buf_release(&body);
     return ok && r.result ? *r.result : (struct api_result){ 0 };
+}
+
+struct api_result diagnosis_try(struct cluster *c, enum api_method method, const void *args, struct arena *a)
+{
+    return try_call(c, method, "", args, a);
+}
+
+struct api_result diagnosis_try_dry_run(struct cluster *c, enum api_method method, const void *args, struct arena *a)
+{
+    return try_call(c, method, "?dryRun", args, a);
 }
 
 const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const struct job_key *key, struct arena *a)

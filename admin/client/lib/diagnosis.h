@@ -8,6 +8,8 @@
 
 /* One attempt, without a message. The result is empty after any error. */
 struct api_result diagnosis_try(struct cluster *c, enum api_method method, const void *args, struct arena *a);
+/* The same for the dry run of a method that changes something. */
+struct api_result diagnosis_try_dry_run(struct cluster *c, enum api_method method, const void *args, struct arena *a);
 /* Of the job, or of the instances in the key. NULL if the scheduler does not provide it. */
 const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const struct job_key *key, struct arena *a);
 

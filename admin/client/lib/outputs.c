@@ -290,6 +290,50 @@ static void collect_line(const struct output *o, struct str line, void *text)
     buf_addc(text, '\n');
 }
 
+/* Whether the line is a frame or a continuation of a traceback. Rake prints Ruby's frames without indentation. */
+static bool is_inside_traceback(struct str line)
+{
+    if (line.n && (line.p[0] == ' ' || line.p[0] == '\t')) return true;
+    if (str_has_prefix(line, "Caused by:")) return true;
+
+    /* The first line of Ruby's own report has a frame too, but continues with the message. */
+    for (uint32_t i = 0; i + 4 < line.n; i++)
+        if (memcmp(line.p + i, ":in ", 4) == 0)
+            return line.p[line.n - 1] == '\'' && !memchr(line.p + i, '(', line.n - i);
+    return false;
+}
+
+/* The line that begins at the offset, without the `skip` bytes of its process's name. */
+static struct str line_at(const struct buf *text, size_t from, size_t skip)
+{
+    struct str rest = { (const char *)text->data + from, (uint32_t)(text->len - from) };
+    struct str line = str_cut(&rest, '\n');
+    return line.n < skip ? line : (struct str){ line.p + skip, (uint32_t)(line.n - skip) };
+}
+
+static size_t start_of_previous_line(const struct buf *text, size_t from)
+{
+    from--;
+    while (from && text->data[from - 1] != '\n') from--;
+    return from;
+}
+
+/* Appends the head of the traceback that the tail cuts, because Ruby, Java and Node print the message first. */
+static void add_traceback_head(struct buf *out, const struct buf *text, size_t tail, size_t skip)
+{
+    enum { LINES_BEFORE = 2, HEAD_LINES = 6 }; /* a message may have several lines */
+    if (!tail || !is_inside_traceback(line_at(text, tail, skip))) return;
+
+    size_t from = tail;
+    while (from && is_inside_traceback(line_at(text, from, skip))) from = start_of_previous_line(text, from);
+    for (int i = 0; from && i < LINES_BEFORE; i++) from = start_of_previous_line(text, from);
+
+    size_t end = from;
+    for (int i = 0; end < tail && i < HEAD_LINES; i++) end += line_at(text, end, 0).n + 1;
+    buf_add(out, text->data + from, end - from);
+    if (end < tail) buf_adds(out, "...\n");
+}
+
 static void add_file_tail(const char *process, const char *file, void *tail)
 {
     struct tail *t = tail;
@@ -305,6 +349,7 @@ static void add_file_tail(const char *process, const char *file, void *tail)
     const char *removed = output_take_removed(&o, &client.arena);
     if (removed) buf_addf(t->out, "(%s: %s)\n", file, removed);
     size_t from = start_of_last_lines(&text, t->n_lines, &more);
+    add_traceback_head(t->out, &text, from, *process ? strlen(process) + strlen(": ") : 0);
     buf_add(t->out, buf_cstr(&text) + from, text.len - from);
     buf_release(&text);
 }

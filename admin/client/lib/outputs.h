@@ -45,7 +45,8 @@ enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb 
 const char *output_take_removed(struct output *o, struct arena *a);
 /* Passes on a last line without an end, and frees what the output holds. */
 void output_end(struct output *o, output_line_cb fn, void *arg);
-/* Appends the last lines of each output file of a task or its sidecar, or a line that says why that fails. */
+/* Appends the last lines of each output file of a task or its sidecar, or a line that says why that fails. If
+ * they begin inside a traceback, its head comes first. */
 void output_tail(struct cluster *c, struct str task_id, const char *sidecar, unsigned n_lines, struct buf *out);
 
 /* A leader before 0.6.0 serves the mark and the zeros of trimmed output as data. Call this after reading data for which
