@@ -139,15 +139,17 @@ struct str surge_to_inherit(struct command *c, const struct api_task_config *tas
 }
 
 /* Without a health check, even a task that exits at its start is available for a moment. */
-int64_t surge_startup_ms(const struct task *t)
+int64_t surge_startup_ms(const struct config *config)
 {
-    return launch_command(config_plan(t->config))->health_check ? 0 : STARTUP_MS;
+    return launch_command(config_plan(config))->health_check ? 0 : STARTUP_MS;
 }
 
 struct surge_terms surge_terms_of_job(struct sched *s, const struct task *t)
 {
     int32_t most = surge_applies(t->config->api) ? surge_of_job(s, store_job_of(t)) : 0;
-    struct surge_terms terms = { .n = most > 0, .config = t->config, .watch_ms = most ? surge_startup_ms(t) : 0 };
+    struct surge_terms terms = { .n = most > 0,
+                                 .config = t->config,
+                                 .watch_ms = most ? surge_startup_ms(t->config) : 0 };
     if (most <= 1) return terms;
 
     struct task_list l = store_host_current_tasks(s->store, t->slave_host, LIMIT_HOST_VICTIMS, &s->step.scratch);

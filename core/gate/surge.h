@@ -42,8 +42,8 @@ struct str surge_to_inherit(struct command *c, const struct api_task_config *tas
 
 /* What the job's own setting asks for moving the task: an extra for each instance on its host, up to the limit. */
 struct surge_terms surge_terms_of_job(struct sched *s, const struct task *t);
-/* For how long an extra with the task's own config must run before it stands in for the task. */
-int64_t surge_startup_ms(const struct task *t);
+/* For how long an extra that gets no watch must run before it stands in for an instance. */
+int64_t surge_startup_ms(const struct config *config);
 /* For the gate: whether the extras cover the task of the wish. Starts those that are missing. */
 enum gate_verdict surge_ask(struct sched *s, const struct wish *w, const struct surge_terms *terms);
 /* Whether an extra cannot start, or cannot be freed because the instance that it stands in for cannot. */

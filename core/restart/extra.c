@@ -43,8 +43,9 @@ static bool is_excused(struct sched *s, const struct task *t, const void *unused
 struct surge_terms restart_surge_terms(const struct api_job_restart *r, const struct task *t)
 {
     if (!r->uses_surge || !surge_applies(t->config->api)) return (struct surge_terms){ 0 };
-    return (
-        struct surge_terms){ .n = 1, .config = t->config, .watch_ms = surge_startup_ms(t), .is_excused = is_excused };
+    return (struct surge_terms){
+        .n = 1, .config = t->config, .watch_ms = surge_startup_ms(t->config), .is_excused = is_excused
+    };
 }
 
 /* How long a task like this one needs to become available, judging by its own start. */

@@ -22,7 +22,7 @@ static bool is_excused(struct sched *s, const struct task *t, const void *update
 }
 
 /* Until an instance has passed its watch, only an extra of the new version shows that it works; one that a drain has
- * left does not. A rollback trusts the old version, and so does not watch its extras. */
+ * left does not. A rollback trusts the old version, and so its extras need only start. */
 struct surge_terms extras_terms(const struct instance *i)
 {
     const struct updater *u = i->updater;
@@ -36,7 +36,7 @@ struct surge_terms extras_terms(const struct instance *i)
     if (n < 1) n = 1;
     return (struct surge_terms){ .n = n < u->surge ? (int32_t)n : u->surge,
                                  .config = i->target,
-                                 .watch_ms = u->forward ? u->watch_ms : 0,
+                                 .watch_ms = u->forward ? u->watch_ms : surge_startup_ms(i->target),
                                  .limit_with_others = u->forward && u->n_ended == u->n_failed ? u->surge : 0,
                                  .is_excused = is_excused,
                                  .arg = u };

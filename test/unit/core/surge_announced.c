@@ -75,6 +75,7 @@ static void move_with_notice(struct rig *r, int64_t notice_ms)
     announce(r, start_ms, MINUTE);
     assert_string_equal(rig_tasks(r), "t0 RUNNING; t1 PENDING");
     start_task(r, "b", "t1");
+    rig_run(r, 2 * SECOND); /* the extra has no health check, and must show that it starts */
     announce(r, start_ms, INVERSE_OFFER_MS);
     expect_replacement(r);
 }
