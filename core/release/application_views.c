@@ -25,7 +25,7 @@ static void judge_jobs(struct sched *s, const struct api_stored_application *app
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
         const struct api_job_record *r = record_load(s, &key, &s->step.scratch);
-        if (!r->has_goal || r->kind == API_JOB_KIND_BATCH) continue;
+        if (!r->has_goal || r->kind == API_JOB_KIND_BATCH || record_is_at_zero(r)) continue;
 
         has_live_job |= r->goal == API_JOB_GOAL_RUNNING;
         bool is_wanted = r->goal == API_JOB_GOAL_RUNNING || request_job(current, &key);

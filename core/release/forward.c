@@ -377,7 +377,7 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
         return fail(s, x, j, "Its update has failed.", why_update_failed(d));
 
     /* A revert goes on with the other jobs, but only after this one has returned to the version that ran. */
-    note_failure(s, x, j, "Its earlier version has not started on its data.", why_update_failed(d));
+    note_failure(s, x, j, "Its update has failed.", why_update_failed(d));
     return backward_advance(s, x, j);
 }
 

@@ -32,6 +32,7 @@ enum { TICK = 500, SECOND = 1000, MINUTE = 60 * SECOND };
 static struct small_cluster *m;
 static struct {
     const char *application, *task, *settings, *options; /* what the next files have */
+    const char *cron;                                    /* the name of their cron job */
 } with;
 
 static struct task_list tasks_in(uint32_t states)
@@ -59,6 +60,7 @@ static int set_up(void **state)
     m = small_cluster_new(1, (const int[]){ 40, 40, 0 });
     m->check = end_tasks;
     with.application = "store";
+    with.cron = "nightly";
     with.task = with.options = "";
     with.settings = ",'rollbackOnFailure':true";
     return 0;
@@ -76,7 +78,7 @@ static const char *job_json(struct str word)
     struct str name = str_cut(&word, '=');
     char *end;
     long version = strtol(word.p, &end, 10), instances = *end == 'x' ? strtol(end + 1, &end, 10) : 1;
-    bool is_cron = str_eq(name, STR("nightly"));
+    bool is_cron = str_eq(name, str_c(with.cron));
     bool is_service = !is_cron && !str_has_prefix(name, "migrate") && !str_eq(name, STR("smoke"));
     const char *key = TEXT(KEY("%.*s"), STR_ARG(name));
     return TEXT("{'description':{'key':%s,'instanceCount':%ld,%s'taskConfig':{'job':%s,'isService':%s,"
@@ -197,7 +199,10 @@ CASE(jobs_are_deployed_in_order_and_only_for_a_change)
 {
     run(SHOP(1));
     const struct api_release *r = run(SHOP(2));
-    for (uint32_t i = 1; i < r->n_jobs; i++) assert_in_range(r->jobs[i].started_ms - r->jobs[i - 1].finished_ms, 0, 5);
+    const struct api_release_job *migrate = r->jobs, *web = r->jobs + 1, *worker = r->jobs + 2, *smoke = r->jobs + 4;
+    assert_in_range(web->started_ms - migrate->finished_ms, 0, 5);
+    assert_in_range(worker->started_ms, web->started_ms + 3 * SECOND, web->finished_ms - 1);
+    for (const struct api_release_job *j = r->jobs; j < smoke; j++) assert_true(j->finished_ms <= smoke->started_ms);
     assert_int_equal(r->jobs[1].version, 2);
     assert_string_equal(running(), RUNNING(2));
 
@@ -533,6 +538,199 @@ CASE(a_scaling_outlasts_a_revert_and_keep_instances)
     assert_string_equal(running(), "web=4 worker=4 worker=4");
 }
 
+/* ---------------- the way back ---------------- */
+
+static void scale(const char *job, int instances)
+{
+    assert_string_equal(small_call(m, "scaleJob", TEXT("{'job':" KEY("%s") ",'instances':%d}", job, instances)), "OK");
+    small_run(m, 10 * SECOND);
+}
+
+static int count_running(const char *job)
+{
+    return job_named(job) ? (int)job_named(job)->n_in[API_SCHEDULE_STATUS_RUNNING] : 0;
+}
+
+CASE(a_job_that_will_stop_gives_its_room_early_and_only_if_that_helps)
+{
+    run("other=1x76 web=1x3");
+    run("other=1x76 web=2 worker=2x2 smoke=2!");
+    assert_int_equal(count_running("web"), 3);
+    assert_int_equal(count_running("worker"), 0);
+
+    send_file("startRelease", "other=1x76 renamed=3x4", ",'prune':true");
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(count_running("web"), 3);
+
+    with.task = ",'constraints':[{'name':'host','constraint':{'value':{'values':['nowhere']}}}]";
+    send_file("startRelease", "renamed=4", ",'prune':true");
+    small_run(m, MINUTE);
+    assert_int_equal(count_running("web"), 3);
+}
+
+CASE(the_way_back_gets_the_quota_of_the_jobs_that_it_stops)
+{
+    with.task = ",'tier':'preferred'";
+    small_call(m, "setQuota", "{'ownerRole':'role','quota':{'resources':[{'numCpus':3},{'ramMb':99},{'diskMb':99}]}}");
+    run("web=1x3");
+    run("web=2 worker=2x2");
+    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+    EXPECT_IN(run("web=3 worker=3 smoke=3!")->summary.p, "Rolled back: web, worker.");
+    assert_string_equal(running(), "web=1 web=1 web=1");
+}
+
+CASE(no_command_chooses_a_version_of_a_failed_release)
+{
+    run("web=1");
+    run("web=2");
+    run("web=3 added=3 smoke=3!");
+    small_fail_over(m);
+    EXPECT_IN(small_call_on(m, "startJob", "added"), "no good version");
+    EXPECT_IN(small_call_on(m, "startJob", "smoke"), "a release that has failed");
+    small_call_on(m, "revertJob", "web");
+    small_run(m, MINUTE);
+    assert_string_equal(running(), "web=1");
+}
+
+CASE(a_job_at_zero_stays_there_and_follows_the_releases)
+{
+    run("web=1 worker=1x2");
+    scale("worker", 0);
+    send_file("startRelease", "web=2 worker=2x2", ",'keepInstances':true");
+    finish();
+    assert_int_equal(result_of(send_file("startRelease", "web=2 worker=2x2", ",'keepInstances':true"))->origin,
+                     API_RELEASE_ORIGIN_UNCHANGED);
+    send_file("startRelease", "web=3 worker=3x2 smoke=3!", ",'keepInstances':true");
+    finish();
+    small_fail_over(m);
+    assert_string_equal(running(), "web=2");
+    EXPECT_IN(application()->jobs[1].note.p, "scaled to 0");
+    scale("worker", 1);
+    assert_string_equal(running(), "web=2 worker=2");
+
+    scale("worker", 0);
+    run("web=4 worker=4 smoke=4!");
+    revert();
+    assert_string_equal(running(), "web=1");
+    scale("worker", 1);
+    assert_string_equal(running(), "web=1 worker=1");
+}
+
+CASE(a_revert_starts_what_ran_beside_its_target)
+{
+    run("web=1 worker=1 nightly=1");
+    run("web=2 jobs=2");
+    send_file("startRelease", "web=2 jobs=2", ",'prune':true");
+    finish();
+    revert();
+    assert_string_equal(running(), "jobs=2 nightly=1 web=2 worker=1");
+    revert();
+    assert_string_equal(running(), "nightly=1 web=1 worker=1");
+}
+
+CASE(a_rollback_tells_of_a_cron_run_that_continues)
+{
+    run("nightly=1");
+    start("nightly=2? smoke=2?");
+    run_until("smoke=2");
+    small_call_on(m, "startCronJob", "nightly");
+    small_run(m, 5 * SECOND);
+    assert_null(application()->jobs[0].note.p);
+    call("abortRelease", "");
+    EXPECT_IN(finish()->summary.p, "a run that began before continues");
+    EXPECT_IN(application()->jobs[0].note.p, "A run of another version");
+}
+
+CASE(a_service_becomes_a_cron_job_and_returns)
+{
+    run("web=1 report=1");
+    with.cron = "report";
+    run("web=2 report=2 smoke=2!");
+    assert_string_equal(running(), "report=1 web=1");
+    run("web=3 report=3");
+    assert_string_equal(running(), "web=3");
+    assert_non_null(job_named("report")->cron);
+    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_string_equal(running(), "report=1 web=1");
+}
+
+/* ---------------- waiting ---------------- */
+
+CASE(a_migration_without_room_ends_at_its_time_limit)
+{
+    run("web=1x80");
+    with.task = ",'metadata':[{'key':'" OPTION_TIME_LIMIT "','value':'30000'}]";
+    const struct api_release *r = run("migrate=2");
+    EXPECT_IN(r->summary.p, "could not start within its time_limit. Job migrate was stopped before it had started.");
+    assert_in_range(r->finished_ms - r->created_ms, 30 * SECOND, 35 * SECOND);
+}
+
+CASE(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file)
+{
+    struct api_job_key web = { STR("role"), STR("prod"), STR("web") };
+    run("web=1 other=1x79");
+    start("web=2 migrate=2 other=1x79");
+    assert_true(release_is_at_work_for(m->rig.s, &web));
+    small_run(m, MINUTE);
+    assert_false(release_is_at_work_for(m->rig.s, &web));
+    assert_int_equal(run("other=1x78 migrate=3 web=3")->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(release(2)->replaced_by, 3);
+    assert_null(problem());
+}
+
+CASE(a_drain_waits_for_a_migration_and_says_so)
+{
+    start("migrate=1?");
+    small_run(m, 10 * SECOND);
+    small_call(m, "getPinnedInstances", "{'hosts':['host-a0','host-a1']}");
+    EXPECT_IN(m->rig.reply->result->pinned_instances_result->notes[0].p, "The drain waits for its end");
+    small_drain(m, "'host-a0','host-a1'", false);
+    small_fail_over(m);
+    small_run(m, MINUTE);
+    assert_int_equal(count_running("migrate"), 1);
+    rig_status(&m->rig, TEXT("%s", store_job_instance(job_named("migrate"), 0)->id.p), RIG_FINISHED);
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+}
+
+CASE(preemption_waits_ten_minutes_for_a_migration)
+{
+    small_call(m, "setQuota",
+               "{'ownerRole':'role','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}");
+    start("migrate=1?");
+    small_run(m, 10 * SECOND);
+    with.task = ",'tier':'preferred'";
+    deploy_alone("urgent=1x80");
+    small_run(m, 9 * MINUTE);
+    assert_int_equal(count_running("migrate"), 1);
+    small_run(m, 4 * MINUTE);
+    assert_int_equal(count_running("urgent"), 80);
+}
+
+/* ---------------- what users are told ---------------- */
+
+CASE(force_runs_the_batch_jobs_and_restarts_the_services)
+{
+    run(SHOP(1));
+    EXPECT_IN(send_file("startRelease", SHOP(1), ",'force':true"), "restarts these unchanged services: web, worker.");
+    small_run(m, 5 * SECOND);
+    small_fail_over(m);
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(job_named("migrate")->n_tasks, 2);
+    assert_int_equal(job_named("web")->n_terminal, 2);
+    assert_string_equal(running(), RUNNING(1));
+    assert_int_equal(start(SHOP(1))->origin, API_RELEASE_ORIGIN_UNCHANGED);
+}
+
+CASE(a_failed_release_is_one_problem)
+{
+    run("web=1 worker=1");
+    run("web=2 worker=2!");
+    small_run(m, MINUTE);
+    assert_non_null(problem());
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_UPDATE_FAILED), 0);
+}
+
 /* ---------------- leaders and limits ---------------- */
 
 CASE(a_restored_release_does_not_continue)
@@ -644,6 +842,19 @@ int main(void)
         TEST(a_revert_is_concurrent_and_never_returns_to_what_it_undid),
         TEST(a_revert_goes_ahead_of_other_releases),
         TEST(a_scaling_outlasts_a_revert_and_keep_instances),
+        TEST(a_job_that_will_stop_gives_its_room_early_and_only_if_that_helps),
+        TEST(the_way_back_gets_the_quota_of_the_jobs_that_it_stops),
+        TEST(no_command_chooses_a_version_of_a_failed_release),
+        TEST(a_job_at_zero_stays_there_and_follows_the_releases),
+        TEST(a_revert_starts_what_ran_beside_its_target),
+        TEST(a_rollback_tells_of_a_cron_run_that_continues),
+        TEST(a_service_becomes_a_cron_job_and_returns),
+        TEST(a_migration_without_room_ends_at_its_time_limit),
+        TEST(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file),
+        TEST(a_drain_waits_for_a_migration_and_says_so),
+        TEST(preemption_waits_ten_minutes_for_a_migration),
+        TEST(force_runs_the_batch_jobs_and_restarts_the_services),
+        TEST(a_failed_release_is_one_problem),
         TEST(a_restored_release_does_not_continue),
         TEST(failures_do_not_displace_the_good_releases),
         TEST(a_large_job_is_created_across_a_failover),
