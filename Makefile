@@ -261,7 +261,7 @@ $(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $< $(SIM_LINK) -o $@
 .PHONY: sim-planted
-sim-planted: $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes liveness availability) ## check that the simulations catch planted bugs
+sim-planted: $(addprefix $(B)/test/sim_,log_cluster sched_cluster causes liveness availability releases) ## check that the simulations catch planted bugs
 	@PYTHONPATH=test $(PYTHON) -B test/sim/planted.py --compiler="$(SIM_CC)" --link="$(SIM_LINK)" \
 	    --objects=$(OBJ)/test/sim --programs=$(B)/test --only=$(ONLY)
 $(B)/test/tool_%: $(OBJ)/test/lib/tool_%.o $(LIBS_admin) $(call lib,mesos/local)

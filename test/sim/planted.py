@@ -94,7 +94,7 @@ SCHEDULER_BUGS = {
 
 BUDGET, SURGE, CONSENT = "core/gate/budget.c", "core/gate/surge.c", "core/gate/coordinator.c"
 HOLDS, HOLD_STATES = "core/placement/fit/holds.c", "core/placement/fit/hold_states.c"
-TRANSFER = "core/transfer/transfer.c"
+TRANSFER, ORDER = "core/transfer/transfer.c", "core/release/order.c"
 # name: (simulation, the rule that must catch it, bug). The rules of the model itself are always checked.
 CORE_BUGS = {
     "budget-one-too-large": ("causes", "budget", (BUDGET, {" + 1 - recovering;": " - recovering;"})),
@@ -119,6 +119,11 @@ CORE_BUGS = {
     "launch-during-move": ("causes", "once", ("core/volumes/copies.c", {"t && t->blocks_launch": "false"})),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
+    "revert-ignores-order": ("releases", "database", (ORDER, {"if (has_data) return HOLDS_ALL;": ""})),
+    "leavers-always-stop-last": ("releases", "room", (ORDER, {"!p.stopping.n) make_room": "false) make_room"})),
+    "database-left-on-old-version": (
+        "releases", "data", ("core/release/backward.c", {"if (!may_resume(s, x, j))": "if (true)"}),
+    ),
 }
 BUGS = {
     **{name: ("log_cluster", None, bug) for name, bug in LOG_BUGS.items()},

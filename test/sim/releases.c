@@ -1,17 +1,34 @@
-/* Releases of one application on the agents of lib/model.h: good and broken files, repeated and colliding ones, aborts
- * and reverts, with failovers, crashes of the leader, drains and lost agents. The rules are judged from the processes:
+/* Releases of one application on the agents of lib/model.h. The rules are judged from the processes.
+ *
+ * Every third seed has a roomy cluster with faults: good and broken files, repeated and colliding ones, aborts and
+ * reverts, with failovers, crashes of the leader, drains and lost agents.
  *
  *   once       no migration or smoke test of a file runs twice, so no rollback or revert runs one
  *   overlap    two migrations never run at the same time
  *   order      a service starts only after its migration has succeeded, and a smoke test after all services
- *   available  the web service, which has surge, always has all its instances
+ *   available  the web service, which has surge, always has all its instances, also if its extras crash
+ *   migration  a drain stops neither a running migration nor its database
  *   ends       every release ends; a good one that nothing disturbs succeeds, and a broken one never does
  *   together   then all services and the cron job have the last release that has succeeded
  *   data       neither a rollback nor a revert undoes the update of the database by a failed release
  *   queue      a repeated file follows its release, or makes none; a release is replaced only before it has begun
- *   unknown    a release whose migration was lost says so */
+ *   unknown    a release whose migration was lost says so
+ *
+ * The other seeds have full agents. Their files add, remove, rename and resize jobs, their services exit if they start
+ * without the database, and the database rejects the files of a later major version. Users scale, restart and drain.
+ *
+ *   database   no release, rollback or revert starts a service while the database is down
+ *   room       a release or a revert that fits ends as it should; one that does not is replaced by a corrected file
+ *   limit      a migration without room ends its release at its time limit
+ *   data       after each release, rollback and revert, the database runs
+ *   together   and so do the services of the file that should, and no others
+ *   versions   `job revert` would not choose the version of a release that has not succeeded
+ *   zero       no revert starts a job that was scaled to 0 */
 #include "core/jobspec/jobspec.h"
 #include "core/status/problems.h"
+#include "core/store/job_versions.h"
+#include "core/store/task.h"
+#include "core/thrift/task_backup.h"
 #include "test/sim/lib/scenario.h"
 #include "test/sim/lib/seeds.h"
 
@@ -21,10 +38,11 @@
 
 #include <cmocka.h>
 
-enum { SECOND = 1000, MINUTE = 60 * SECOND, AGENTS = 4, CPUS = 4, ROUNDS = 5, MAX_RELEASES = 32, WEB_INSTANCES = 2 };
+enum { SECOND = 1000, MINUTE = 60 * SECOND, AGENTS = 4, CPUS = 4, ROUNDS = 5, MAX_RELEASES = 40, WEB_INSTANCES = 2 };
 enum job_number { DB = 1, MIGRATE, WEB, WORKER, NIGHTLY, SMOKE, JOBS };
 
 #define APPLICATION "'application':{'role':'web','environment':'prod','name':'store'}"
+#define JOB "'job':{'role':'web','environment':'prod','name':'j%d'}"
 #define RULE(r, rule, holds, ...) ((holds) ? (void)0 : seeds_violate((r)->m->why, rule, __VA_ARGS__))
 
 /* A file has the number of the release that it makes. */
@@ -37,6 +55,7 @@ struct file {
 
 struct totals {
     unsigned ended[API_RELEASE_STATE_REPLACED + 1], reverts, lost, kept;
+    unsigned full_reverts, rejected_downgrades, corrections; /* on full agents */
 };
 
 struct run {
@@ -45,9 +64,11 @@ struct run {
     struct file files[MAX_RELEASES];
     int newest, judged, current; /* numbers of releases */
     int versions[MODEL_PROCESSES];
-    bool is_disturbed; /* in this round */
-    int kept_db;       /* the version that it must keep until the next file; 0: none */
-    bool has_lost_web; /* with its agent, in this round */
+    bool is_disturbed;       /* in this round */
+    int kept_db;             /* the version that it must keep until the next file; 0: none */
+    bool has_aborted_revert; /* since the last success */
+    bool web_crashes;        /* in each new task, as with a wrong secret */
+    bool has_lost_web;       /* with its agent, in this round */
 };
 
 static int version_of_config(const struct api_task_config *task)
@@ -76,7 +97,7 @@ static void on_launch(void *observer, struct model_process *p, const struct task
     int version = r->versions[p - r->m->processes] = version_of_config(t->config->api);
     struct file *f = &r->files[version];
     f->n_launches[p->job]++;
-    if (p->job == f->broken_job) p->behavior = FAILS_AT_ONCE;
+    if (p->job == f->broken_job || (p->job == WEB && r->web_crashes)) p->behavior = FAILS_AT_ONCE;
 
     if (p->job == DB && r->kept_db) RULE(r, "data", version == r->kept_db, "the database returns to file %d", version);
     if (p->job == MIGRATE || p->job == SMOKE)
@@ -89,6 +110,21 @@ static void on_launch(void *observer, struct model_process *p, const struct task
         RULE(r, "overlap", p->job != MIGRATE || other->job != MIGRATE, "migration %d overlaps another", version);
         if (p->job == SMOKE && (other->job == WEB || other->job == WORKER) && model_serves(other))
             RULE(r, "order", version_of(r, other) == version, "smoke test %d precedes j%d", version, other->job);
+    }
+}
+
+static void on_kill(void *observer, const struct model_process *p, bool is_lost)
+{
+    (void)is_lost;
+    struct run *r = observer;
+    const struct task *t = store_task(r->m->rig.mirror, p->task_id);
+    if (!t || t->status != API_SCHEDULE_STATUS_DRAINING || (p->job != DB && p->job != MIGRATE)) return;
+
+    /* A kill that a crash of the leader has lost is sent later, so the stored time of the stop counts. */
+    EACH_PRESENT(r->m, other)
+    {
+        if (other->job == MIGRATE && model_serves(other) && other->launched_ms < task_last_event_ms(t))
+            RULE(r, "migration", false, "a drain stops %s during the migration", p->name.p);
     }
 }
 
@@ -118,24 +154,10 @@ static void pass(struct run *r, int64_t ms)
 
 /* ---------------- the user ---------------- */
 
-static const struct api_release_result *send_file(struct run *r, const struct file *f)
+static const struct api_release_result *send_text(struct model *m, struct str text, bool prunes, const char *shown)
 {
-    static const char text[] =
-        "application: web/prod/store\n"
-        "common: &c {command: '@{{version}}', cpus: 1, ram: 100, disk: 1}\n"
-        "jobs:\n"
-        "- {<<: *c, job: web/prod/j1, command: '@{{db}}', data: {size: 100}, update: {watch: 3s}}\n"
-        "- {<<: *c, job: web/prod/j2, service: false}\n"
-        "- {<<: *c, job: web/prod/j3, instances: 2, update: {watch: 3s, surge: 1}}\n"
-        "- {<<: *c, job: web/prod/j4, instances: 2, update: {watch: 3s}}\n"
-        "- {<<: *c, job: web/prod/j5, cron: '0 0 29 2 *'}\n"
-        "- {<<: *c, job: web/prod/j6, service: false}\n";
-    struct arena *a = &r->m->arena;
-    struct str names[] = { STR("db"), STR("version") };
-    struct str values[] = { arena_strf(a, "%d", f->db_version), arena_strf(a, "%d", f->version) };
-    struct api_release_request request = {
-        .file = str_c(text), .has_values = true, .n_values = 2, .values_keys = names, .values = values
-    };
+    struct arena *a = &m->arena;
+    struct api_release_request request = { .file = text, .has_prune = true, .prune = prunes };
     struct jobspec_report report = { .arena = a };
     const struct jobspec *specs = jobspec_read_release(&request, &report);
     if (!specs) fail_msg("%s", report.error.text.p);
@@ -148,10 +170,28 @@ static const struct api_release_result *send_file(struct run *r, const struct fi
                                                        .has_metadata = true,
                                                        .metadata = specs[i].update_metadata,
                                                        .n_metadata = specs[i].n_update_metadata };
-    const char *shown = arena_strf(a, "file %d, db %d, broken j%d", f->version, f->db_version, f->broken_job).p;
-    if (!model_call_with(r->m, "startRelease", &(struct api_start_release_args){ &request }, shown))
-        fail_msg("%s", rig_answer(&r->m->rig, r->m->rig.reply));
-    return r->m->rig.reply->result->release_result;
+    if (!model_call_with(m, "startRelease", &(struct api_start_release_args){ &request }, shown))
+        fail_msg("%s", rig_answer(&m->rig, m->rig.reply));
+    return m->rig.reply->result->release_result;
+}
+
+static const struct api_release_result *send_file(struct run *r, const struct file *f)
+{
+    struct arena *a = &r->m->arena;
+    struct str text =
+        arena_strf(a,
+                   "application: web/prod/store\n"
+                   "common: &c {command: '@%d', cpus: 1, ram: 100, disk: 1}\n"
+                   "jobs:\n"
+                   "- {<<: *c, job: web/prod/j1, command: '@%d', data: {size: 100}, update: {watch: 3s}}\n"
+                   "- {<<: *c, job: web/prod/j2, service: false}\n"
+                   "- {<<: *c, job: web/prod/j3, instances: 2, update: {watch: 3s, surge: 1}}\n"
+                   "- {<<: *c, job: web/prod/j4, instances: 2, update: {watch: 3s}}\n"
+                   "- {<<: *c, job: web/prod/j5, cron: '0 0 29 2 *'}\n"
+                   "- {<<: *c, job: web/prod/j6, service: false}\n",
+                   f->version, f->db_version);
+    return send_text(r->m, text, false,
+                     arena_strf(a, "file %d, db %d, broken j%d", f->version, f->db_version, f->broken_job).p);
 }
 
 static void start_release(struct run *r)
@@ -169,9 +209,10 @@ static void start_release(struct run *r)
         RULE(r, "queue", send_file(r, f)->release->number == r->newest, "file %d makes two releases", f->version);
 }
 
-static void revert(struct run *r)
+/* With 0, the scheduler chooses the release. */
+static void revert(struct run *r, int number)
 {
-    if (!model_call(r->m, "revertApplication", "{" APPLICATION "}")) return;
+    if (!model_call(r->m, "revertApplication", "{" APPLICATION ",'number':%d}", number)) return;
     const struct api_release *made = r->m->rig.reply->result->release_result->release;
     if (made->number <= r->newest) return;
 
@@ -206,6 +247,19 @@ static void drain(struct run *r)
     arena_release(&x.texts);
 }
 
+/* The rule `available` judges the outcome. */
+static void replace_web_in_vain(struct run *r)
+{
+    r->web_crashes = true;
+    if (model_draw(r->m, 0, 1))
+        drain(r);
+    else if (model_call(r->m, "restartJob", "{" JOB "}", WEB))
+        pass(r, 15 * SECOND);
+    assert_true(model_call(r->m, "abortJobRestart", "{" JOB "}", WEB));
+    r->web_crashes = false;
+    pass(r, 15 * SECOND);
+}
+
 static void disturb(struct run *r)
 {
     int choice = model_draw(r->m, 0, 5);
@@ -216,7 +270,7 @@ static void disturb(struct run *r)
     else if (choice == 1)
         assert_true(model_call(r->m, "abortRelease", "{" APPLICATION "}"));
     else if (choice == 2)
-        revert(r);
+        revert(r, 0);
     else if (choice == 3)
         drain(r);
     else
@@ -243,7 +297,9 @@ static void judge_release(struct run *r, int number)
     const char *summary = info->summary.p;
     model_trace(r->m, "%s", summary);
     r->totals->ended[info->state]++;
+    if (f->is_revert) r->has_aborted_revert = info->state == API_RELEASE_STATE_ABORTED;
     if (info->state == API_RELEASE_STATE_SUCCEEDED) {
+        r->has_aborted_revert = false;
         RULE(r, "ends", !f->broken_job && !f->was_lost, "%s", summary);
         r->current = number;
     }
@@ -296,36 +352,581 @@ static void play_round(struct run *r)
     r->is_disturbed = r->m->crash_percent > 0;
     r->has_lost_web = false;
     if (r->current > 1 && !model_draw(r->m, 0, 4))
-        revert(r);
+        revert(r, 0);
     else
         start_release(r);
 
     for (int n = r->current ? model_draw(r->m, 0, 3) : 0; n > 0 && !*r->m->why; n--) disturb(r);
     while (r->judged < r->newest && !*r->m->why) judge_release(r, ++r->judged);
     r->m->crash_percent = 0;
+
+    /* An aborted revert restores what it has found, which may be a part of the release that it has overtaken. */
+    if (r->has_aborted_revert && !*r->m->why) {
+        revert(r, r->current);
+        judge_release(r, ++r->judged);
+    }
     if (!*r->m->why) judge_jobs(r);
+    if (!*r->m->why && !model_draw(r->m, 0, 9)) replace_web_in_vain(r);
 }
 
-static void run_seed(uint64_t seed, char why[256], void *totals)
+static struct model *new_world(uint64_t seed, int agents, int cpus, char why[256])
 {
     struct sched_config config;
     scenario_config(&config);
     config.has_mesos_role = true;
     config.mesos_role = STR("aurora");
 
+    struct model *m = model_new_brisk(seed, &config, agents, cpus, why);
+    m->tick_ms = 250;
+    m->rig.compares_seldom = true;
+    m->max_kill_ms = 3000;
+    assert_true(model_call(
+        m, "setQuota", "{'ownerRole':'web','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}"));
+    return m;
+}
+
+static void run_roomy_seed(uint64_t seed, char why[256], struct totals *totals)
+{
     struct run *r = xcalloc(1, sizeof(*r));
     r->totals = totals;
-    r->m = model_new_brisk(seed, &config, AGENTS, CPUS, why);
-    r->m->tick_ms = 250;
-    r->m->rig.compares_seldom = true;
-    r->m->max_kill_ms = 3000;
+    r->m = new_world(seed, AGENTS, CPUS, why);
     r->m->hooks.launch = on_launch;
+    r->m->hooks.kill = on_kill;
     r->m->observer = r;
-    assert_true(model_call(
-        r->m, "setQuota", "{'ownerRole':'web','quota':{'resources':[{'numCpus':99},{'ramMb':9999},{'diskMb':9999}]}}"));
     for (int i = 0; i < ROUNDS && !*why; i++) play_round(r);
     model_free(r->m);
     free(r);
+}
+
+/* ---------------- full agents: the world ---------------- */
+
+enum { ALL_CPUS = 8, RENAMED = NIGHTLY, TEAM_ROUNDS = 7, PATIENCE_MS = 150 * SECOND };
+
+struct shape {
+    int version, cpus, instances; /* without instances, the job is absent */
+};
+
+/* The jobs of a file, or those that run. */
+struct layout {
+    struct shape jobs[JOBS];
+    int broken_job; /* 0: none */
+    int format;     /* in which its database writes */
+    bool has_succeeded;
+};
+
+struct team {
+    struct model *m;
+    struct totals *totals;
+    struct layout files[MAX_RELEASES]; /* by the number of the release; a revert has a copy of its target's */
+    int newest;
+    struct shape launched[MODEL_PROCESSES];
+    int format;         /* of the files in the volume */
+    bool is_zero[JOBS]; /* a user has scaled it to 0, and no file has been sent since */
+    bool has_scaled;    /* a worker, in any round */
+    bool is_disturbed;  /* in this round, a user has stopped instances or left some pending */
+};
+
+static bool is_batch(int job)
+{
+    return job == MIGRATE || job == SMOKE;
+}
+
+static int cpus_of(struct shape job)
+{
+    return job.cpus * job.instances;
+}
+
+static int cpus_of_services(const struct layout *f)
+{
+    int sum = 0;
+    for (int job = DB; job < JOBS; job++) sum += is_batch(job) ? 0 : cpus_of(f->jobs[job]);
+    return sum;
+}
+
+/* A job whose processes differ has the version -1. */
+static struct layout observe(const struct team *t)
+{
+    struct layout seen = { 0 };
+    EACH_PRESENT(t->m, p)
+    {
+        if (!model_serves(p)) continue;
+        struct shape *job = &seen.jobs[p->job], own = t->launched[p - t->m->processes];
+        job->version = job->instances++ && job->version != own.version ? -1 : own.version;
+        job->cpus = own.cpus;
+    }
+    return seen;
+}
+
+static void on_team_launch(void *observer, struct model_process *p, const struct task *task)
+{
+    struct team *t = observer;
+    int version = version_of_config(task->config->api);
+    const struct layout *f = &t->files[version];
+    t->launched[p - t->m->processes] = (struct shape){ version, p->cpus, 1 };
+    RULE(t, "zero", !t->is_zero[p->job], "j%d starts, although it was scaled to 0", p->job);
+    if (p->job == f->broken_job || (p->job == DB && f->format < t->format)) {
+        t->totals->rejected_downgrades += p->job != f->broken_job;
+        p->behavior = FAILS_AT_ONCE;
+    } else if (p->job == DB) {
+        /* It converts the files first, and takes a while to start. */
+        t->format = f->format;
+        p->changes_ms += model_draw(t->m, SECOND, 6 * SECOND);
+    } else if (!observe(t).jobs[DB].instances) {
+        RULE(t, "database", t->is_disturbed, "j%d of file %d starts without the database", p->job, version);
+        p->behavior = FAILS_AT_ONCE;
+    }
+}
+
+static void team_pass(struct team *t, int64_t ms)
+{
+    struct model *m = t->m;
+    for (int64_t end_ms = m->rig.now_ms + ms; m->rig.now_ms < end_ms && !*m->why;) {
+        model_run(m, m->tick_ms);
+        EACH_PRESENT(m, p)
+        {
+            if (is_batch(p->job) && model_serves(p) && p->behavior == WORKS && !model_draw(m, 0, 7))
+                model_exit(m, p, RIG_FINISHED);
+        }
+        if (!model_draw(m, 0, 300)) model_fail_over(m);
+    }
+}
+
+/* ---------------- full agents: the users ---------------- */
+
+/* On several agents all tasks have one CPU, so that the sum alone decides what fits. */
+static struct shape draw_shape(struct team *t, int version, int most_instances)
+{
+    if (t->m->n_agents > 1) return (struct shape){ version, 1, model_draw(t->m, 1, most_instances > 1 ? 5 : 1) };
+    return (struct shape){ version, model_draw(t->m, 1, 3), model_draw(t->m, 1, most_instances) };
+}
+
+/* The services of a file leave at most one CPU free. */
+static struct layout draw_file(struct team *t, int version)
+{
+    struct model *m = t->m;
+    struct layout f;
+    struct shape db = observe(t).jobs[DB];
+    bool changes_db = !db.instances || !model_draw(m, 0, 1);
+    do {
+        f = (struct layout){ .format = t->format };
+        f.jobs[DB] = changes_db ? draw_shape(t, version, 1) : db;
+        f.jobs[WEB] = draw_shape(t, version, 2);
+        if (model_draw(m, 0, 3)) f.jobs[model_draw(m, 0, 1) ? WORKER : RENAMED] = draw_shape(t, version, 2);
+        if (!model_draw(m, 0, 5)) f.jobs[WORKER] = draw_shape(t, version, 2);
+    } while (cpus_of_services(&f) < ALL_CPUS - 1 || cpus_of_services(&f) > ALL_CPUS);
+
+    if (changes_db && !model_draw(m, 0, 1)) f.format++;
+    if (!model_draw(m, 0, 2)) f.jobs[MIGRATE] = (struct shape){ version, 1, 1 };
+    if (cpus_of_services(&f) < ALL_CPUS) f.jobs[SMOKE] = (struct shape){ version, 1, 1 };
+
+    int job = version > 1 && !model_draw(m, 0, 2) ? model_draw(m, DB, SMOKE + 2) : 0;
+    if (job > SMOKE) job = SMOKE;
+    if (f.jobs[job].version == version) f.broken_job = job;
+    return f;
+}
+
+static void send_layout(struct team *t, const struct layout *f)
+{
+    struct arena *a = &t->m->arena;
+    struct str text = STR("application: web/prod/store\njobs:\n"), shown = arena_strf(a, "broken j%d", f->broken_job);
+    for (int job = DB; job < JOBS; job++) {
+        struct shape own = f->jobs[job];
+        t->is_zero[job] = false;
+        if (!own.instances) continue;
+        text =
+            arena_strf(a, "%s- {job: web/prod/j%d, command: '@%d', cpus: %d, ram: 100, disk: 1, instances: %d, %s%s}\n",
+                       text.p, job, own.version, own.cpus, own.instances, job == DB ? "data: {size: 100}, " : "",
+                       is_batch(job) ? "service: false, time_limit: 60s" : "update: {watch: 8s}");
+        shown = arena_strf(a, "%s, j%d=%d %dx%d", shown.p, job, own.version, own.instances, own.cpus);
+    }
+    t->files[++t->newest] = *f;
+    assert_int_equal(send_text(t->m, text, true, arena_strf(a, "%s, format %d", shown.p, f->format).p)->release->number,
+                     t->newest);
+}
+
+/* Returns whether a revert is under way. */
+static bool team_reverts(struct team *t)
+{
+    if (!model_call(t->m, "revertApplication", "{" APPLICATION "}")) return false;
+    const struct api_release *made = t->m->rig.reply->result->release_result->release;
+    if (made->number > t->newest) t->files[++t->newest] = t->files[made->reverts_to];
+    t->totals->full_reverts++;
+    return true;
+}
+
+static void scale_worker(struct team *t)
+{
+    struct layout now = observe(t);
+    int job = now.jobs[WORKER].instances ? WORKER : RENAMED;
+    if (!now.jobs[job].instances) return;
+
+    int most = now.jobs[job].instances + (ALL_CPUS - cpus_of_services(&now)) / now.jobs[job].cpus;
+    int n = model_draw(t->m, 0, 1) ? 0 : model_draw(t->m, 1, most);
+    if (model_call(t->m, "scaleJob", "{" JOB ",'instances':%d}", job, n)) t->is_zero[job] = n == 0;
+    t->has_scaled = true;
+    team_pass(t, 10 * SECOND);
+}
+
+static void restart_or_drain(struct team *t)
+{
+    t->is_disturbed = true;
+    if (model_draw(t->m, 0, 1)) {
+        (void)model_call(t->m, "restartJob", "{" JOB "}", model_draw(t->m, 0, 1) ? DB : WEB);
+        return;
+    }
+
+    struct scenario x = { .m = t->m, .why = t->m->why };
+    int agent = model_draw(t->m, 0, t->m->n_agents - 1);
+    scenario_drain(&x, agent, 3600);
+    team_pass(t, 10 * SECOND);
+    scenario_activate(&x, agent);
+    arena_release(&x.texts);
+}
+
+/* ---------------- full agents: the judge ---------------- */
+
+/* The first job of the file that finds no room in its turn, even without the jobs that the file drops; 0: none. */
+static int find_job_without_room(const struct layout *before, const struct layout *f)
+{
+    int used = 0;
+    for (int job = DB; job < JOBS; job++) used += f->jobs[job].instances ? cpus_of(before->jobs[job]) : 0;
+    for (int job = DB; job < JOBS; job++) {
+        if (!f->jobs[job].instances) continue;
+        int next = used + cpus_of(f->jobs[job]) - cpus_of(before->jobs[job]);
+        if (next > ALL_CPUS) return job;
+        if (!is_batch(job)) used = next;
+    }
+    return 0;
+}
+
+/* Whether the target fits, even if the database stays as it is and the sizes that users have chosen are kept. */
+static bool revert_fits(const struct layout *before, struct layout target, bool was_scaled)
+{
+    if (before->jobs[DB].cpus > target.jobs[DB].cpus) target.jobs[DB] = before->jobs[DB];
+    for (int job = WEB; job < JOBS; job++)
+        if (was_scaled && job != WEB && target.jobs[job].instances &&
+            before->jobs[job].instances > target.jobs[job].instances)
+            target.jobs[job].instances = before->jobs[job].instances;
+    return cpus_of_services(&target) <= ALL_CPUS;
+}
+
+/* The newest release, once it has ended or has been waiting for long. */
+static const struct api_release *await_newest(struct team *t)
+{
+    for (;; team_pass(t, 2 * SECOND)) {
+        assert_true(model_call(t->m, "getRelease", "{" APPLICATION "}"));
+        const struct api_release *info = t->m->rig.reply->result->release_result->release;
+        int64_t now_ms = t->m->rig.now_ms;
+        bool is_stuck = now_ms - t->m->changed_ms > PATIENCE_MS && now_ms - info->created_ms > PATIENCE_MS;
+        if (info->state >= API_RELEASE_STATE_SUCCEEDED || is_stuck || now_ms - info->created_ms > 10 * MINUTE ||
+            *t->m->why) {
+            model_trace(t->m, "%s %s", info->summary.p, info->waiting_for.p ? info->waiting_for.p : "");
+            return thrift_clone(&api_release_desc, info, &t->m->arena);
+        }
+    }
+}
+
+/* A file with one small instance of each service fits whatever runs. Its database grows in no case. */
+static void send_corrected_file(struct team *t)
+{
+    struct layout f = { .format = t->format };
+    f.jobs[DB] = f.jobs[WEB] = (struct shape){ t->newest + 1, 1, 1 };
+    t->totals->corrections++;
+    t->is_disturbed = true;
+    send_layout(t, &f);
+    const struct api_release *info = await_newest(t);
+    RULE(t, "room", info->state == API_RELEASE_STATE_SUCCEEDED, "the corrected file: %s %s", info->summary.p,
+         info->waiting_for.p ? info->waiting_for.p : "");
+    t->files[t->newest].has_succeeded = true;
+}
+
+/* `wanted` is NULL if the users have left no way to know. With `any_size`, only its versions count. */
+static void judge_services(struct team *t, const struct layout *wanted, bool any_size)
+{
+    const char *rule = NULL;
+    int job = 0;
+    for (int seconds = 0; seconds < 90 && !*t->m->why; seconds++, team_pass(t, SECOND)) {
+        struct layout now = observe(t);
+        rule = now.jobs[DB].instances ? NULL : "data";
+        for (job = DB; wanted && !rule && ++job < JOBS;) {
+            struct shape want = is_batch(job) || t->is_zero[job] ? (struct shape){ 0 } : wanted->jobs[job];
+            if (any_size && t->has_scaled && job != WEB && !now.jobs[job].instances) continue;
+            if (now.jobs[job].version != want.version || (!any_size && now.jobs[job].instances != want.instances))
+                rule = "together";
+        }
+        if (!rule) return;
+    }
+    if (rule) RULE(t, rule, false, "j%d is not as it should be after release %d", job, t->newest);
+}
+
+static void judge_history(struct team *t)
+{
+    if (!model_call(t->m, "getJobHistory", "{" JOB "}", WEB)) return;
+    struct api_job_key key = { STR("web"), STR("prod"), STR("j3") };
+    const struct api_stored_job_version *v =
+        store_job_version(t->m->rig.mirror, &key, t->m->rig.reply->result->job_history_result->previous);
+    int version = v ? version_of_config(v->job->task_config) : 0;
+    RULE(t, "versions", !v || t->files[version].has_succeeded, "job revert would deploy file %d", version);
+}
+
+static void play_team_round(struct team *t)
+{
+    struct model *m = t->m;
+    struct layout before = observe(t);
+    t->is_disturbed = false;
+    bool is_revert = t->newest > 1 && !model_draw(m, 0, 2) && team_reverts(t);
+    if (!is_revert) {
+        struct layout f = draw_file(t, t->newest + 1);
+        send_layout(t, &f);
+    }
+    int number = t->newest, without_room = is_revert ? 0 : find_job_without_room(&before, &t->files[number]);
+    bool fits = is_revert ? revert_fits(&before, t->files[number], t->has_scaled) : !without_room;
+
+    /* A user loses patience, or has other plans. */
+    int choice = number > 1 ? model_draw(m, 0, 9) : 9;
+    if (choice < 4) team_pass(t, model_draw(m, 0, 30 * SECOND));
+    bool is_interrupted = choice < 3;
+    if (choice == 0) (void)model_call(m, "abortRelease", "{" APPLICATION "}");
+    if (choice == 1 || choice == 2) (void)team_reverts(t);
+    if (choice == 3) restart_or_drain(t);
+
+    const struct api_release *info = await_newest(t);
+    if (t->newest > number) {
+        assert_true(model_call(m, "getRelease", "{" APPLICATION ",'number':%d}", number));
+        if (m->rig.reply->result->release_result->release->state == API_RELEASE_STATE_SUCCEEDED)
+            t->files[number].has_succeeded = true;
+        fits = cpus_of_services(&t->files[t->newest]) + t->files[number].jobs[DB].cpus <= ALL_CPUS;
+        if (!is_revert && info->reverts_to && !t->files[number].has_succeeded && !t->has_scaled)
+            fits |= t->files[number].jobs[DB].cpus <= before.jobs[DB].cpus &&
+                    revert_fits(&before, t->files[t->newest], t->has_scaled);
+    }
+
+    struct layout *f = &t->files[t->newest];
+    bool has_succeeded = info->state == API_RELEASE_STATE_SUCCEEDED;
+    f->has_succeeded |= has_succeeded;
+    if (info->state < API_RELEASE_STATE_SUCCEEDED) {
+        /* A rollback lacks room only if a job keeps a larger version: the database, or a service whose rollback has failed
+         * because a user had stopped the database. */
+        struct layout restored = before;
+        restored.jobs[DB] = observe(t).jobs[DB];
+        for (uint32_t i = 0; i < info->n_jobs && t->is_disturbed; i++) {
+            int job = (int)strtol(info->jobs[i].key->name.p + 1, NULL, 10);
+            if (info->jobs[i].state == API_RELEASE_JOB_STATE_FAILED) restored.jobs[job] = observe(t).jobs[job];
+        }
+        if (info->state == API_RELEASE_STATE_ROLLING_BACK) fits = cpus_of_services(&restored) <= ALL_CPUS;
+        RULE(t, "room", !fits, "%s %s", info->summary.p, info->waiting_for.p);
+        RULE(t, "limit", info->reverts_to || info->failure || !is_batch(without_room), "%s %s", info->summary.p,
+             info->waiting_for.p);
+        if (!*m->why) send_corrected_file(t);
+        judge_services(t, &t->files[t->newest], false);
+        return;
+    }
+
+    bool db_may_fail = info->reverts_to && t->files[f->jobs[DB].version].format < t->format;
+    if (fits && !f->broken_job && !db_may_fail && !is_interrupted && !t->is_disturbed)
+        RULE(t, "room", has_succeeded, "%s", info->summary.p);
+
+    if (has_succeeded)
+        judge_services(t, f, info->reverts_to);
+    else if (info->reverts_to || t->is_disturbed)
+        judge_services(t, NULL, false);
+    else
+        judge_services(t, &before, false);
+}
+
+static void run_team_seed(uint64_t seed, char why[256], struct totals *totals)
+{
+    struct team *t = xcalloc(1, sizeof(*t));
+    int agents = seed % 4 ? 1 : 2;
+    t->totals = totals;
+    t->m = new_world(seed, agents, ALL_CPUS / agents, why);
+    t->m->hooks.launch = on_team_launch;
+    t->m->observer = t;
+
+    for (int i = 0; i < TEAM_ROUNDS && !*why; i++) {
+        play_team_round(t);
+        if (!*why) judge_history(t);
+
+        /* What a disturbance has begun ends before the next round. */
+        if (t->is_disturbed) team_pass(t, MINUTE);
+        if (!model_draw(t->m, 0, 4)) scale_worker(t);
+    }
+    model_free(t->m);
+    free(t);
+}
+
+/* ---------------- the production guide's application ---------------- */
+
+struct shop {
+    struct model *m;
+    char why[256];
+    int boot_ms; /* of the web service */
+    int format;  /* of the database's files: the highest version that has started */
+};
+
+static void on_shop_launch(void *observer, struct model_process *p, const struct task *t)
+{
+    struct shop *shop = observer;
+    int version = version_of_config(t->config->api);
+    if (p->job == WEB) p->changes_ms = shop->m->rig.now_ms + shop->boot_ms;
+    if (p->job == DB && version < shop->format) p->behavior = FAILS_AT_ONCE;
+    if (p->job == DB && version > shop->format) shop->format = version;
+}
+
+static void open_shop(struct shop *shop, int boot_ms)
+{
+    *shop = (struct shop){ .boot_ms = boot_ms };
+    shop->m = new_world(1, AGENTS, CPUS, shop->why);
+    shop->m->hooks.launch = on_shop_launch;
+    shop->m->observer = shop;
+}
+
+/* `db` has the further fields of the database. */
+static void send_shop(struct shop *shop, int version, int db_version, const char *db)
+{
+    struct str text = arena_strf(&shop->m->arena,
+                                 "application: web/prod/store\n"
+                                 "common: &c {command: '@%d', cpus: 1, ram: 100, disk: 1}\n"
+                                 "jobs:\n"
+                                 "- {<<: *c, job: web/prod/j1, command: '@%d', %s}\n"
+                                 "- {<<: *c, job: web/prod/j2, service: false, time_limit: 10m}\n"
+                                 "- {<<: *c, job: web/prod/j3, ports: [http], routes: [shop.example.com], health: "
+                                 "{path: /up, every: 2s, grace: 2m},\n"
+                                 "   update: {watch: 30s, max_error_rate: 5%%, progress_deadline: 10m}}\n"
+                                 "- {<<: *c, job: web/prod/j4}\n",
+                                 version, db_version, db);
+    (void)send_text(shop->m, text, false, "the shop");
+}
+
+/* Returns the newest release once it has ended. A migration takes five seconds, and the web service must stay up. */
+static const struct api_release *finish_shop(struct shop *shop)
+{
+    struct model *m = shop->m;
+    for (int64_t end_ms = m->rig.now_ms + 10 * MINUTE; m->rig.now_ms < end_ms && !*shop->why;) {
+        assert_true(model_call(m, "getRelease", "{" APPLICATION "}"));
+        const struct api_release *r = m->rig.reply->result->release_result->release;
+        if (r->state >= API_RELEASE_STATE_SUCCEEDED) return r;
+
+        int n_web = r->number == 1;
+        model_run(m, m->tick_ms);
+        EACH_PRESENT(m, p)
+        {
+            n_web += p->job == WEB && model_serves(p);
+            if (p->job == MIGRATE && model_serves(p) && m->rig.now_ms - p->launched_ms >= 5 * SECOND)
+                model_exit(m, p, RIG_FINISHED);
+        }
+        assert_true(n_web > 0);
+    }
+    fail_msg("the release has not ended. %s", shop->why);
+    return NULL;
+}
+
+static int64_t time_of_success_ms(struct shop *shop)
+{
+    const struct api_release *r = finish_shop(shop);
+    assert_int_equal(r->state, API_RELEASE_STATE_SUCCEEDED);
+    return r->finished_ms - r->created_ms;
+}
+
+#define DATA "data: {size: 100}"
+
+/* Release 0.7.0 takes 473 s for these three releases, and 314 s for their reverts. */
+static void a_version_is_watched_once(void **state)
+{
+    (void)state;
+    static const int boots_ms[] = { 2 * SECOND, 10 * SECOND, 20 * SECOND };
+    int64_t releases_ms = 0, reverts_ms = 0;
+    for (size_t i = 0; i < sizeof(boots_ms) / sizeof(*boots_ms); i++) {
+        struct shop shop;
+        open_shop(&shop, boots_ms[i]);
+        send_shop(&shop, 1, 1, DATA);
+        (void)time_of_success_ms(&shop);
+        send_shop(&shop, 2, 1, DATA);
+        releases_ms += time_of_success_ms(&shop);
+        assert_true(model_call(shop.m, "revertApplication", "{" APPLICATION "}"));
+        reverts_ms += time_of_success_ms(&shop);
+        model_free(shop.m);
+    }
+    print_message("the releases take %d ms, and the reverts %d ms\n", (int)releases_ms, (int)reverts_ms);
+    assert_in_range(releases_ms, 3 * (30 + 45) * SECOND, 473 * SECOND * 6 / 10);
+    assert_in_range(reverts_ms, 1, 314 * SECOND * 6 / 10);
+}
+
+static const struct api_task_config *database_config(struct shop *shop)
+{
+    model_run(shop->m, 10 * SECOND);
+    const struct model_process *db = model_process(shop->m, STR("web/prod/j1/0"));
+    assert_true(db && model_serves(db));
+    return store_task(shop->m->rig.mirror, db->task_id)->config->api;
+}
+
+static void a_revert_leaves_the_database_running_and_backed_up(void **state)
+{
+    (void)state;
+    struct shop shop;
+    open_shop(&shop, SECOND);
+    struct model *m = shop.m;
+    send_shop(&shop, 1, 16, DATA ", update: {rollback: false}");
+    (void)time_of_success_ms(&shop);
+    send_shop(&shop, 2, 17, "data: {size: 100, backup: {cron: '0 0 29 2 *', while: running}}");
+    (void)time_of_success_ms(&shop);
+
+    m->rig.options.dry_run = true;
+    assert_true(model_call(m, "revertApplication", "{" APPLICATION "}"));
+    assert_int_equal(m->rig.reply->result->release_result->n_data_jobs, 1);
+    m->rig.options.dry_run = false;
+
+    assert_true(model_call(m, "revertApplication", "{" APPLICATION "}"));
+    assert_non_null(strstr(finish_shop(&shop)->summary.p, "j1 has returned to the version that it had"));
+    assert_int_equal(version_of_config(database_config(&shop)), 17);
+
+    int n_processes = m->n_processes;
+    assert_true(model_call(m, "revertApplication", "{" APPLICATION ",'keepDataJobs':true}"));
+    (void)time_of_success_ms(&shop);
+    assert_int_equal(m->n_processes, n_processes);
+
+    shop.format = 16; /* a backup was restored */
+    assert_true(model_call(m, "revertApplication", "{" APPLICATION ",'number':1}"));
+    (void)time_of_success_ms(&shop);
+    assert_int_equal(version_of_config(database_config(&shop)), 16);
+    assert_non_null(task_backup_policy(database_config(&shop), &m->arena));
+
+    assert_true(model_call(m, "revertJob", "{" JOB ",'version':1}", DB));
+    assert_non_null(task_backup_policy(database_config(&shop), &m->arena));
+    model_free(m);
+}
+
+static void a_move_waits_for_the_migration(void **state)
+{
+    (void)state;
+    struct shop shop;
+    open_shop(&shop, SECOND);
+    struct model *m = shop.m;
+    send_shop(&shop, 1, 1, DATA);
+    model_run(m, 30 * SECOND);
+    const struct model_process *db = model_process(m, STR("web/prod/j1/0"));
+    assert_non_null(model_process(m, STR("web/prod/j2/0")));
+
+    assert_true(model_call(m, "moveVolume", "{" JOB ",'instance':0}", DB));
+    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "running a migration"));
+    (void)model_transfer(m, m->rig.reply->result->volumes_result->transfers->id);
+    model_run(m, 2 * MINUTE);
+    assert_true(model_serves(db));
+
+    (void)time_of_success_ms(&shop);
+    model_run(m, MINUTE);
+    assert_int_not_equal(model_process(m, STR("web/prod/j1/0"))->agent, db->agent);
+    model_free(m);
+}
+
+/* ---------------- the test ---------------- */
+
+static void run_seed(uint64_t seed, char why[256], void *totals)
+{
+    if (seed % 3 == 0)
+        run_roomy_seed(seed, why, totals);
+    else
+        run_team_seed(seed, why, totals);
 }
 
 static void an_application_is_released_as_one(void **state)
@@ -337,7 +938,10 @@ static void an_application_is_released_as_one(void **state)
                   "databases\n",
                   (unsigned)seeds, t.ended[API_RELEASE_STATE_SUCCEEDED], t.ended[API_RELEASE_STATE_FAILED],
                   t.ended[API_RELEASE_STATE_ABORTED], t.ended[API_RELEASE_STATE_REPLACED], t.reverts, t.lost, t.kept);
-    assert_true(seeds < 40 || (t.ended[API_RELEASE_STATE_REPLACED] && t.reverts && t.lost && t.kept));
+    print_message("on full agents: %u reverts, %u starts of a database on newer files, %u corrected files\n",
+                  t.full_reverts, t.rejected_downgrades, t.corrections);
+    assert_true(seeds < 60 || (t.ended[API_RELEASE_STATE_REPLACED] && t.reverts && t.lost && t.kept));
+    assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 }
 
 int main(int argc, char **argv)
@@ -345,6 +949,11 @@ int main(int argc, char **argv)
     (void)argc;
     seeds_init(argv[0]);
     model_trace_scheduler();
-    const struct CMUnitTest tests[] = { cmocka_unit_test(an_application_is_released_as_one) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_version_is_watched_once),
+        cmocka_unit_test(a_revert_leaves_the_database_running_and_backed_up),
+        cmocka_unit_test(a_move_waits_for_the_migration),
+        cmocka_unit_test(an_application_is_released_as_one),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
