@@ -1,0 +1,110 @@
+"""What the client says and asks around a release. test/unit/core/release.c and test/sim/releases.c have the rules."""
+import base64
+import json
+import os
+import pty
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
+from tiers import extended
+
+APP = "www/prod/store"
+JAVA = "echo 'Exception: no such table' >&2; for i in $(seq 40); do printf '\\tat Frame%s\\n' $i >&2; done; exit 1"
+RAKE = "echo 'NameError: no such constant'; for i in $(seq 40); do echo \"/app/$i.rb:1:in 'load'\"; done; exit 1"
+
+
+def job(name, build, **fields):
+    return {"job": f"www/prod/{name}", "command": "exec sleep 999", "env": {"BUILD": str(build)}, "cpus": 0.01,
+            "ram": 32, "disk": 8, "update": {"watch": "0s"}, **fields}
+
+
+class AppReportsTest(unittest.TestCase):
+    def setUp(self):
+        key = self.enterContext(tempfile.NamedTemporaryFile())  # noqa: SIM115
+        key.write(base64.b64encode(os.urandom(32)) + b"\n")
+        key.flush()
+        self.c = self.enterContext(Cluster(flags=["-mesos_role=aurora", f"-secrets_key_file={key.name}"]))
+        self.env = client_env(self.c.scheduler.http_port, AURORA_CLIENT_SPEED="10")
+
+    def aurora(self, line, status=0, **options):
+        return run_aurora(*line.split(), env=self.env, status=status, stderr=subprocess.STDOUT, **options).stdout
+
+    def release(self, jobs, options="", status=0):
+        return self.aurora(f"job run {options} -", status, input=json.dumps({"application": APP, "jobs": jobs}))
+
+    def running(self, name):
+        return [t["assignedTask"]["taskId"] for t in self.c.tasks(jobName=name, statuses=["RUNNING"])]
+
+    def revert_at_terminal(self, answer):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        os.write(ours, answer)
+        with open(theirs, "r+b", buffering=0) as terminal:
+            return subprocess.run([f"{self.c.build}/aurora", "app", "revert", APP], env=self.env, stdin=terminal,
+                                  stdout=terminal, stderr=terminal, timeout=120, check=False).returncode
+
+    def test_a_failure_shows_the_head_of_its_traceback(self):
+        for command, message, last in (JAVA, "no such table", "Frame40"), (RAKE, "no such constant", "40.rb"):
+            text = self.release([job("migrate", 1, service=False, command=command)], status=4)
+            self.assertRegex(text, rf"(?s)\| [A-Za-z]+: {message}.*\| \.\.\.\n.*{last}")
+            self.assertNotIn("20.rb" if command is RAKE else "Frame20", text)
+
+    @extended
+    def test_a_revert_asks_before_a_job_with_data_goes_back(self):
+        for build in 1, 2:
+            self.release([job("db", build, data={"size": 8}), job("web", build)])
+        db, web = self.running("db"), self.running("web")
+        self.assertEqual(self.revert_at_terminal(b"n\n"), 4)
+        self.assertEqual(self.running("web"), web)
+
+        self.assertIn("because of --keep-data-jobs", self.aurora(f"app revert --keep-data-jobs {APP}"))
+        self.assertEqual(self.running("db"), db)
+        self.assertNotEqual(self.running("web"), web)
+        self.assertIn("has left it as it was", self.aurora(f"app status {APP}"))
+
+    @extended
+    def test_an_unchanged_file(self):
+        flag = f"{self.c.dir}/broken"
+        jobs = [job("web", 1, command=f"while ! test -e {flag}; do sleep 0.1; done; exit 1", secrets={"KEY": "key"})]
+        self.aurora("secret set www/key", input="old")
+        self.release(jobs)
+        self.assertNotIn("--force", self.release(jobs))
+
+        self.aurora("secret set www/key", input="new")
+        self.assertRegex(self.release(jobs), "older value of a secret.*--force")
+        before = self.running("web")
+        self.assertIn("web  restarted", self.release(jobs, "--force"))
+        self.assertNotEqual(self.running("web"), before)
+
+        Path(flag).touch()
+        wait_until(lambda: self.c.tasks(jobName="web", statuses=["THROTTLED"]))
+        self.assertIn("www/prod/web is down", self.release(jobs, status=4))
+
+    @extended
+    def test_a_scaling_does_not_fail_for_an_earlier_crash(self):
+        flag = Path(self.c.dir, "crash")
+        command = f"trap 'sleep 2; exit' TERM; while ! test -e {flag}; do sleep 0.1; done; exit 1"
+        self.aurora("job run -", input=json.dumps(job("worker", 1, instances=2, command=command)))
+        flag.touch()
+        wait_until(lambda: len(self.c.tasks(jobName="worker", statuses=["FAILED"])) >= 2)
+        flag.unlink()
+        wait_until(lambda: len(self.running("worker")) == 2)
+        self.aurora("job scale www/prod/worker 1")
+
+    @extended
+    def test_one_job_stays_at_zero(self):
+        self.aurora("job run -", input=json.dumps(job("worker", 1)))
+        self.aurora("job scale www/prod/worker 0")
+        self.aurora("job run --keep-instances -", input=json.dumps(job("worker", 2)))
+        self.assertEqual(self.running("worker"), [])
+        self.aurora("job scale www/prod/worker 1")
+        worker, = self.c.tasks(jobName="worker", statuses=["RUNNING"])
+        self.assertIn('"BUILD":"2"', worker["assignedTask"]["task"]["executorConfig"]["data"].replace(" ", ""))
+
+
+if __name__ == "__main__":
+    unittest.main()
