@@ -95,7 +95,7 @@ class OnACluster(unittest.TestCase):
         web = SERVICE | {"job": "www/prod/web", "update": {"watch": "5s"}}
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [web]})
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [web | {"command": "echo b$?d; exit 2"}]}, 4)
-        wait_until(lambda: "update_failed" in self.aurora("status", layout="script"), pause=0.2)
+        self.assertNotIn("update_failed", self.aurora("status", layout="script"))
         said = self.aurora("status")
         counts = [said.count(text) for text in ("failed at job web", "| b0d", "update_failed")]
         self.assertEqual(counts, [1, 1, 0], said)
