@@ -244,6 +244,7 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
 
     struct command c = release_command(s, m->user);
     c.is_dry = true;
+    c.deploys_whole_role = m->deploys_whole_role;
     c.quota_taken = m->quota_taken;
     try_job(&c, m, at);
 
@@ -421,7 +422,7 @@ static void admit(struct command *c, const struct api_release_request *request, 
     m->request = thrift_clone(&api_release_request_desc, request, a);
     m->user = arena_str(a, command_author(c));
     m->digest = digest_of(request);
-    m->deploys_whole_role = c->ev->command.options.deploys_whole_role;
+    m->deploys_whole_role = c->deploys_whole_role;
     m->is_plan = is_plan || command_is_dry(c, "make a release if the file changes something.");
     m->compared = application_load(c->s, request->application)->current;
     m->found.jobs = ARENA_ARRAY(a, struct api_release_job, request->n_jobs);

@@ -45,6 +45,7 @@ static bool redeploy(struct sched *s, struct execution *x, struct api_release_jo
     const struct api_deploy_request *request =
         request_job(request_find(s, x->release->application, x->release->number), j->key);
     struct command c = release_command(s, x->release->user);
+    c.deploys_whole_role = true; /* the job returns to the routes that it had */
     struct redeployment what = { .job = *v->job,
                                  .version = v,
                                  .like = instances ? NULL : record_load(s, j->key, c.a),

@@ -173,7 +173,7 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
     struct api_stored_release *draft = release_draft(c->s, app, request, command_author(c));
     struct api_release *r = draft->info;
     r->reverts_to = target->info->number;
-    THRIFT_SET(draft, deploys_whole_role, c->ev->command.options.deploys_whole_role);
+    THRIFT_SET(draft, deploys_whole_role, c->deploys_whole_role);
 
     /* Inherit the target's predecessor, so that a second revert goes further back instead of undoing this one. */
     draft->predecessor = target->predecessor;

@@ -189,6 +189,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     if (!wanted) return fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
 
     struct command c = release_command(s, x->release->user);
+    c.deploys_whole_role = x->stored->deploys_whole_role;
     bool was_updating = was_interrupted(s, x, j);
     note_previous(s, j);
     if (x->release->reverts_to)

@@ -22,7 +22,7 @@ static bool environment_allows(struct command *c, const struct api_route *route,
                                enum route_claim claim)
 {
     const struct api_route_claim *loser = claim_of_loser(c->s, route, job);
-    if (!loser || c->ev->command.options.deploys_whole_role) return true;
+    if (!loser || c->deploys_whole_role) return true;
 
     /* A version that is resumed waits in line behind a job with the same host and path, and so takes nothing. */
     if (claim == ROUTES_RESUME && route_rival(c->s, route, job)) return true;

@@ -233,6 +233,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
     c.args = ev->command.args;
     c.user = ev->command.user;
     c.is_dry = ev->command.options.dry_run && c.method->writes;
+    c.deploys_whole_role = ev->command.options.deploys_whole_role;
     c.explains_arguments = ev->command.options.explains_arguments;
     if (ev->command.options.wants_revision) c.revised = ev->command.options.job;
     if (ev->command.options.lag) show_lag(&c, ev->command.options.lag);

@@ -19,6 +19,7 @@ struct command {
     struct str user;               /* the principal, or "UNSECURE"; may be unset */
     bool is_dry;                   /* it must check everything, and change nothing */
     bool explains_arguments;       /* see struct call_options */
+    bool deploys_whole_role;       /* likewise */
     uint64_t cookie;               /* of the caller */
     const struct sched_event *ev;  /* NULL without a method, and in a later step; so are args */
     const void *args;              /* the method's struct of arguments, as the client sent it */
