@@ -9,6 +9,7 @@
 #include <linux/sockios.h>
 #include <signal.h>
 #include <sys/ioctl.h>
+#include <sys/un.h>
 
 enum { LISTEN_BACKLOG = 4096, READ_BUFFER_BYTES = 64 << 10 };
 
@@ -39,11 +40,14 @@ static void ignore_sigpipe(void)
     signal(SIGPIPE, SIG_IGN);
 }
 
-/* uv_tcp_init() cannot fail, since it opens no socket. */
-static void channel_init(struct channel *ch, uv_loop_t *loop, const struct channel_handlers *handlers)
+/* It cannot fail, since it opens no socket. */
+static void channel_init(struct channel *ch, uv_loop_t *loop, bool is_unix, const struct channel_handlers *handlers)
 {
     *ch = (struct channel){ .data = ch->data, .tls = ch->tls, .host = ch->host, .handlers = handlers };
-    uv_tcp_init(loop, &ch->tcp);
+    if (is_unix)
+        uv_pipe_init(loop, &ch->pipe, 0);
+    else
+        uv_tcp_init(loop, &ch->tcp);
     ch->tcp.data = ch->connect.data = ch->write.data = ch;
 }
 
@@ -53,7 +57,7 @@ static void on_connect(uv_connect_t *req, int status)
 {
     struct channel *ch = req->data;
     if (ch->is_closing) return;
-    if (!status) uv_tcp_nodelay(&ch->tcp, 1);
+    if (!status && ch->peer.ss_family != AF_UNIX) uv_tcp_nodelay(&ch->tcp, 1);
     if (!status && ch->tls)
         secure_start(ch, false);
     else
@@ -65,8 +69,12 @@ int channel_connect(struct channel *ch, uv_loop_t *loop, const struct sockaddr_s
 {
     assert(handlers->on_connected);
     ignore_sigpipe();
-    channel_init(ch, loop, handlers);
+    channel_init(ch, loop, peer->ss_family == AF_UNIX, handlers);
     ch->peer = *peer;
+    if (peer->ss_family == AF_UNIX) {
+        uv_pipe_connect(&ch->connect, &ch->pipe, ((const struct sockaddr_un *)peer)->sun_path, on_connect);
+        return 0;
+    }
     return failed(ch, uv_tcp_connect(&ch->connect, &ch->tcp, (const struct sockaddr *)&ch->peer, on_connect));
 }
 
@@ -346,7 +354,7 @@ void listener_close(struct listener *l, void (*on_closed)(struct listener *l))
 int channel_accept(struct channel *ch, struct listener *l, const struct channel_handlers *handlers)
 {
     int len = sizeof(ch->peer);
-    channel_init(ch, l->tcp.loop, handlers);
+    channel_init(ch, l->tcp.loop, false, handlers);
     int rv = uv_accept((uv_stream_t *)&l->tcp, (uv_stream_t *)&ch->tcp);
     if (rv) return failed(ch, rv);
     ch->is_undecided = ch->tls != NULL;

@@ -53,7 +53,10 @@ struct channel {
     bool more_to_read; /* in on_read: the peer has probably sent more than this */
     /* Private. */
     const struct channel_handlers *handlers;
-    uv_tcp_t tcp;
+    union {
+        uv_tcp_t tcp;
+        uv_pipe_t pipe; /* if the peer is a Unix socket; both begin as a uv_stream_t */
+    };
     uv_connect_t connect;
     uv_write_t write;
     uv_shutdown_t shutdown;
@@ -65,7 +68,7 @@ struct channel {
     bool has_ended;
 };
 
-/* Starts to connect. If it fails at once, on_connected is not called; channel_close() is due all the same. */
+/* Starts to connect, also to a Unix socket. If it fails at once, on_connected is not called; channel_close() is due all the same. */
 int channel_connect(struct channel *ch, uv_loop_t *loop, const struct sockaddr_storage *peer,
                     const struct channel_handlers *handlers);
 

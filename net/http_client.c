@@ -9,6 +9,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/un.h>
 #include <utlist.h>
 
 /* A connection serves a call, or is kept for the next one, or is closing. */
@@ -160,7 +161,8 @@ static void conn_keep(struct client_conn *c)
 /* The next call may expect a server of another name. */
 static bool can_keep(const struct client_conn *c)
 {
-    return c->msg.keep_alive && !c->ch.is_writing && !c->ch.host && !c->is_streaming;
+    return c->msg.keep_alive && !c->ch.is_writing && !c->ch.host && !c->is_streaming &&
+           !c->call->has_own_connection;
 }
 
 /* all_used: nothing followed the answer. */
@@ -282,7 +284,8 @@ static void add_head(struct buf *b, const struct http_call *call, const struct s
 {
     char host[ADDR_TEXT_MAX];
     buf_addf(b, "%s %s HTTP/1.1\r\n", call->method, call->target);
-    if (!http_header_find(call->headers, call->n_headers, "Host").p) buf_addf(b, "Host: %s\r\n", addr_text(addr, host));
+    if (!http_header_find(call->headers, call->n_headers, "Host").p)
+        buf_addf(b, "Host: %s\r\n", call->unix_path ? "localhost" : addr_text(addr, host));
     for (uint32_t i = 0; i < call->n_headers; i++) {
         buf_add_str(b, call->headers[i].name);
         buf_adds(b, ": ");
@@ -385,14 +388,26 @@ static struct client_conn *take_kept(struct http_client *hc, const struct sockad
     return NULL;
 }
 
+static bool find_address(const struct http_call *call, struct sockaddr_storage *ret)
+{
+    if (!call->unix_path) return addr_parse(call->ip, call->port, ret) == 0;
+
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    if (strlen(call->unix_path) >= sizeof(address.sun_path)) return false;
+    memcpy(address.sun_path, call->unix_path, strlen(call->unix_path));
+    *ret = (struct sockaddr_storage){ 0 };
+    memcpy(ret, &address, sizeof(address));
+    return true;
+}
+
 int http_client_call(struct http_client *hc, struct http_call *call)
 {
     struct sockaddr_storage addr;
     assert(call->cb);
     if (hc->closing) return ERR_CLOSED;
-    if (addr_parse(call->ip, call->port, &addr) || !is_sendable(call)) return ERR_INVALID;
+    if (!find_address(call, &addr) || !is_sendable(call)) return ERR_INVALID;
     uint64_t deadline = uv_now(hc->loop) + (call->timeout_ms ? call->timeout_ms : LIMIT_HTTP_CLIENT_MS);
-    struct client_conn *c = can_repeat(call) ? take_kept(hc, &addr, call) : NULL;
+    struct client_conn *c = can_repeat(call) && !call->has_own_connection ? take_kept(hc, &addr, call) : NULL;
     if (c && !conn_begin(c, call, deadline)) return 0;
     if (c) conn_end(c);
     return call_over_new_conn(hc, &addr, call, deadline);
