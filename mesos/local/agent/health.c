@@ -15,6 +15,7 @@
 
 struct health {
     struct health_config config;
+    struct probe *probe; /* NULL: each check is a process */
     struct words argv;
     bool as_agent; /* the first word needs the user of mesos-local */
     bool is_command, is_http;
@@ -25,7 +26,8 @@ struct health {
 
     uv_timer_t timer; /* for the next check, or for the end of the present one */
     uv_process_t process;
-    bool checking, timed_out, passed;
+    bool is_probing;
+    bool checking, timed_out, passed; /* of a process */
     uint64_t begun_at;
     bool has_passed; /* once */
     uint32_t failures;
@@ -47,11 +49,23 @@ static void set_command(struct health *h, const Mesos__CommandInfo *c)
     }
 }
 
+static void on_probed(enum probe_result result, const char *why, void *arg);
+
 static void set_probe(struct health *h, const Mesos__HealthCheck *m)
 {
     const struct container *network = h->config.network;
     const char *address = network ? container_network_words(network, h->config.sandbox, &h->argv) : "127.0.0.1";
     h->as_agent = h->argv.n > 0;
+
+    /* Only a process can enter the user namespace of a rootless engine. */
+    if (!h->as_agent || geteuid() == 0)
+        h->probe = probe_new(&(struct probe_config){ .loop = h->config.loop,
+                                                     .client = h->config.client,
+                                                     .check = m,
+                                                     .address = address,
+                                                     .network_of = h->as_agent ? container_pid(network) : 0,
+                                                     .on_result = on_probed,
+                                                     .arg = h });
     if (m->http) {
         struct arena a = { 0 };
         struct str url = arena_strf(&a, "%s://%s:%u%s", m->http->scheme ? m->http->scheme : "http", address,
@@ -99,6 +113,11 @@ struct health *health_start(const struct health_config *c)
 
 /* ---------------- results ---------------- */
 
+static void log_cause(struct health *h, const char *why)
+{
+    executor_log(h->config.sandbox, "health_checker.cpp:283", "%s failed: %s", buf_cstr(&h->name), why);
+}
+
 /* In the words of Mesos, which `aurora job status` reads. */
 static void log_failure(struct health *h, int status)
 {
@@ -119,7 +138,7 @@ static void log_failure(struct health *h, int status)
         buf_addf(&why, "Unexpected HTTP response code: %s", code + strlen(before_code));
     else
         buf_addf(&why, "curl exited with status %d: %s", status, error);
-    executor_log(h->config.sandbox, "health_checker.cpp:283", "%s failed: %s", buf_cstr(&h->name), buf_cstr(&why));
+    log_cause(h, buf_cstr(&why));
     buf_release(&why);
 }
 
@@ -169,10 +188,19 @@ static void on_process_closed(uv_handle_t *handle)
     if (was_closed) uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }
 
+static void kill_check(struct health *h)
+{
+    /* Only a command on the host can have started other process groups. */
+    if (h->is_command && !h->config.container)
+        guard_kill(h->config.guard, h->process.pid);
+    else
+        kill(-h->process.pid, SIGKILL);
+}
+
 static void on_exit_of(uv_process_t *p, int64_t status, int term_signal)
 {
     struct health *h = p->data;
-    session_signal(p->pid, SIGKILL);
+    kill_check(h);
     guard_remove(h->config.guard, p->pid);
     uv_timer_stop(&h->timer);
     executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), (int)status);
@@ -181,7 +209,7 @@ static void on_exit_of(uv_process_t *p, int64_t status, int term_signal)
     uv_close((uv_handle_t *)p, on_process_closed);
 }
 
-static void begin_check(struct health *h)
+static void start_process(struct health *h)
 {
     static char *plain_env[] = { "PATH=" ENVIRONMENT_PATH, NULL };
     const struct sandbox *box = h->config.sandbox;
@@ -227,12 +255,49 @@ static void begin_check(struct health *h)
     if (h->timeout_ms) uv_timer_start(&h->timer, on_timer, h->timeout_ms, 0);
 }
 
+static void end_probe(struct health *h, bool passed)
+{
+    h->is_probing = false;
+    uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+    (passed ? on_success : on_failure)(h);
+}
+
+static void on_probed(enum probe_result result, const char *why, void *arg)
+{
+    struct health *h = arg;
+    if (result == PROBE_FAILED) log_cause(h, why);
+    if (result != PROBE_NEEDS_CURL) {
+        end_probe(h, result == PROBE_PASSED);
+        return;
+    }
+
+    /* Keep to curl from now on, so that the task does not get each request twice. */
+    probe_free(h->probe);
+    h->probe = NULL;
+    h->is_probing = false;
+    uv_timer_stop(&h->timer);
+    start_process(h);
+}
+
+static void begin_check(struct health *h)
+{
+    h->is_probing = h->probe && probe_start(h->probe);
+    if (!h->is_probing)
+        start_process(h);
+    else if (h->timeout_ms)
+        uv_timer_start(&h->timer, on_timer, h->timeout_ms, 0);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct health *h = timer->data;
-    if (h->checking) {
-        h->timed_out = true;
-        session_signal(h->process.pid, SIGKILL);
+    h->timed_out = h->is_probing || h->checking;
+    if (h->is_probing) {
+        probe_cancel(h->probe);
+        log_failure(h, 0);
+        end_probe(h, false);
+    } else if (h->checking) {
+        kill_check(h);
     } else {
         begin_check(h);
     }
@@ -241,9 +306,11 @@ static void on_timer(uv_timer_t *timer)
 void health_close(struct health *h, void (*cb)(void *arg))
 {
     h->closed = cb;
+    probe_free(h->probe);
+    h->probe = NULL;
     if (!h->checking) {
         uv_close((uv_handle_t *)&h->timer, on_timer_closed);
     } else if (!uv_is_closing((uv_handle_t *)&h->process)) {
-        session_signal(h->process.pid, SIGKILL);
+        kill_check(h);
     }
 }

@@ -1,9 +1,10 @@
 /* The health checks of a command, as Mesos's command executor carries them out (src/checks/health_checker.cpp of
- * Mesos). Each check is a process, also those over HTTP and TCP, which use curl and bash. */
+ * Mesos). Checks over HTTP and TCP are probes (probe.h) where possible, and otherwise processes of curl and bash. */
 #ifndef AURORA_MESOS_LOCAL_HEALTH_H
 #define AURORA_MESOS_LOCAL_HEALTH_H
 
 #include "mesos/local/agent/container/container.h"
+#include "mesos/local/agent/probe.h"
 #include "mesos/local/agent/process/isolation.h"
 
 #include "mesos/mesos.pb-c.h"
@@ -14,6 +15,7 @@ struct health;
 
 struct health_config {
     uv_loop_t *loop;
+    struct http_client *client;
     const Mesos__HealthCheck *check; /* only read by health_start(), as are the containers */
     const char *task_id;             /* likewise */
     const struct sandbox *sandbox;   /* of the task, as are the environment and the user */

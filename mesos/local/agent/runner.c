@@ -41,6 +41,7 @@ struct runner {
     struct runner_config config;
     char *work_dir;
     struct rng rng;
+    struct http_client *client;
     struct engine engine;
     struct names *names;   /* NULL without --dns-port, and once it has closed */
     struct upkeep *upkeep; /* NULL once it has closed */
@@ -56,16 +57,22 @@ struct runner {
 
 /* ---------------- memory ---------------- */
 
-static void runner_maybe_closed(struct runner *r)
+static void free_runner(void *runner)
 {
-    if (!r->closing || r->runs || r->names || r->upkeep) return;
+    struct runner *r = runner;
     void (*cb)(void *) = r->cb;
     void *arg = r->arg;
-    engine_release(&r->engine);
     free(r->census.processes);
     free(r->work_dir);
     free(r);
     if (cb) cb(arg);
+}
+
+static void runner_maybe_closed(struct runner *r)
+{
+    if (!r->closing || r->runs || r->names || r->upkeep) return;
+    engine_release(&r->engine);
+    http_client_close(r->client, free_runner, r);
 }
 
 static void part_closed(void *arg)
@@ -229,6 +236,7 @@ static void start_checks(struct run *run)
 {
     const struct container *holder = group_network(run->member.group);
     struct health_config c = { .loop = run->config->loop,
+                               .client = run->r->client,
                                .check = run->info->health_check,
                                .task_id = run->info->task_id->value,
                                .sandbox = &run->sandbox,
@@ -865,6 +873,7 @@ int runner_new(const struct runner_config *c, struct runner **ret)
         free(r);
         return ERR_IO;
     }
+    (void)http_client_new(c->loop, &r->client);
     engine_init(&r->engine, c->loop, c->guard, c->engine, r->work_dir);
 
     struct sockaddr_storage dns_server = { 0 };

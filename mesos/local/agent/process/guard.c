@@ -110,15 +110,21 @@ void session_signal(pid_t session, int signo)
 
 /* ---------------- the guard ---------------- */
 
-/* The guard reads the number of an added session, and the negative number of a removed one. */
-static int next_message(int fd)
+enum order { ORDER_ADD, ORDER_REMOVE, ORDER_KILL };
+
+struct message {
+    enum order order;
+    pid_t session;
+};
+
+/* False when mesos-local has ended. */
+static bool next_message(int fd, struct message *ret)
 {
-    int32_t v = 0;
     ssize_t n;
     do {
-        n = read(fd, &v, sizeof(v));
+        n = read(fd, ret, sizeof(*ret));
     } while (n < 0);
-    return n == (ssize_t)sizeof(v) ? v : 0;
+    return n == (ssize_t)sizeof(*ret);
 }
 
 static void remember(pid_t **v, size_t *n, size_t *cap, pid_t session)
@@ -146,9 +152,10 @@ static _Noreturn void guard_main(int fd, struct process_marks marks)
     signal(SIGTERM, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     prctl(PR_SET_NAME, "mesos-guard");
-    for (int m; (m = next_message(fd)) != 0;) {
-        if (m > 0) remember(&sessions, &n, &cap, m);
-        if (m < 0) forget(sessions, &n, -m);
+    for (struct message m; next_message(fd, &m);) {
+        if (m.order == ORDER_ADD) remember(&sessions, &n, &cap, m.session);
+        if (m.order == ORDER_REMOVE) forget(sessions, &n, m.session);
+        if (m.order == ORDER_KILL) session_signal(m.session, SIGKILL);
     }
     for (size_t i = 0; i < n; i++) session_signal(sessions[i], SIGKILL);
     process_marks_kill(marks);
@@ -185,22 +192,27 @@ int guard_start(struct guard *g)
     return 0;
 }
 
-static void tell(struct guard *g, int32_t v)
+static void tell(struct guard *g, enum order order, pid_t session)
 {
     if (!g->pid) return;
-    /* A pipe takes four bytes as a whole or not at all. If it is full, the guard is dead. */
-    ssize_t n = write(g->fd, &v, sizeof(v));
+    /* A pipe takes a message as a whole or not at all. If it is full, the guard is dead. */
+    ssize_t n = write(g->fd, &(struct message){ order, session }, sizeof(struct message));
     (void)n;
 }
 
 void guard_add(struct guard *g, pid_t session)
 {
-    tell(g, session);
+    tell(g, ORDER_ADD, session);
 }
 
 void guard_remove(struct guard *g, pid_t session)
 {
-    tell(g, -session);
+    tell(g, ORDER_REMOVE, session);
+}
+
+void guard_kill(struct guard *g, pid_t session)
+{
+    tell(g, ORDER_KILL, session);
 }
 
 void guard_stop(struct guard *g)

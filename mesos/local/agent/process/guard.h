@@ -18,6 +18,8 @@ struct guard {
 int guard_start(struct guard *g);
 void guard_add(struct guard *g, pid_t session);
 void guard_remove(struct guard *g, pid_t session);
+/* Has the guard kill a session, as session_signal() does, so that the caller need not search /proc. */
+void guard_kill(struct guard *g, pid_t session);
 /* Kills the sessions that were added and not removed, and waits until the guard has done so. */
 void guard_stop(struct guard *g);
 
