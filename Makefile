@@ -508,6 +508,7 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, auro
 	@cp -r admin/packaging/debian $(DEB)/debian
 	@mv $(DEB)/tree/lib/systemd/system/aurora-scheduler.service $(DEB)/tree/lib/systemd/system/aurora-edge.service \
 	    $(DEB)/debian # debhelper knows its place in each release
+	@mkdir -p $(DEB)/tree/usr/lib/systemd/system && mv $(DEB)/tree/lib/systemd/system/aurora.slice $(DEB)/tree/usr/lib/systemd/system
 	@for unit in aurora-local.service aurora-firewall.service; do mv $(DEB)/tree/lib/systemd/system/$$unit $(DEB)/debian/aurora-setup.$$unit; done
 	@for unit in $(DEB)/tree/lib/systemd/system/*; do mv $$unit $(DEB)/debian/aurora-mesos.$${unit##*/}; done
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control

@@ -1,17 +1,32 @@
 """The trial with the options of a server for its mesos-local. It needs root, but no systemd and no packages."""
 
+import contextlib
 import os
 import shlex
+import signal
 import ssl
 import unittest
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 
+from cluster import wait_until
 from tree import ROOT
 from trial import Trial
 
 CGROUPS = Path("/sys/fs/cgroup")
 HAS_CGROUPS_V2 = os.access(CGROUPS / "cgroup.subtree_control", os.W_OK)
+
+# As systemd does, it starts mesos-local again and again, but not while a file asks it to wait.
+SUPERVISOR = """#!/bin/sh
+trap 'kill $! && wait $!; exit 0' TERM
+while :; do
+  while [ -e "$0.wait" ]; do sleep 0.05; done
+  setpriv --pdeathsig=TERM "$0.once" "$@" &
+  wait $!
+  echo $? >>"$0.exits"
+done
+"""
 
 
 class Server(Trial):
@@ -59,3 +74,31 @@ class Server(Trial):
         for cgroup in sorted(CGROUPS.glob(f"{self.cgroup_prefix}-*/**"), reverse=True):
             if "populated 0" in (cgroup / "cgroup.events").read_text():
                 cgroup.rmdir()
+
+
+class SupervisedServer(Server):
+    """Its mesos-local may exit any number of times."""
+
+    def __init__(self, *options: str, env: dict[str, str] | None = None) -> None:
+        super().__init__(*options, env=env)
+        self.program, self.exits = self.programs / "mesos-local", self.programs / "mesos-local.exits"
+        self.program.rename(f"{self.program}.once")
+        self.program.write_text(SUPERVISOR)
+        self.program.chmod(0o755)
+        self.exits.touch()
+
+    @contextlib.contextmanager
+    def mesos_down(self, how: signal.Signals | None) -> Iterator[None]:
+        """Sends the signal, and lets mesos-local start again after the block. None: another process sends it."""
+        wait = Path(f"{self.program}.wait")
+        wait.touch()
+        before, n_exits = self.mesos_log.count("listening ip="), len(self.exits.read_text().split())
+        try:
+            if how:
+                os.kill(self.pid_of("mesos-local.once"), how)
+            (status,) = wait_until(lambda: self.exits.read_text().split()[n_exits:], 120, what="mesos-local exits")
+            assert status == ("0" if how in (signal.SIGHUP, signal.SIGTERM) else "137"), self.mesos_log[-3000:]
+            yield
+        finally:
+            wait.unlink()
+        wait_until(lambda: self.mesos_log.count("listening ip=") > before, 120, what="mesos-local starts")

@@ -70,6 +70,8 @@ struct run *runner_find(struct runner *r, const char *container_id);
 const char *run_container_id(const struct run *run);
 /* Whether the task has not ended, and belongs to the executor with these records. */
 bool run_has_executor(const struct run *run, const char *records);
+/* The time between the task's stop signal and SIGKILL, unless a kill names another. */
+int64_t run_grace_ms(const struct run *run);
 void run_kill_for_disk(struct run *run, const char *message);
 /* Appends a line to the task's stderr. */
 void run_complain(const struct run *run, const char *what, const char *detail);

@@ -13,6 +13,7 @@
 #include "mesos/local/agent/container/registry_login.h"
 #include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/run.h"
+#include "mesos/local/agent/stop_order.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/disk/storage.h"
@@ -220,8 +221,9 @@ void run_complain(const struct run *run, const char *what, const char *detail)
 
 /* ---------------- a running task ---------------- */
 
-static int64_t grace_ms_of(const Mesos__TaskInfo *info)
+int64_t run_grace_ms(const struct run *run)
 {
+    const Mesos__TaskInfo *info = run->info;
     if (!info->kill_policy || !info->kill_policy->grace_period) return LIMIT_LOCAL_KILL_GRACE_MS;
     return info->kill_policy->grace_period->nanoseconds / 1000000;
 }
@@ -434,7 +436,7 @@ static bool describe_container(const cJSON *image, struct container_request *out
 
     /* When Docker itself stops, it gives the task its grace period. Podman would also wait in a removal by force. */
     if (!run->r->engine.is_podman)
-        words_addf(&out->options, "--stop-timeout=%lld", (long long)((grace_ms_of(run->info) + 999) / 1000));
+        words_addf(&out->options, "--stop-timeout=%lld", (long long)((run_grace_ms(run) + 999) / 1000));
     names_add_to_container(run->names, out);
     run->has_own_network = out->network != CONTAINER_ON_HOST;
     const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
@@ -646,7 +648,7 @@ static void start_soon(void *arg)
 static void on_resolver_moved(void *arg)
 {
     struct run *run = arg;
-    if (run->task) runner_kill(run, grace_ms_of(run->info));
+    if (run->task) runner_kill(run, run_grace_ms(run));
 }
 
 static void join_names(struct run *run)
@@ -824,11 +826,7 @@ void runner_kill(void *handle, int64_t grace_ms)
 static void stop_remaining(uv_timer_t *stopper)
 {
     struct runner *r = stopper->data;
-    for (struct run *run = r->runs; run; run = run->next) {
-        /* The end of a sidecar would cut the main process's time short. Sidecars follow it by the group's rule. */
-        if (run->task && !run->killed && group_is_first(&run->member)) runner_kill(run, grace_ms_of(run->info));
-    }
-    if (r->runs) return;
+    if (!stop_order_advance(r)) return;
     uv_timer_stop(stopper);
     r->cb(r->arg);
 }

@@ -49,8 +49,8 @@ void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);
 /* Appends the answer to an agent's /monitor/statistics: what running tasks use. */
 void runner_write_statistics(struct runner *r, double now_secs, struct buf *out);
-/* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later. cb is
- * called from the loop when none is left, unless runner_close() comes first. */
+/* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later
+ * (stop_order.h). cb is called from the loop when none is left, unless runner_close() comes first. */
 void runner_stop_tasks(struct runner *r, void (*cb)(void *arg), void *arg);
 bool runner_is_stopping(const struct runner *r);
 /* Kills all commands, and calls cb when all handles are closed. No event follows. */

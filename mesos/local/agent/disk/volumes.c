@@ -42,6 +42,13 @@ static bool is_volume(const Mesos__Resource *r)
     return r->disk && r->disk->persistence;
 }
 
+bool volumes_any(const Mesos__TaskInfo *info)
+{
+    for (size_t i = 0; i < info->n_resources; i++)
+        if (is_volume(info->resources[i])) return true;
+    return false;
+}
+
 /* ---------------- the trash ---------------- */
 
 static bool move_if_present(const char *from, const char *to)

@@ -21,6 +21,7 @@ char *volumes_path(const char *work_dir, uint32_t agent, const char *name, struc
 /* False, with errno, on failure. */
 bool volumes_move_to_trash(const char *work_dir, uint32_t agent, const Mesos__Resource *volume);
 
+bool volumes_any(const Mesos__TaskInfo *info);
 /* Whether a task has volumes, and whether a container has ever had one of them. */
 enum volume_use { VOLUMES_NONE, VOLUMES_OF_COMMANDS, VOLUMES_OF_CONTAINERS };
 enum volume_use volumes_use(const struct run *run);
