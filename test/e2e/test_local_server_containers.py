@@ -81,7 +81,6 @@ class Restarts(Case):
     def restart_docker(self, how, *options):
         ENGINE.daemon.send_signal(how)
         ENGINE.daemon.wait(DEADLINE_S)
-        wait_until(lambda: not self.running(self.name), DEADLINE_S)
         ENGINE.start_docker(*options)
 
     def test_docker_restarts_and_crashes(self):
@@ -89,7 +88,7 @@ class Restarts(Case):
         self.restart_docker(signal.SIGTERM, "--live-restore")
         self.assertEqual(self.log_after(2), ["start", "stop", "start"])
         self.restart_docker(signal.SIGKILL, "--live-restore")
-        self.assertEqual(self.log_after(3), ["start", "stop", "start", "start"])
+        self.assertEqual(self.log_after(2), ["start", "stop", "start"])
         self.assertEqual(len(ENGINE.containers()), 3)
 
         # While Docker is down, its container runs on. Commands start, but not on the same volume.
@@ -102,7 +101,7 @@ class Restarts(Case):
             self.assertEqual(self.running("a"), set())
         finally:
             ENGINE.start_docker("--live-restore")
-        self.assertNotIn("second", self.log_after(4))
+        self.assertNotIn("second", self.log_after(3))
 
     def test_mesos_local_crashes_with_its_janitor(self):
         self.start_both("b")

@@ -108,7 +108,7 @@ class Engine:
         self.name = name
         self.daemon: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> "Engine":
+    def start(self, *daemon_options: str) -> "Engine":
         if os.geteuid() != 0:
             raise unittest.SkipTest("a private container engine needs root")
         for program in (PROGRAM, "runc", "dockerd" if self.name == "docker" else "podman"):
@@ -121,7 +121,7 @@ class Engine:
         with open("/run/docker-client/config.json", "w", encoding="utf-8") as f:
             f.write("{}")  # Podman reads it too, and cannot pull without it
         if self.name == "docker":
-            self.start_docker()
+            self.start_docker(*daemon_options)
         else:
             self.configure_podman()
         self.add_image(BUSYBOX, cmd=["/bin/sh"])

@@ -29,10 +29,11 @@ enum admission admission_check(const struct run *run, bool needs_engine, const c
         *ret_why = "mesos-local cannot store its list of volumes; see \"checkpoint-failed\" in its log";
         return is_overdue ? ADMISSION_REFUSED : ADMISSION_WAITS;
     }
-    if (!engine_has_leftovers(runner_engine(run->r))) return ADMISSION_GRANTED;
+    bool has_leftovers = engine_has_leftovers(runner_engine(run->r));
+    if (!has_leftovers && !engine_is_down(runner_engine(run->r))) return ADMISSION_GRANTED;
 
     /* A volume never has two writers. */
-    if (volumes == VOLUMES_OF_CONTAINERS) {
+    if (has_leftovers && volumes == VOLUMES_OF_CONTAINERS) {
         *ret_why = "An earlier container may still write to the volume, and cannot be removed. Is the engine running?";
         return is_overdue ? ADMISSION_REFUSED : ADMISSION_WAITS;
     }

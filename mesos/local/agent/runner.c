@@ -452,10 +452,19 @@ static void on_container_running(void *arg)
     set_running(run, container_pid(run->container));
 }
 
+/* It must not count as available while its end waits for Docker. */
+static void on_container_vanished(void *arg)
+{
+    stop_checks(arg);
+    on_health(false, false, arg);
+}
+
 static void on_container_end(const struct container_end *end, void *arg)
 {
     struct run *run = arg;
     run->container = NULL;
+    if (end->is_missing && !run->killed)
+        set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, "Docker no longer has the container");
     if (!end->has_run) {
         if (end->failure) set_launch_failure(run, end->failure);
         finish(run);
@@ -497,6 +506,7 @@ static void start_container(struct run *run)
         .sandbox = &run->sandbox,
         .describe = describe_container,
         .on_running = on_container_running,
+        .on_vanished = on_container_vanished,
         .on_end = on_container_end,
         .arg = run });
 }
@@ -872,7 +882,8 @@ int runner_new(const struct runner_config *c, struct runner **ret)
         return ERR_IO;
     }
     (void)http_client_new(c->loop, &r->client);
-    engine_init(&r->engine, c->loop, c->guard, c->engine, r->work_dir);
+    engine_init(&r->engine, c->loop, c->guard, r->client, c->engine, r->work_dir);
+    r->engine.is_server = c->is_server;
 
     struct sockaddr_storage dns_server = { 0 };
     if (c->dns_port && addr_parse(c->ip, c->dns_port, &dns_server) == 0)

@@ -1,4 +1,4 @@
-#include "mesos/local/agent/container/container.h"
+#include "mesos/local/agent/container/container_impl.h"
 
 #include "core/base/logline.h"
 
@@ -7,47 +7,27 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { FIRST_POLL_MS = 100, LAST_POLL_MS = 1000, KILL_WAIT_MS = 10000, STATUS_KILLED = 137 };
+enum { KILL_WAIT_MS = 10000, STATUS_KILLED = 137 };
 
-struct container {
-    struct container_config config;
-    char *name, *image;
-    char *client_directory; /* in which the attached client runs; NULL: the work directory */
-    struct child *step;     /* the call that is in progress, other than the two below */
-    struct child *attached; /* `start --attach`, which lasts as long as the container runs */
-    struct child *signal;   /* `kill` */
-    uv_timer_t poll;        /* for the next look at a container that is starting, and later for its end after SIGKILL */
-    uint64_t poll_ms;
-
-    bool creating;    /* it may exist in the engine */
-    bool exited;      /* the attached client has ended */
-    bool terminating; /* no further step may start it */
-    bool killing, kill_sent;
-    bool kept; /* has exited, and is removed only by container_kill() */
-    bool removed;
-
-    pid_t pid;
-    bool has_own_network;
-    char *address, *stop_signal;
-    struct container_end end;
-    struct buf failure;
-};
-
-static const char *json_text(const cJSON *object, const char *name)
+const char *container_json_text(const cJSON *object, const char *name)
 {
     const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(object, name));
     return text ? text : "";
 }
 
-/* Calls the client with the name of the container as its last argument. */
-static struct child *call(struct container *c, const char *verb, const char *option, const char *value,
-                          engine_callback *cb)
+struct child *container_call(struct container *c, const char *verb, const char *option, const char *value,
+                             engine_callback *cb)
 {
     char *argv[] = {
         (char *)c->config.engine->program, "container", (char *)verb, (char *)option, (char *)value, c->name, NULL
     };
     struct child_config config = engine_call(c->config.engine, argv, cb, c);
     return child_start(&config);
+}
+
+void container_note_progress(struct container *c)
+{
+    if (c->config.on_progress) c->config.on_progress(c->config.arg);
 }
 
 /* ---------------- the end ---------------- */
@@ -61,7 +41,6 @@ static void on_closed(uv_handle_t *handle)
     buf_release(&c->failure);
     free(c->stop_signal);
     free(c->address);
-    free(c->client_directory);
     free(c->image);
     free(c->name);
     free(c);
@@ -69,7 +48,7 @@ static void on_closed(uv_handle_t *handle)
 
 static void close_if_idle(struct container *c)
 {
-    if (c->removed && !c->step && !c->attached && !c->signal) uv_close((uv_handle_t *)&c->poll, on_closed);
+    if (c->removed && !c->step && !c->signal) uv_close((uv_handle_t *)&c->kill_timer, on_closed);
 }
 
 static void on_removed(const struct child_result *result, void *arg)
@@ -92,7 +71,7 @@ static void remove_container(struct container *c)
     assert(!c->step);
     c->pid = 0;
     c->removed = !c->creating;
-    if (c->creating) c->step = call(c, "rm", "--force", "--volumes", on_removed);
+    if (c->creating) c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
     close_if_idle(c);
 }
 
@@ -100,12 +79,26 @@ static void remove_container(struct container *c)
 
 static void send_signal(struct container *c);
 
+/* Stops watching the container, which leads to its removal by force. */
+static void abandon(struct container *c)
+{
+    if (c->attached) attached_abandon(c);
+    if (c->detached) detached_abandon(c);
+}
+
+static void note_signalled(struct container *c)
+{
+    c->progress.is_signalled = true;
+    container_note_progress(c);
+}
+
 static void on_signal_sent(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
     c->signal = NULL;
     /* An engine that has lost the container, or hangs, must not keep the task alive. */
-    if (result->status && c->kill_sent) child_kill(c->attached);
+    if (result->status && c->kill_sent && !c->progress.has_exited) abandon(c);
+    if (!result->status) note_signalled(c);
     if (c->killing) send_signal(c);
     close_if_idle(c);
 }
@@ -116,6 +109,7 @@ static void on_group_signalled(const struct child_result *result, void *arg)
     c->signal = NULL;
     /* In an image without a shell, only the first process can be reached. */
     c->config.stop = CONTAINER_STOP_FIRST;
+    if (!result->status) note_signalled(c);
     if (result->status || c->killing) send_signal(c);
     close_if_idle(c);
 }
@@ -145,17 +139,20 @@ static void signal_group(struct container *c)
     c->signal = child_start(&config);
 }
 
-/* Ending the attached client leads to on_detached(), and from there to a removal by force. */
 static void on_kill_overdue(uv_timer_t *timer)
 {
     struct container *c = timer->data;
     logline(LOG_WARN, "container-kill-overdue", "name=%s", c->name);
-    child_kill(c->attached);
+    abandon(c);
 }
 
 static void send_signal(struct container *c)
 {
-    if (c->exited || c->kill_sent) return;
+    bool runs = c->was_seen && !c->progress.has_exited && (c->attached || c->detached);
+    if (!runs || c->kill_sent) return;
+
+    /* A second stop signal makes many servers exit without draining. */
+    if (c->progress.is_signalled && !c->killing) return;
 
     /* One call at a time. SIGKILL does not wait for one that hangs, and follows when that has ended. */
     if (c->signal) {
@@ -168,8 +165,7 @@ static void send_signal(struct container *c)
         return;
     }
     c->kill_sent = c->killing;
-    if (c->kill_sent) uv_timer_start(&c->poll, on_kill_overdue, KILL_WAIT_MS, 0);
-    c->signal = call(c, "kill", "--signal", c->killing ? "KILL" : c->stop_signal, on_signal_sent);
+    c->signal = container_call(c, "kill", "--signal", c->killing ? "KILL" : c->stop_signal, on_signal_sent);
 }
 
 void container_terminate(struct container *c)
@@ -178,29 +174,31 @@ void container_terminate(struct container *c)
     c->terminating = true;
     /* A pull can be abandoned. A container that is being created or started is signalled when that is over. */
     if (!c->creating) child_kill(c->step);
-    if (c->end.has_run) send_signal(c);
+    send_signal(c);
 }
 
 void container_kill(struct container *c)
 {
+    if (!c->killing && (c->attached || c->detached)) uv_timer_start(&c->kill_timer, on_kill_overdue, KILL_WAIT_MS, 0);
     c->killing = true;
     container_terminate(c);
     if (c->kept) {
         c->kept = false;
         remove_container(c);
-    } else if (c->end.has_run)
+    } else if (c->progress.has_run) {
         send_signal(c);
-    else
-        child_kill(c->attached);
+    } else {
+        abandon(c);
+    }
 }
 
 /* ---------------- watching ---------------- */
 
-static void note_running(struct container *c, const cJSON *json)
+static void note_started(struct container *c, const cJSON *json)
 {
     const cJSON *pid = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "State"), "Pid");
     const cJSON *networks = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "NetworkSettings"), "Networks");
-    const char *stop_signal = json_text(cJSON_GetObjectItem(json, "Config"), "StopSignal");
+    const char *stop_signal = container_json_text(cJSON_GetObjectItem(json, "Config"), "StopSignal");
     const cJSON *stop_number = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "Config"), "StopSignal");
     struct buf chosen = { 0 };
     bool has_own_signal = c->config.stop == CONTAINER_STOP_AS_IMAGE;
@@ -211,54 +209,56 @@ static void note_running(struct container *c, const cJSON *json)
     c->stop_signal = xstrdup(buf_cstr(&chosen));
     buf_release(&chosen);
 
-    c->pid = !c->exited && cJSON_IsNumber(pid) ? pid->valueint : 0;
-    c->has_own_network = strcmp(json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
-    c->address = xstrdup(json_text(cJSON_GetArrayItem(networks, 0), "IPAddress"));
-    c->end.has_run = true;
-    if (c->terminating)
-        send_signal(c);
-    else
-        c->config.on_running(c->config.arg);
+    c->pid = !c->progress.has_exited && cJSON_IsNumber(pid) ? pid->valueint : 0;
+    c->has_own_network = strcmp(container_json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
+    c->address = xstrdup(container_json_text(cJSON_GetArrayItem(networks, 0), "IPAddress"));
+    c->was_seen = c->progress.has_run = true;
 }
 
-/* The answer to `inspect` is a list with one entry. The caller deletes the result, which may be NULL. */
-static cJSON *parse_inspection(const struct child_result *result)
+cJSON *container_parse_inspection(const struct child_result *result)
 {
     cJSON *list = cJSON_Parse(result->output), *entry = cJSON_DetachItemFromArray(list, 0);
     cJSON_Delete(list);
     return entry;
 }
 
-static bool has_started(const cJSON *state)
+void container_note_state(struct container *c, const cJSON *inspection)
 {
+    const cJSON *state = cJSON_GetObjectItem(inspection, "State"), *code = cJSON_GetObjectItem(state, "ExitCode");
+    bool runs = cJSON_IsTrue(cJSON_GetObjectItem(state, "Running"));
+
     /* Before the start, the time is the zero of Go: the year 1. */
-    return *json_text(state, "StartedAt") > '0' && !*json_text(state, "Error");
+    bool has_started = *container_json_text(state, "StartedAt") > '0' && !*container_json_text(state, "Error");
+    if (!state || (!runs && !has_started && !c->progress.has_run)) return;
+
+    if (!runs && cJSON_IsNumber(code)) {
+        c->pid = 0;
+        c->progress.has_exited = true;
+        c->progress.status = code->valueint;
+        c->progress.out_of_memory = cJSON_IsTrue(cJSON_GetObjectItem(state, "OOMKilled"));
+    }
+    bool is_news = !c->was_seen;
+    if (is_news) note_started(c, inspection);
+    container_note_progress(c);
+
+    /* This also repeats a signal that has failed while the engine was down. */
+    if (c->terminating)
+        send_signal(c);
+    else if (is_news)
+        c->config.on_running(c->config.arg);
 }
 
-/* Podman 4 does not report a kill for lack of memory, but its monitor leaves a file where the client ran. */
-static bool has_oom_file(const struct container *c)
+void container_note_end(struct container *c)
 {
-    struct buf path = { 0 };
-    if (!c->client_directory) return false;
-    buf_addf(&path, "%s/oom", c->client_directory);
-    bool found = access(buf_cstr(&path), F_OK) == 0;
-    buf_release(&path);
-    return found;
-}
-
-static void on_final_state(const struct child_result *result, void *arg)
-{
-    struct container *c = arg;
-    cJSON *json = parse_inspection(result);
-    const cJSON *state = cJSON_GetObjectItem(json, "State"), *code = cJSON_GetObjectItem(state, "ExitCode");
-    c->step = NULL;
-    if (!c->end.has_run && has_started(state)) note_running(c, json);
+    assert(!c->attached && !c->detached);
+    uv_timer_stop(&c->kill_timer);
+    child_kill(c->signal); /* nothing is left to signal */
 
     /* Without a result from the engine, the container is about to be killed by its removal. */
-    bool has_result = cJSON_IsNumber(code) && cJSON_IsFalse(cJSON_GetObjectItem(state, "Running"));
-    c->end.status = has_result ? code->valueint : STATUS_KILLED;
-    c->end.out_of_memory = cJSON_IsTrue(cJSON_GetObjectItem(state, "OOMKilled")) || has_oom_file(c);
-    cJSON_Delete(json);
+    c->pid = 0;
+    c->end.has_run = c->progress.has_run;
+    c->end.status = c->progress.has_exited ? c->progress.status : STATUS_KILLED;
+    c->end.out_of_memory = c->progress.out_of_memory;
 
     c->kept = c->config.on_exit && c->end.has_run && !c->terminating;
     if (c->kept)
@@ -267,70 +267,16 @@ static void on_final_state(const struct child_result *result, void *arg)
         remove_container(c);
 }
 
-static void inspect(struct container *c, engine_callback *cb)
-{
-    c->step = call(c, "inspect", "--size=false", "--", cb);
-}
-
-static void on_poll(uv_timer_t *timer);
-
-static void on_polled(const struct child_result *result, void *arg)
-{
-    struct container *c = arg;
-    c->step = NULL;
-    if (c->exited) {
-        inspect(c, on_final_state);
-        return;
-    }
-    cJSON *json = parse_inspection(result);
-    if (cJSON_IsTrue(cJSON_GetObjectItem(cJSON_GetObjectItem(json, "State"), "Running"))) {
-        note_running(c, json);
-    } else {
-        c->poll_ms = 2 * c->poll_ms < LAST_POLL_MS ? 2 * c->poll_ms : LAST_POLL_MS;
-        uv_timer_start(&c->poll, on_poll, c->poll_ms, 0);
-    }
-    cJSON_Delete(json);
-}
-
-static void on_poll(uv_timer_t *timer)
-{
-    inspect(timer->data, on_polled);
-}
-
-static void on_detached(const struct child_result *result, void *arg)
-{
-    struct container *c = arg;
-    c->attached = NULL;
-    c->exited = true;
-    c->pid = 0;
-    /* This counts only if the container has never run. The text is then the engine's. */
-    buf_addf(&c->failure, "Failed to start the container: %s", result->error);
-    uv_timer_stop(&c->poll);
-    child_kill(c->signal); /* nothing is left to signal */
-    if (!c->step) inspect(c, on_final_state);
-}
-
 /* ---------------- the start ---------------- */
 
-static void attach(struct container *c)
+/* With these options of a job, Docker's log would lack the output or the status, or have another format. */
+static bool needs_attached_client(const struct words *options)
 {
-    char *argv[] = { (char *)c->config.engine->program, "start", "--attach", c->name, NULL };
-    struct child_config config = engine_call(c->config.engine, argv, on_detached, c);
-    config.timeout_ms = 0;
-    if (c->config.engine->is_podman) c->client_directory = sandbox_private_directory(c->config.sandbox);
-    if (c->client_directory) config.cwd = c->client_directory;
-    config.stdout_fd = sandbox_open_output(c->config.sandbox, "stdout");
-    config.stderr_fd = sandbox_open_output(c->config.sandbox, "stderr");
-    if (config.stdout_fd >= 0 && config.stderr_fd >= 0) {
-        c->attached = child_start(&config);
-        c->poll_ms = FIRST_POLL_MS;
-        uv_timer_start(&c->poll, on_poll, c->poll_ms, 0);
-    } else {
-        buf_adds(&c->failure, "Failed to open stdout and stderr in the sandbox");
-        remove_container(c);
-    }
-    if (config.stdout_fd >= 0) close(config.stdout_fd);
-    if (config.stderr_fd >= 0) close(config.stderr_fd);
+    static const char *const prefixes[] = { "--log-driver=", "--log-opt=", "--tty=", "--rm=", "--restart=" };
+    for (size_t i = 0; i < options->n; i++)
+        for (size_t k = 0; k < sizeof(prefixes) / sizeof(*prefixes); k++)
+            if (str_has_prefix(str_c(options->v[i]), prefixes[k])) return true;
+    return false;
 }
 
 static void on_created(const struct child_result *result, void *arg)
@@ -340,14 +286,17 @@ static void on_created(const struct child_result *result, void *arg)
     if (result->status) buf_addf(&c->failure, "Failed to create the container: %s", result->error);
     if (result->status || c->terminating)
         remove_container(c);
+    else if (c->is_detached)
+        detached_start(c);
     else
-        attach(c);
+        attached_start(c);
 }
 
 static void create(struct container *c, const char *image_id, struct container_request *request)
 {
     struct words argv = { 0 };
-    engine_create_words(c->config.engine, c->name, &argv);
+    c->is_detached = c->config.engine->daemon && !needs_attached_client(&request->options);
+    engine_create_words(c->config.engine, c->name, c->is_detached, &argv);
     WORDS_ADD(&argv, "--env-file=/dev/stdin");
     words_add_list(&argv, (const char *const *)request->options.v, request->options.n);
     WORDS_ADD(&argv, image_id);
@@ -359,6 +308,7 @@ static void create(struct container *c, const char *image_id, struct container_r
     engine_touch_image(c->config.engine, image_id);
     c->creating = true;
     c->config.engine->containers++;
+    container_note_progress(c);
     c->step = child_start(&config);
     words_release(&argv);
 }
@@ -367,8 +317,8 @@ static void on_image(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
     struct container_request request = { 0 };
-    cJSON *image = parse_inspection(result);
-    const char *id = json_text(image, "Id");
+    cJSON *image = container_parse_inspection(result);
+    const char *id = container_json_text(image, "Id");
     c->step = NULL;
     if (!*id) buf_addf(&c->failure, "Failed to pull image '%s': %s", c->image, result->error);
 
@@ -411,8 +361,8 @@ struct container *container_start(const struct container_config *config)
     c->name = xstrdup(buf_cstr(&name));
     c->image = xstrdup(config->image);
     buf_release(&name);
-    uv_timer_init(config->engine->loop, &c->poll);
-    c->poll.data = c;
+    uv_timer_init(config->engine->loop, &c->kill_timer);
+    c->kill_timer.data = c;
 
     if (config->engine->program)
         get_image(c);

@@ -1,13 +1,14 @@
 /* One container of the engine, from the pull of its image to its removal:
  *
- *   search for the engine ─ get the image ─ create ─ start and attach ─ inspect ─ remove ─ on_end
+ *   search for the engine ─ get the image ─ create ─ start and watch ─ remove ─ on_end
  *
- * Each step is a process. After a failure or a kill, only the steps that clean up follow. */
+ * Under Docker, no process of ours stays with a container that runs (detached.c). The other steps are calls of the
+ * engine's client. After a failure or a kill, only the steps that clean up follow. */
 #ifndef AURORA_MESOS_LOCAL_CONTAINER_H
 #define AURORA_MESOS_LOCAL_CONTAINER_H
 
 #include "mesos/local/agent/container/engine.h"
-#include "mesos/local/agent/sandbox/sandbox.h"
+#include "mesos/local/agent/container/output_copy.h"
 
 #include <cjson/cJSON.h>
 
@@ -28,9 +29,20 @@ struct container_request {
     struct words client_env; /* the environment of the client; empty: that of mesos-local */
 };
 
+/* How far a container that exists has come. */
+struct container_progress {
+    bool has_run;
+    bool is_signalled; /* it has got its stop signal */
+    bool has_exited;
+    int status; /* this and the next count once it has exited */
+    bool out_of_memory;
+    struct output_position output[OUTPUT_STREAMS];
+};
+
 struct container_end {
     const char *failure; /* why it could not run; NULL if it has run, or was killed before */
     bool has_run;
+    bool is_missing; /* the engine no longer has it, and its status is unknown */
     int status; /* 128 + N also after signal N */
     bool out_of_memory;
 };
@@ -52,8 +64,10 @@ struct container_config {
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
     /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */
     void (*on_running)(void *arg);
+    void (*on_progress)(void *arg); /* optional: it is about to be created, or its progress has changed */
+    void (*on_vanished)(void *arg); /* optional: its process is gone while Docker is down; on_end waits for Docker */
+    void (*on_exit)(void *arg);     /* optional: it has exited by itself, and now stays until container_kill() */
     /* The container has been removed, and is freed after the call. */
-    void (*on_exit)(void *arg); /* optional: it has exited by itself, and now stays until container_kill() */
     void (*on_end)(const struct container_end *end, void *arg);
     void *arg;
 };

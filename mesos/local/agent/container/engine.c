@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,19 +18,21 @@
 /* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
 
-/* Arguments: the label, the prefix of our own containers, and the candidates. Prints the program, its kind and its
- * mode. A client without a daemon does not count. */
+/* Arguments: the label, the prefix of our own containers, and the candidates. Prints the program, its kind, its
+ * mode and its address. A client without a daemon does not count. */
 static const char search_script[] = SCRIPT_LEFTOVERS
     "label=$1 prefix=$2 left=; shift 2\n"
     "for program; do\n"
     "  command -v \"$program\" >/dev/null || continue\n"
     "  \"$program\" ps --quiet >/dev/null || continue\n"
-    "  kind=docker mode=rootful\n"
+    "  kind=docker mode=rootful host=\n"
     "  case $(\"$program\" --version) in [Pp]odman*) kind=podman;; esac\n"
     "  if [ $kind = podman ]; then [ \"$(id -u)\" = 0 ] || mode=rootless\n"
     "  else case $(\"$program\" info --format '{{.SecurityOptions}}') in *rootless*) mode=rootless;; esac; fi\n"
+    "  [ $kind = podman ] ||\n"
+    "    host=${DOCKER_HOST:-$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}')}\n"
     "  remove_leftovers\n"
-    "  echo \"$program $kind $mode\"; exit 0\n"
+    "  printf %s \"$program $kind $mode $host\"; exit 0\n"
     "done\n"
     "exit 1\n";
 
@@ -92,9 +95,9 @@ static struct path link_path(const struct engine *e)
     return in_work_dir(e, ".", "engine");
 }
 
-void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir)
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted, const char *work_dir)
 {
-    *e = (struct engine){ .loop = loop, .guard = guard, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1 };
+    *e = (struct engine){ .loop = loop, .guard = guard, .client = client, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1 };
     /* A Mesos agent on this machine would remove containers whose names begin with "mesos-". */
     (void)snprintf(e->prefix, sizeof(e->prefix), "local-%x-%llx-", (unsigned)getpid(), (unsigned long long)time(NULL));
     if (uv_exepath(e->own_program, &(size_t){ sizeof(e->own_program) })) strcpy(e->own_program, "/proc/self/exe");
@@ -107,6 +110,7 @@ void engine_release(struct engine *e)
 {
     if (!e->containers && !engine_has_leftovers(e)) (void)unlink(link_path(e).text);
     words_release(&e->left);
+    docker_daemon_close(e->daemon);
     if (e->janitor_fd < 0) return;
     if (!e->containers) (void)send(e->janitor_fd, "\n", 1, MSG_NOSIGNAL);
     close(e->janitor_fd);
@@ -139,6 +143,11 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
     struct child *child = child_start(&c);
     words_release(&argv);
     return child;
+}
+
+bool engine_is_down(const struct engine *e)
+{
+    return e->daemon && docker_daemon_is_down(e->daemon);
 }
 
 bool engine_has_leftovers(const struct engine *e)
@@ -218,6 +227,17 @@ static void advise(const struct engine *e, const char *error, struct buf *out)
     if (*error) buf_addf(out, ", or make the installed one work: %s", error);
 }
 
+static void open_daemon(struct engine *e, const char *socket_path)
+{
+    if (strlen(socket_path) < sizeof((struct sockaddr_un){ 0 }.sun_path))
+        e->daemon = docker_daemon_new(e->loop, e->client, socket_path);
+}
+
+bool engine_keeps_containers(const struct engine *e)
+{
+    return e->is_server && e->daemon && !e->is_rootless;
+}
+
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text)
 {
     if (e->program) return true; /* another task was searching at the same time */
@@ -236,7 +256,9 @@ bool engine_found(struct engine *e, const struct child_result *result, struct bu
     }
     e->program = program;
     e->is_podman = strstr(result->output, " podman ") != NULL;
-    e->is_rootless = strstr(result->output, " rootless") != NULL;
+    e->is_rootless = strstr(result->output, " rootless ") != NULL;
+    const char *host = strstr(result->output, " unix://");
+    if (host) open_daemon(e, host + strlen(" unix://"));
     return true;
 }
 
@@ -300,12 +322,19 @@ static void add_ulimit(struct words *out, const char *name, int resource, rlim_t
     words_addf(out, "--ulimit=%s=%llu:%llu", name, value, value);
 }
 
-void engine_create_words(const struct engine *e, const char *name, struct words *out)
+void engine_create_words(const struct engine *e, const char *name, bool is_detached, struct words *out)
 {
     assert(e->program);
-    WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--log-driver=none", "--stop-timeout=0",
+    WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--stop-timeout=0",
               "--security-opt=label=disable");
     words_addf(out, "--label=" LABEL "=%s", e->work_dir);
+
+    /* The log bridges the time in which mesos-local does not copy the output. */
+    if (is_detached && engine_keeps_containers(e))
+        WORDS_ADD(out, "--log-driver=local", "--log-opt=max-size=16m", "--log-opt=max-file=2",
+                  "--log-opt=compress=false");
+    else
+        WORDS_ADD(out, "--log-driver=none");
     if (!e->is_podman) return;
     WORDS_ADD(out, "--http-proxy=false");
     add_ulimit(out, "nofile", RLIMIT_NOFILE, OPEN_FILES_MAX);

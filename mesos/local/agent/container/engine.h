@@ -1,5 +1,5 @@
-/* The container engine: Docker or Podman, used through its command line. It is looked for when the first task needs
- * it, so mesos-local starts without one.
+/* The container engine: Docker or Podman, used through its command line and Docker's socket. It is looked for when the
+ * first task needs it, so mesos-local starts without one.
  *
  * Containers outlive their clients. A janitor process therefore waits for the end of mesos-local and removes those that
  * are left. If it dies too, or the engine is down, they are *leftovers*, which may still write to their volumes.
@@ -8,6 +8,7 @@
 #define AURORA_MESOS_LOCAL_ENGINE_H
 
 #include "core/base/buf.h"
+#include "mesos/local/agent/container/docker_daemon.h"
 #include "mesos/local/agent/process/child.h"
 #include "mesos/local/agent/process/words.h"
 
@@ -21,13 +22,16 @@ enum { ENGINE_TIMEOUT_MS = 120000, ENGINE_PULL_TIMEOUT_MS = 3600000 };
 struct engine {
     uv_loop_t *loop;
     struct guard *guard;
+    struct http_client *client;
     const char *wanted;   /* "auto", "docker", "podman" or "none" */
     const char *work_dir; /* the label of the containers, and the directory in which clients run */
+    bool is_server;       /* set it after engine_init() */
     char prefix[48];      /* of the names of this process's containers */
 
     const char *program; /* NULL until an engine has been found */
     bool is_podman;      /* also if the program is called docker */
     bool is_rootless;    /* root in a container is the user of mesos-local */
+    struct docker_daemon *daemon; /* NULL unless it is a Docker with a Unix socket */
     int janitor_fd;      /* -1: there is no janitor */
     uint32_t containers; /* those that may exist */
 
@@ -40,7 +44,7 @@ struct engine {
 typedef void engine_callback(const struct child_result *result, void *arg);
 
 /* The strings must outlive the engine. */
-void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir);
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted, const char *work_dir);
 void engine_release(struct engine *e);
 
 /* Looks for an engine that answers. The callback passes its result to engine_found(). */
@@ -48,6 +52,10 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg);
 /* False if there is none, with advice for the user in err_text. */
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text);
 
+/* Whether its detached containers outlast mesos-local. */
+bool engine_keeps_containers(const struct engine *e);
+/* Whether it is known not to respond. */
+bool engine_is_down(const struct engine *e);
 bool engine_has_leftovers(const struct engine *e);
 /* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. */
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);
@@ -66,6 +74,6 @@ struct child *engine_get_image(struct engine *e, const char *image, bool always_
 /* The configuration of a call of the client, with a time limit. */
 struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg);
 /* Appends `docker create` with the options that all containers have. */
-void engine_create_words(const struct engine *e, const char *name, struct words *out);
+void engine_create_words(const struct engine *e, const char *name, bool is_detached, struct words *out);
 
 #endif
