@@ -161,8 +161,7 @@ static void conn_keep(struct client_conn *c)
 /* The next call may expect a server of another name. */
 static bool can_keep(const struct client_conn *c)
 {
-    return c->msg.keep_alive && !c->ch.is_writing && !c->ch.host && !c->is_streaming &&
-           !c->call->has_own_connection;
+    return c->msg.keep_alive && !c->ch.is_writing && !c->ch.host && !c->is_streaming && !c->call->has_own_connection;
 }
 
 /* all_used: nothing followed the answer. */

@@ -19,8 +19,8 @@ struct http_call {
     uint16_t port;
     const char *unix_path;   /* a socket to use in place of these; NULL: none */
     bool has_own_connection; /* it uses no kept connection, and leaves none */
-    struct tls *tls;  /* NULL: no encryption */
-    const char *host; /* with `tls`: the name that the server's certificate must have; NULL: tls decides */
+    struct tls *tls;         /* NULL: no encryption */
+    const char *host;        /* with `tls`: the name that the server's certificate must have; NULL: tls decides */
     const char *method;
     const char *target;
     const struct http_header *headers;

@@ -25,8 +25,12 @@ struct program {
     struct wire wire;
     struct guard guard;
     uv_signal_t signals[3];
-    bool ending;
+    uv_timer_t delivery; /* of the last status updates */
+    unsigned n_delivery_polls;
+    bool stops_all, ending;
 };
+
+enum { DELIVERY_POLL_MS = 20, DELIVERY_POLLS = 100 };
 
 static void log_line(enum log_level level, const char *line, void *arg)
 {
@@ -46,17 +50,52 @@ static void end(void *arg)
     assert(!p->ending);
     p->ending = true;
     for (int i = 0; i < 3; i++) uv_close((uv_handle_t *)&p->signals[i], NULL);
+    uv_close((uv_handle_t *)&p->delivery, NULL);
     wire_close(&p->wire, nothing, NULL);
+}
+
+static void on_delivery_poll(uv_timer_t *timer)
+{
+    struct program *p = timer->data;
+    struct master_totals totals;
+    master_totals(p->wire.m, &totals);
+    if (!totals.tasks || ++p->n_delivery_polls == DELIVERY_POLLS) end(p);
+}
+
+/* The scheduler of a server may run on, and must not go on showing the tasks as running. */
+static void on_tasks_stopped(void *arg)
+{
+    struct program *p = arg;
+    if (p->wire.options.server)
+        uv_timer_start(&p->delivery, on_delivery_poll, 0, DELIVERY_POLL_MS);
+    else
+        end(p);
+}
+
+/* What the next mesos-local needs is stored at all times, so a restart ends as a crash does. */
+static void leave_containers(void *arg)
+{
+    struct program *p = arg;
+    guard_stop(&p->guard);
+    _exit(0);
 }
 
 static void on_signal(uv_signal_t *s, int signo)
 {
     struct program *p = s->data;
+    struct runner *runner = p->wire.runner;
     if (p->ending) return;
 
-    if (p->wire.options.stop_gracefully && p->wire.runner && !runner_is_stopping(p->wire.runner)) {
+    /* systemd sends SIGHUP for a restart. A stop that has begun goes on. */
+    if (signo == SIGHUP && p->wire.options.server && runner) {
+        logline(LOG_INFO, "restarting", "signal=%d", signo);
+        if (!p->stops_all) runner_stop_tasks(runner, STOP_FOR_RESTART, leave_containers, p);
+        return;
+    }
+    if (p->wire.options.stop_gracefully && runner && !p->stops_all) {
         logline(LOG_INFO, "stopping-tasks", "signal=%d", signo);
-        runner_stop_tasks(p->wire.runner, end, p);
+        p->stops_all = true;
+        runner_stop_tasks(runner, STOP_ALL, on_tasks_stopped, p);
         return;
     }
     logline(LOG_INFO, "ending", "signal=%d", signo);
@@ -66,6 +105,8 @@ static void on_signal(uv_signal_t *s, int signo)
 static void watch_signals(struct program *p)
 {
     static const int numbers[] = { SIGTERM, SIGINT, SIGHUP };
+    uv_timer_init(&p->loop, &p->delivery);
+    p->delivery.data = p;
     for (int i = 0; i < 3; i++) {
         uv_signal_init(&p->loop, &p->signals[i]);
         p->signals[i].data = p;

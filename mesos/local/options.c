@@ -72,8 +72,8 @@ static const struct option options[] = {
     { "keep-key", SWITCH, AT(keep_key), NULL, "use the file of --private as it is, if it exists" },
     { "control", SWITCH, AT(control), "true", "serve /control/, with which tests inject faults" },
     { "server", SWITCH, AT(server), NULL,
-      "isolate tasks, and offer the machine's mem and disk and any cpus, unless --agent-resources has them; needs "
-      "root and --private" },
+      "isolate tasks, leave containers to the next start at SIGHUP, and offer the machine's mem and disk and any cpus "
+      "where --agent-resources omits them; needs root and --private" },
     { "max-processes", COUNT, AT(max_processes), "0",
       "processes and threads of a container, and with --server of a command; 0: any number" },
     { "cgroup-parent", TEXT, AT(cgroup_parent), NULL,

@@ -141,6 +141,13 @@ static void forget_task(void *run, void *arg)
     runner_forget(run);
 }
 
+static void release_task(const struct task *t, void *arg)
+{
+    struct wire *w = arg;
+    /* At the end the master drops all tasks, but the next mesos-local still has to report them. */
+    if (!w->closing) runner_release(w->runner, t);
+}
+
 static void on_task_event(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg)
 {
     struct wire *w = arg;
@@ -298,6 +305,7 @@ static struct master_config master_settings(struct wire *w)
         c.io.run = run_task;
         c.io.kill = kill_task;
         c.io.forget = forget_task;
+        c.io.release = release_task;
         c.io.checkpoint = checkpoint_volumes;
         c.io.recover = recover_volumes;
         c.io.withholds_offers = withholds_offers;
@@ -434,6 +442,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
         free_parts(w);
         return err;
     }
+    if (w->runner) runner_start(w->runner, w->m);
     start_handles(w);
     return 0;
 }

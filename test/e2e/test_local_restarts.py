@@ -1,6 +1,7 @@
 """What becomes of the tasks of one server when mesos-local stops, restarts or crashes, with a real Docker."""
 
 import contextlib
+import itertools
 import os
 import signal
 import subprocess
@@ -8,6 +9,7 @@ import unittest
 from pathlib import Path
 
 from cluster import wait_until
+from docker_proxy import DockerProxy
 from engines import BUSYBOX, Engine
 from local_server import SupervisedServer
 from task_client import DEADLINE_S, processes_with
@@ -54,8 +56,12 @@ def full(directory):
 
 class Supervised(Case):
     @classmethod
+    def new_server(cls):
+        return SupervisedServer()
+
+    @classmethod
     def setUpClass(cls):
-        cls.c = SupervisedServer(*cls.OPTIONS)
+        cls.c = cls.new_server()
         cls.addClassCleanup(cls.c.close)
         cls.c.state.mkdir(0o755)
         cls.c.work_dir.mkdir(0o755)
@@ -87,6 +93,9 @@ class Supervised(Case):
 
     def container_name(self):
         return ENGINE.run("ps", "--latest", "--format={{.Names}}").strip()
+
+    def stored(self):
+        return list((self.c.work_dir / "tasks").iterdir())
 
     def go(self, task):
         (self.sandbox(task) / "go").touch()
@@ -154,6 +163,147 @@ class Stops(Supervised):
             self.assertEqual(ENGINE.containers(), [])
             worker_exit, database_signal = (float(self.output(task).split()[-1]) for task in (worker, database))
             self.assertLess(worker_exit, database_signal)
+            self.assertEqual(self.running("db"), set())
+
+    @extended
+    def test_the_ends_are_reported_to_a_scheduler_that_was_away(self):
+        tasks = [self.start(name, f"trap exit TERM; {IDLE}", stop="1m", **fields)
+                 for name, fields in (("command", {}), ("container", {"docker": DOCKER}))]
+        os.kill(self.c.pid_of("aurora-scheduler"), signal.SIGSTOP)
+        with self.c.mesos_down(signal.SIGTERM):
+            os.kill(self.c.pid_of("aurora-scheduler"), signal.SIGKILL)
+        for task in tasks:
+            self.assertRegex(" ".join(self.end(task)), "^KILLED .*exited with status")
+        self.assertEqual([path for path in self.stored() if path.name in tasks], [])
+
+
+class Adoption(Supervised):
+    def test_containers_run_on_and_the_ends_in_between_are_reported(self):
+        self.aurora("secret", "set", f"{self.ROLE}/db", stdin=b"barley-and-oats")
+        web = self.start("web", f"httpd -h /www; {COUNT}", docker=DOCKER, secrets={"S": "db"}, **WEB)
+        self.start("command", secrets={"S": "db"})
+        for path in self.stored():
+            self.assertNotIn(b"barley", path.read_bytes())
+
+        for how, commands_end in (signal.SIGKILL, "LOST"), (signal.SIGHUP, "KILLED"):
+            (command,) = wait_until(lambda: self.running("command"), DEADLINE_S)
+            batch = self.start(how.name, f"{AWAIT_GO}; echo last; exit 7", docker=DOCKER, service=False)
+            name = self.container_name()
+            with self.c.mesos_down(how):
+                self.go(batch)
+                ENGINE.run("wait", name)
+                self.assertEqual(page("127.0.0.1", 7000), b"hello\n")
+            self.assertRegex(" ".join(self.end(batch)), "^FAILED .*status 7")
+            self.assertEqual(self.output(batch), "ready\nlast\n")
+            self.assertEqual(self.end(command)[0], commands_end)
+            self.assert_counts_on(web)
+            self.assertEqual((self.running("web"), self.available("web")), ({web}, 1))
+
+        # It is still checked, reached and stopped.
+        self.inside("web", "rm /www/index.html")
+        wait_until(lambda: self.running("web") != {web} or not self.available("web"), DEADLINE_S, pause=0.2)
+
+    @extended
+    def test_each_kind_of_container_keeps_its_names_checks_and_data(self):
+        serve = 'cd "$MESOS_SANDBOX"; touch up; /bin/busybox httpd -p $PORT_http; ' + IDLE
+        check = {"health": {"path": "/up", "every": "0.5s", "timeout": "1m", "failures": "unlimited"}}
+        mapped = {"ports": {"http": {"container": 8000}}}
+        sidecar = {"sidecars": {"s": {"command": IDLE, "image": BUSYBOX, "cpus": 0.05, "ram": "32 MB"}}}
+        kinds = {"image": {"image": BUSYBOX, "ports": ["http"], "data": {"size": 10}},
+                 "mapped": mapped,
+                 "group": {"image": BUSYBOX} | mapped | sidecar,
+                 "docker": {"docker": DOCKER} | mapped}
+        tasks = {name: self.start(name, serve, **check | fields) for name, fields in kinds.items()}
+        before = set(ENGINE.run("ps", "--format={{.Names}}").split())
+        with self.c.mesos_down(signal.SIGHUP):
+            pass
+
+        # A job that starts afterwards can be called by name.
+        self.start("new", f"httpd -h /www; {IDLE}", docker=DOCKER, **WEB)
+        for name, task in tasks.items():
+            self.inside(name, "until /bin/busybox wget -qO- http://new:7000; do sleep 0.5; done")
+            self.assertEqual(self.running(name), {task})
+        self.assertLess(before, set(ENGINE.run("ps", "--format={{.Names}}").split()))
+
+        for name, task in tasks.items():
+            self.assertEqual(self.available(name), 1)
+            (self.sandbox(task) / "up").unlink()
+            wait_until(lambda name=name: not self.available(name), DEADLINE_S, pause=0.2, what=f"{name} is checked")
+
+    @extended
+    def test_a_stop_goes_on_with_one_signal_and_its_own_deadline(self):
+        task = self.start("slow", f"trap 'echo signal' TERM; {IDLE}", docker=DOCKER, stop="8s")
+        self.c.rpc("killTasks", job=self.key("slow"), instances=[0])
+        wait_until(lambda: "signal" in self.output(task), DEADLINE_S)
+        wait_until(lambda: not processes_with(self.container_name()), DEADLINE_S)
+        with self.c.mesos_down(signal.SIGKILL):
+            pass
+        self.assertEqual(self.end(task)[0], "KILLED")
+        self.assertEqual(self.output(task), "ready\nsignal\n")
+
+    @extended
+    def test_a_container_with_a_corrupt_record_is_stopped_before_its_successor_starts(self):
+        script = 'cd "$MESOS_SANDBOX/data"; echo start >>log; trap "sleep 1; echo stop >>log; exit" TERM; ' + IDLE
+        task = self.start("db", script, docker=DOCKER, data={"size": 10}, stop="30s")
+        with self.c.mesos_down(signal.SIGKILL):
+            path = self.c.work_dir / "tasks" / task
+            path.write_bytes(path.read_bytes()[:-1] + b"?")
+        self.await_successor("db", task)
+        self.assertEqual(self.inside("db", 'cat "$MESOS_SANDBOX/data/log"').split()[:2], ["start", "stop"])
+
+    @extended
+    def test_docker_is_down_at_the_start(self):
+        task = self.start("count", COUNT, docker=DOCKER)
+        with docker_down():
+            with self.c.mesos_down(signal.SIGKILL):
+                pass
+            self.assertIn("ran 0", self.batch("meanwhile", "echo ran $?"))
+        self.assert_counts_on(task)
+        self.assertEqual(self.running("count"), {task})
+
+
+@extended
+class Crashes(Supervised):
+    """mesos-local is killed before and after each call that it makes to Docker for a task."""
+
+    @classmethod
+    def new_server(cls):
+        cls.proxy = cls.enterClassContext(DockerProxy())
+        return SupervisedServer(env={"DOCKER_HOST": f"unix://{cls.proxy.path}"})
+
+    def crash_at(self, request, is_done, action):
+        mesos = self.c.pid_of("mesos-local.once")
+        with self.c.mesos_down(None, after=lambda: (self.proxy.kill_at(request, is_done, mesos), action())):
+            pass
+
+    def starts(self):
+        logs = self.c.work_dir.glob("volumes/1/roles/*/*/log")
+        return [line for log in logs for line in log.read_text().split()]
+
+    def test_at_each_step_of_a_batch_job(self):
+        first = self.start("first", docker=DOCKER)
+        steps = ("POST .*/create", "POST .*/start", "GET .*/json", "GET .*/logs.*follow=1", "GET .*/logs.*follow=0", "DELETE ")
+        for n, (request, is_done) in enumerate(itertools.product(steps, (False, True))):
+            with self.subTest(request=request, is_done=is_done):
+                name = f"b{n}"
+                script = f'echo {name} >>"$MESOS_SANDBOX/data/log"; echo one; sleep 1; echo two; exit 7'
+                job = {"job": f"{self.ROLE}/prod/{name}", "command": script, "docker": DOCKER, "service": False,
+                       "cpus": 0.05, "ram": 64, "data": {"size": 10}}
+                self.crash_at(request, is_done, lambda job=job: self.c.rpc("applyJob", **job))
+                (failed,) = wait_until(lambda name=name: self.c.tasks(jobName=name, statuses=["FAILED"]), DEADLINE_S)
+                task = failed["assignedTask"]["taskId"]
+                self.assertIn("status 7", self.end(task)[1])
+                self.assertEqual((self.output(task), self.starts().count(name)), ("one\ntwo\n", 1))
+        wait_until(lambda: len(ENGINE.containers()) == 2, DEADLINE_S, pause=0.5)  # with the gateway
+        self.assertEqual(self.running("first"), {first})
+
+    def test_at_each_step_of_a_stop(self):
+        for n, (request, is_done) in enumerate(itertools.product(("POST .*/kill", "DELETE "), (False, True))):
+            with self.subTest(request=request, is_done=is_done):
+                task = self.start(f"s{n}", f"trap 'echo saved; exit 5' TERM; {IDLE}", docker=DOCKER, stop="1m")
+                self.crash_at(request, is_done, lambda n=n: self.c.rpc("killTasks", job=self.key(f"s{n}"), instances=[0]))
+                self.assertRegex(" ".join(self.end(task)), "^KILLED .*status 5")
+                self.assertEqual(self.output(task), "ready\nsaved\n")
 
 
 if __name__ == "__main__":

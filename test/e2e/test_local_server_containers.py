@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster import wait_until
 from engines import BUSYBOX, Engine
 from registry import Registry
-from task_client import DEADLINE_S, processes_with
+from task_client import DEADLINE_S
 from test_local_containers import page
 from test_local_server import Case
 from tiers import extended, in_ci
@@ -103,15 +103,12 @@ class Restarts(Case):
             ENGINE.start_docker("--live-restore")
         self.assertNotIn("second", self.log_after(3))
 
-    def test_mesos_local_crashes_with_its_janitor(self):
+    def test_calls_by_name_work_after_a_crash_of_mesos_local(self):
         self.start_both("b")
-        before, pid = set(ENGINE.containers()), self.c.pid_of("mesos-local")
-        (janitor,) = [p for p in processes_with("mesos-janitor")
-                      if f"PPid:\t{pid}\n" in Path(f"/proc/{p}/status").read_text()]
-        for process in janitor, pid:
-            os.kill(process, signal.SIGKILL)
-        self.assertEqual(self.log_after(2), ["start", "start"])
-        self.assertFalse(before & set(ENGINE.containers()))
+        before = set(ENGINE.containers())
+        os.kill(self.c.pid_of("mesos-local"), signal.SIGKILL)
+        self.assertEqual(self.log_after(1), ["start"])
+        self.assertEqual(set(ENGINE.containers()), before)
 
     def test_the_gateway_returns_at_the_same_address_or_another(self):
         self.start_both("c")

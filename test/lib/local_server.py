@@ -7,7 +7,7 @@ import signal
 import ssl
 import unittest
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from cluster import wait_until
@@ -88,12 +88,13 @@ class SupervisedServer(Server):
         self.exits.touch()
 
     @contextlib.contextmanager
-    def mesos_down(self, how: signal.Signals | None) -> Iterator[None]:
-        """Sends the signal, and lets mesos-local start again after the block. None: another process sends it."""
+    def mesos_down(self, how: signal.Signals | None, after: Callable[[], object] = lambda: None) -> Iterator[None]:
+        """Sends the signal, and lets mesos-local start again after the block. None: `after` leads to a SIGKILL."""
         wait = Path(f"{self.program}.wait")
         wait.touch()
         before, n_exits = self.mesos_log.count("listening ip="), len(self.exits.read_text().split())
         try:
+            after()
             if how:
                 os.kill(self.pid_of("mesos-local.once"), how)
             (status,) = wait_until(lambda: self.exits.read_text().split()[n_exits:], 120, what="mesos-local exits")

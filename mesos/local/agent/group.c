@@ -140,6 +140,18 @@ static void on_holder_end(const struct container_end *end, void *arg)
     leaving->on_left(leaving->arg);
 }
 
+static struct container_config holder_config(struct group *g)
+{
+    return (struct container_config){ .engine = g->engine,
+                                      .image = ENGINE_EMPTY_IMAGE,
+                                      .sandbox = &g->sandbox,
+                                      .describe = describe_holder,
+                                      .on_running = on_holder_running,
+                                      .on_exit = on_holder_exit,
+                                      .on_end = on_holder_end,
+                                      .arg = g };
+}
+
 bool group_await_network(struct group_member *m)
 {
     struct group *g = m->group;
@@ -148,17 +160,19 @@ bool group_await_network(struct group_member *m)
 
     struct buf id = { 0 };
     buf_addf(&id, "%s-network", g->id);
-    g->holder = container_start(&(struct container_config){ .engine = g->engine,
-                                                            .id = buf_cstr(&id),
-                                                            .image = ENGINE_EMPTY_IMAGE,
-                                                            .sandbox = &g->sandbox,
-                                                            .describe = describe_holder,
-                                                            .on_running = on_holder_running,
-                                                            .on_exit = on_holder_exit,
-                                                            .on_end = on_holder_end,
-                                                            .arg = g });
+    struct container_config config = holder_config(g);
+    config.id = buf_cstr(&id);
+    g->holder = container_start(&config);
     buf_release(&id);
     return false;
+}
+
+void group_adopt_holder(struct group_member *m, const char *name)
+{
+    struct group *g = m->group;
+    m->wants_network = true;
+    struct container_config config = holder_config(g);
+    if (!g->holder) g->holder = container_adopt(&config, name, &(struct container_progress){ .has_run = true });
 }
 
 bool group_leave(struct group_member *m)

@@ -40,6 +40,8 @@ bool group_is_first(const struct group_member *m);
 bool group_has_network(const struct group *g);
 /* Returns true if the holder runs. Otherwise on_network follows. */
 bool group_await_network(struct group_member *m);
+/* For an adopted task: continues with the holder that has this name. on_network follows. */
+void group_adopt_holder(struct group_member *m, const char *name);
 /* The container that holds the network; NULL unless it runs. */
 const struct container *group_network(const struct group *g);
 /* The same, also if it holds no network. */

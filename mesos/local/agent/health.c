@@ -99,7 +99,7 @@ struct health *health_start(const struct health_config *c)
     const char *probe = h->is_http ? "HTTP" : "TCP";
     buf_addf(&h->name, "%s health check for task '%s'", h->is_command ? "COMMAND" : probe, c->task_id);
     h->report = -1;
-    h->delay_ms = ms(m->delay_seconds);
+    h->delay_ms = c->has_passed ? 0 : ms(m->delay_seconds);
     h->interval_ms = ms(m->interval_seconds);
     h->timeout_ms = ms(m->timeout_seconds);
     h->grace_ms = ms(m->grace_period_seconds);
@@ -144,7 +144,8 @@ static void log_failure(struct health *h, int status)
 
 static void on_failure(struct health *h)
 {
-    if (!h->has_passed && uv_now(h->config.loop) - h->begun_at <= h->grace_ms) return;
+    bool is_starting = !h->has_passed && !h->config.has_passed;
+    if (is_starting && uv_now(h->config.loop) - h->begun_at <= h->grace_ms) return;
     h->failures++;
     h->config.on_result(false, h->failures > h->tolerated, h->config.arg);
 }

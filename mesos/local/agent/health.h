@@ -27,6 +27,7 @@ struct health_config {
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
     struct guard *guard;
     struct process_marks mark; /* of the task, if it is a process of the host */
+    bool has_passed;           /* under an earlier mesos-local, so neither the delay nor the grace period applies */
     /* The first success, every failure that counts, and the first success after it. With `kill`, the task has failed
      * too often and must be killed; no further result follows. */
     void (*on_result)(bool healthy, bool kill, void *arg);

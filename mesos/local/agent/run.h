@@ -1,5 +1,5 @@
 /* A task that the runner (runner.h) runs: as a process of the host, or in a container. Other files of the agent may
- * read it; only runner.c changes it, except for the results of disk_survey.c. */
+ * read it; only runner.c changes it, except for the results of disk_survey.c and stored_run.c. */
 #ifndef AURORA_MESOS_LOCAL_RUN_H
 #define AURORA_MESOS_LOCAL_RUN_H
 
@@ -7,6 +7,9 @@
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
 #include "mesos/local/agent/process/isolation.h"
+
+/* In the command of a task that is started by the runner of core/launch/scripts/shelter.sh. */
+#define RUNNER_MARK ": aurora_runner"
 
 /* The last status of a task. */
 struct outcome {
@@ -24,8 +27,10 @@ struct run_disk {
 struct run {
     struct runner *r;
     const struct runner_config *config;
-    struct task *task;     /* NULL once the master has forgotten the task */
-    Mesos__TaskInfo *info; /* a copy */
+    struct task *task;            /* NULL once the master has forgotten the task */
+    Mesos__TaskInfo *info;        /* a copy */
+    Mesos__TaskInfo *stored_info; /* the part that a server stores; NULL elsewhere, and once it is adopted */
+    uint64_t sequence;            /* of its launch, among the stored ones */
     struct confinement confinement;
     struct sandbox sandbox;
     struct words volumes; /* of its persistent volumes, in pairs: the name in the sandbox, and the directory */
@@ -50,6 +55,7 @@ struct run {
     struct health *health; /* NULL: no checks, or no more */
     int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
     bool spawned, fetching, running, killed;
+    bool was_healthy, failed_checks, has_ended;
     bool said_starting, awaits_admission, awaits_network;
     uint64_t launched_ms;        /* in the time of uv_now() */
     bool has_own_network;        /* its ports are published at its agent's address */
@@ -59,6 +65,9 @@ struct run {
     struct outcome outcome;      /* if it is set before the start, the task does not start */
     struct run *prev, *next;
 };
+
+/* The caller frees it with mesos__task_info__free_unpacked(). */
+Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info);
 
 const struct runner_config *runner_config(const struct runner *r);
 struct engine *runner_engine(struct runner *r);

@@ -14,6 +14,7 @@
 #include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/stop_order.h"
+#include "mesos/local/agent/stored_run.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/disk/storage.h"
@@ -23,6 +24,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/logline.h"
 #include "core/base/rng.h"
 
 #include <assert.h>
@@ -45,10 +47,12 @@ struct runner {
     struct http_client *client;
     struct engine engine;
     struct names *names;   /* NULL without --dns-port, and once it has closed */
-    struct upkeep *upkeep; /* NULL once it has closed */
+    struct upkeep *upkeep; /* NULL before runner_start(), and once it has closed */
     struct run *runs;
+    uint64_t sequence; /* of the last launch */
     struct group *groups;
     uv_timer_t *stopper; /* NULL until runner_stop_tasks() */
+    enum stop_scope stop_scope;
     struct memory_census census;
     uint64_t census_period; /* of MEMORY_POLL_MS on the loop's clock, in which it was taken */
     bool closing;
@@ -83,6 +87,7 @@ static void part_closed(void *arg)
     if (--run->open_parts) return;
     DL_DELETE(r->runs, run);
     mesos__task_info__free_unpacked(run->info, NULL);
+    mesos__task_info__free_unpacked(run->stored_info, NULL);
     sandbox_release(&run->sandbox);
     buf_release(&run->outcome.message);
     words_release(&run->volumes);
@@ -161,6 +166,8 @@ static void finish(struct run *run)
 {
     set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, MESOS__TASK_STATUS__REASON__REASON_TASK_KILLED_DURING_LAUNCH,
                 "Killed before delivery to the executor");
+    run->has_ended = true;
+    stored_run_update(run);
     stop_checks(run);
     uv_timer_stop(&run->timer);
     run->running = run->awaits_network = false;
@@ -231,12 +238,20 @@ int64_t run_grace_ms(const struct run *run)
 static void on_health(bool healthy, bool kill, void *arg)
 {
     struct run *run = arg;
+    run->was_healthy |= healthy;
+    run->failed_checks |= kill;
+    stored_run_update(run);
     if (run->task) run->config->on_health(run->task, healthy, kill, run->config->arg);
 }
 
 static void start_checks(struct run *run)
 {
     const struct container *holder = group_network(run->member.group);
+    if (!run->pid || !run->info->health_check || run->health || run->killed) return;
+
+    /* An adopted task may be seen before the holder of its network. on_network() then calls this again. */
+    if (group_has_network(run->member.group) && !holder) return;
+
     struct health_config c = { .loop = run->config->loop,
                                .client = run->r->client,
                                .check = run->info->health_check,
@@ -250,6 +265,7 @@ static void start_checks(struct run *run)
                                .network = holder ? holder : run->container,
                                .guard = run->config->guard,
                                .mark = run->mark,
+                               .has_passed = run->was_healthy,
                                .on_result = on_health,
                                .arg = run };
     run->health = health_start(&c);
@@ -262,12 +278,13 @@ static void set_running(struct run *run, pid_t pid)
     run->pid = pid;
     executor_log(&run->sandbox, "executor.cpp:740", "Forked command at %d", pid);
     report(run, MESOS__TASK_STATE__TASK_RUNNING, -1, NULL);
-    if (pid && run->info->health_check) start_checks(run);
+    start_checks(run);
 }
 
 /* Ends at once whatever runs for the task. finish() follows. */
 static void kill_now(struct run *run)
 {
+    stored_run_update(run);
     stop_checks(run);
     if (run->fetching) session_signal(run->fetcher.pid, SIGKILL);
     if (run->container)
@@ -434,13 +451,14 @@ static bool describe_container(const cJSON *image, struct container_request *out
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
     if (!volumes_record_container(run, err_text)) return false;
 
-    /* When Docker itself stops, it gives the task its grace period. Podman would also wait in a removal by force. */
+    /* When Docker itself stops the task, it gives it its grace period. Podman would also wait in a removal by force. */
     if (!run->r->engine.is_podman)
         words_addf(&out->options, "--stop-timeout=%lld", (long long)((run_grace_ms(run) + 999) / 1000));
     names_add_to_container(run->names, out);
     run->has_own_network = out->network != CONTAINER_ON_HOST;
     const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
     run->ignores_image_user = user && *user && !task_info_is_docker(run->info);
+    if (!stored_run_add_place(run, err_text)) return false;
     say_starting(run);
     executor_log_launch(&run->sandbox, run->task);
     return true;
@@ -450,6 +468,11 @@ static void on_container_running(void *arg)
 {
     struct run *run = arg;
     set_running(run, container_pid(run->container));
+}
+
+static void on_container_progress(void *arg)
+{
+    stored_run_update(arg);
 }
 
 /* It must not count as available while its end waits for Docker. */
@@ -486,29 +509,35 @@ static void on_container_end(const struct container_end *end, void *arg)
     finish_exited(run, end->status, by_signal ? signo : 0);
 }
 
+static struct container_config container_config_of(struct run *run)
+{
+    enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
+    if (task_info_is_docker(run->info)) stop = CONTAINER_STOP_AS_IMAGE;
+    return (struct container_config){ .engine = &run->r->engine,
+                                      .stop = stop,
+                                      .sandbox = &run->sandbox,
+                                      .describe = describe_container,
+                                      .on_running = on_container_running,
+                                      .on_progress = on_container_progress,
+                                      .on_vanished = on_container_vanished,
+                                      .on_end = on_container_end,
+                                      .arg = run };
+}
+
 /* A command without an image needs a container too if it must join a network. */
 static void start_container(struct run *run)
 {
     const char *image = task_info_image(run->info);
     const Mesos__ContainerInfo *c = run->info->container;
     bool is_docker = task_info_is_docker(run->info);
-    enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
-    if (is_docker) stop = CONTAINER_STOP_AS_IMAGE;
+    struct container_config config = container_config_of(run);
+    config.id = run_container_id(run);
+    config.image = image ? image : ENGINE_EMPTY_IMAGE;
+    config.always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached;
+    config.has_login = is_docker && registry_login_copy(&run->sandbox);
 
     words_release(&run->binds); /* they were for the fetcher */
-    run->container = container_start(&(struct container_config){
-        .engine = &run->r->engine,
-        .id = run_container_id(run),
-        .image = image ? image : ENGINE_EMPTY_IMAGE,
-        .always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached,
-        .has_login = is_docker && registry_login_copy(&run->sandbox),
-        .stop = stop,
-        .sandbox = &run->sandbox,
-        .describe = describe_container,
-        .on_running = on_container_running,
-        .on_vanished = on_container_vanished,
-        .on_end = on_container_end,
-        .arg = run });
+    run->container = container_start(&config);
 }
 
 static void on_network(const char *failure, void *arg)
@@ -517,7 +546,9 @@ static void on_network(const char *failure, void *arg)
     bool was_waiting = run->awaits_network;
     run->awaits_network = false;
     if (failure) set_launch_failure(run, failure);
-    if (!was_waiting)
+    if (!was_waiting && !failure)
+        start_checks(run);
+    else if (!was_waiting)
         kill_now(run);
     else if (failure || run->killed)
         finish(run);
@@ -752,7 +783,7 @@ static void try_admission(uv_timer_t *timer)
     end_admission(0, run);
 }
 
-static Mesos__TaskInfo *copy_task_info(const Mesos__TaskInfo *info)
+Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info)
 {
     size_t n = mesos__task_info__get_packed_size(info);
     uint8_t *bytes = xmalloc(n);
@@ -763,18 +794,25 @@ static Mesos__TaskInfo *copy_task_info(const Mesos__TaskInfo *info)
     return copy;
 }
 
-void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info)
+static struct run *run_new(struct runner *r, const Mesos__TaskInfo *info)
 {
     struct run *run = xcalloc(1, sizeof(*run));
     run->r = r;
     run->config = &r->config;
-    run->task = t;
-    run->info = copy_task_info(info);
+    run->info = task_info_copy(info);
     run->process.data = run->fetcher.data = run->timer.data = run;
     DL_APPEND(r->runs, run);
     uv_timer_init(r->config.loop, &run->timer);
     run->open_parts++;
     run->launched_ms = uv_now(r->config.loop);
+    return run;
+}
+
+void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info)
+{
+    struct run *run = run_new(r, info);
+    run->task = t;
+    stored_run_begin(run, ++r->sequence);
     run->awaits_admission = true;
     try_admission(&run->timer);
     return run;
@@ -826,6 +864,7 @@ void runner_kill(void *handle, int64_t grace_ms)
     bool first = !run->killed;
     run->killed = true;
     run->kill_at = at;
+    stored_run_update(run);
     stop_checks(run);
     if (run->fetching) session_signal(run->fetcher.pid, SIGKILL);
     if (!run->running && !run->container && !run->awaits_network) return; /* it will not start, or has ended */
@@ -836,16 +875,18 @@ void runner_kill(void *handle, int64_t grace_ms)
 static void stop_remaining(uv_timer_t *stopper)
 {
     struct runner *r = stopper->data;
-    if (!stop_order_advance(r)) return;
+    if (!stop_order_advance(r, r->stop_scope)) return;
     uv_timer_stop(stopper);
     r->cb(r->arg);
 }
 
-void runner_stop_tasks(struct runner *r, void (*cb)(void *arg), void *arg)
+void runner_stop_tasks(struct runner *r, enum stop_scope scope, void (*cb)(void *arg), void *arg)
 {
-    assert(!r->stopper && !r->closing);
+    assert(!r->closing);
+    r->stop_scope = scope;
     r->cb = cb;
     r->arg = arg;
+    if (r->stopper) return;
     r->stopper = xmalloc(sizeof(*r->stopper));
     uv_timer_init(r->config.loop, r->stopper);
     r->stopper->data = r;
@@ -864,6 +905,82 @@ void runner_forget(void *handle)
     run->killed = true;
     kill_now(run);
     if (run->awaits_network) uv_timer_start(&run->timer, on_grace_over, 0, 0);
+}
+
+void runner_release(struct runner *r, const struct task *t)
+{
+    if (r->config.is_server) task_store_remove(r->work_dir, task_id(t));
+}
+
+/* ---------------- tasks of an earlier mesos-local ---------------- */
+
+static void adopt(struct run *run, struct stored_task stored)
+{
+    const Mesos__Stored__Place *place = stored.launch->place;
+    stored_run_restore_place(run, place);
+    run->said_starting = true;
+    run->was_healthy = stored.progress->was_healthy;
+    run->limits = task_limits_of(run->task, run->info);
+    if (run->r->names) join_names(run);
+    if (run->r->names) names_resume(run->names, place->names);
+    join_group(run);
+    if (place->holder && run->member.group) group_adopt_holder(&run->member, place->holder);
+
+    struct container_config config = container_config_of(run);
+    struct container_progress progress = stored_run_container_progress(stored.progress);
+    run->container = container_adopt(&config, stored.progress->container, &progress);
+    if (stored.progress->has_kill_at_ms) runner_kill(run, stored_run_grace_left_ms(stored.progress));
+}
+
+/* The message of its end, or NULL. A container that is not adopted is stopped as a leftover. */
+static const char *why_not_adopted(struct runner *r, struct master *m, struct stored_task stored)
+{
+    const char *why = stored_run_why_gone(stored);
+    if (why) return why;
+    if (!master_has_room_for(m, stored.launch)) return "The agent no longer has the resources of the task";
+    if (!engine_resume(&r->engine, stored.launch->place->docker_socket)) return "mesos-local no longer uses Docker";
+    return NULL;
+}
+
+static void recover(struct runner *r, struct master *m, struct stored_task stored)
+{
+    const Mesos__Stored__Progress *progress = stored.progress;
+    const char *why_gone = progress->has_ended ? NULL : why_not_adopted(r, m, stored);
+    bool is_adopted = !progress->has_ended && !why_gone;
+    struct run *run = run_new(r, stored.launch->info);
+    run->task = master_recover_task(m, stored.launch, progress, is_adopted, run);
+    if (!run->task) task_store_remove(r->work_dir, run->info->task_id->value);
+    run->failed_checks = progress->failed_checks;
+
+    const Mesos__Stored__Outcome *outcome = progress->outcome;
+    if (outcome) set_outcome(run, outcome->state, outcome->reason, outcome->message);
+    if (run->task && stored.launch->place) task_set_sandbox(run->task, stored.launch->place->sandbox);
+    if (run->task && is_adopted) {
+        adopt(run, stored);
+        return;
+    }
+
+    if (why_gone)
+        set_outcome(run, progress->has_kill_at_ms ? MESOS__TASK_STATE__TASK_KILLED : MESOS__TASK_STATE__TASK_LOST,
+                    MESOS__TASK_STATUS__REASON__REASON_SLAVE_RESTARTED, why_gone);
+    run->killed = true;
+    start_soon(run);
+}
+
+void runner_start(struct runner *r, struct master *m)
+{
+    struct arena a = { 0 };
+    size_t n = 0;
+    const struct stored_task *tasks = r->config.is_server ? task_store_read(r->work_dir, &a, &n) : NULL;
+    r->engine.is_adopting = true;
+    for (size_t i = 0; i < n; i++) recover(r, m, tasks[i]);
+    r->engine.is_adopting = false;
+    if (n) r->sequence = tasks[n - 1].launch->sequence;
+    if (n) logline(LOG_INFO, "recovered", "tasks=%zu containers=%zu", n, r->engine.adopted.n);
+    arena_release(&a);
+
+    r->upkeep = upkeep_new(r);
+    if (r->engine.adopted.n) upkeep_expect_output(r->upkeep);
 }
 
 /* ---------------- the runner ---------------- */
@@ -888,7 +1005,6 @@ int runner_new(const struct runner_config *c, struct runner **ret)
     struct sockaddr_storage dns_server = { 0 };
     if (c->dns_port && addr_parse(c->ip, c->dns_port, &dns_server) == 0)
         r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN);
-    r->upkeep = upkeep_new(r);
     *ret = r;
     return 0;
 }
@@ -957,5 +1073,6 @@ void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
     }
     if (r->stopper) uv_close((uv_handle_t *)r->stopper, free_handle);
     if (r->names) names_close(r->names, on_names_closed, r);
-    upkeep_close(r->upkeep, on_upkeep_closed, r);
+    if (r->upkeep) upkeep_close(r->upkeep, on_upkeep_closed, r);
+    runner_maybe_closed(r);
 }

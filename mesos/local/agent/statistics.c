@@ -14,7 +14,7 @@ int run_session(struct run *run)
 {
     if (run->shelter) return run->shelter;
     const char *script = run->info->command ? run->info->command->value : NULL;
-    if (!script || !strstr(script, ": aurora_runner")) return run->pid;
+    if (!script || !strstr(script, RUNNER_MARK)) return run->pid;
 
     int session = process_marks_session(run->mark, run->pid);
     if (session != run->pid) run->shelter = session;

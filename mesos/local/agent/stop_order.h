@@ -5,6 +5,6 @@
 #include "mesos/local/agent/run.h"
 
 /* Kills the tasks whose turn has come, each with its grace period. Returns whether none is left. */
-bool stop_order_advance(struct runner *r);
+bool stop_order_advance(struct runner *r, enum stop_scope scope);
 
 #endif

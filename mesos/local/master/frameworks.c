@@ -146,6 +146,23 @@ static struct framework *framework_new(struct master *m, const char *id, const M
     return f;
 }
 
+struct framework *framework_recover(struct master *m, const Mesos__Stored__Identity *id)
+{
+    struct framework *f = framework_find(m, id->framework_id);
+    if (!f) {
+        Mesos__FrameworkInfo info = MESOS__FRAMEWORK_INFO__INIT;
+        info.user = id->framework_user;
+        info.has_checkpoint = info.checkpoint = id->framework_checkpoints;
+        f = framework_new(m, id->framework_id, &info, id->framework_principal);
+        f->name = xstrdup("");
+        f->capabilities = id->framework_capabilities;
+        f->state = FRAMEWORK_RECOVERED;
+        f->is_stored = true;
+    }
+    if (!framework_role(f, id->role)) set_role(f, f->n_roles_live++, id->role);
+    return f;
+}
+
 void framework_free(struct master *m, struct framework *f)
 {
     assert(!f->tasks);
@@ -259,8 +276,20 @@ static void send_registered(struct master *m, struct framework *f, bool again)
     logline(LOG_INFO, "framework-registered", "id=%s pid=%s again=%d", f->id, f->pid.id, again);
 }
 
+/* A server has one scheduler. If that comes with another framework, as after the loss of its log, nothing would ever
+ * stop the stored tasks, or free their ports and volumes. */
+static void remove_stored_frameworks(struct master *m)
+{
+    for (struct framework *f = m->frameworks, *next; f; f = next) {
+        next = f->next;
+        if (f->is_stored) framework_teardown(m, f);
+    }
+}
+
 static void activate(struct master *m, struct framework *f)
 {
+    f->is_stored = false;
+    remove_stored_frameworks(m);
     alarm_stop(&m->timers, &f->failover);
     f->state = FRAMEWORK_CONNECTED;
     if (f->active) return;

@@ -15,6 +15,7 @@
 #include "net/libprocess.h"
 
 #include "mesos/mesos.pb-c.h"
+#include "mesos/stored_task.pb-c.h"
 
 struct master;
 struct agent;
@@ -35,6 +36,8 @@ struct master_io {
     void (*kill)(void *run, int64_t grace_ms, void *arg);
     /* Ends the command at once. Its task no longer exists, so no event may follow. */
     void (*forget)(void *run, void *arg);
+    /* The agent no longer has the task, usually because its end has been acknowledged. May be NULL. */
+    void (*release)(const struct task *t, void *arg);
     /* Stores all reservations and volumes of the agent with this number, and returns them (NULL: see err_text) when an
      * agent with that number is added. Both may be NULL. */
     void (*checkpoint)(uint32_t agent, const Mesos__Offer__Operation__Reserve *list, void *arg);
@@ -160,6 +163,22 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
  */
 void master_task_health(struct master *m, struct task *t, bool healthy, bool kill, int64_t now_ms);
 bool task_state_terminal(Mesos__TaskState s);
+
+/* ---------------- tasks of an earlier mesos-local ---------------- */
+
+/* A message with the storage for its part. It points into its task. */
+struct task_identity {
+    Mesos__Stored__Identity identity;
+    Mesos__Stored__Membership membership;
+};
+void task_identify(const struct task *t, struct task_identity *ret);
+/* Whether the task's agent still has its resources. */
+bool master_has_room_for(struct master *m, const Mesos__Stored__Launch *launch);
+/* Adds a stored task, before any scheduler has come. `run` is its handle, as from master_io.run. An adopted one gets its
+ * resources, for which there must be room; of another, only the end is still to be reported. NULL if its agent no longer
+ * exists. */
+struct task *master_recover_task(struct master *m, const Mesos__Stored__Launch *launch,
+                                 const Mesos__Stored__Progress *progress, bool is_adopted, void *run);
 
 /* ---------------- looking in ---------------- */
 

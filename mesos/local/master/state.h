@@ -32,6 +32,7 @@ enum framework_state {
     FRAMEWORK_DISCONNECTED,
 };
 
+/* These numbers are stored with tasks. */
 enum framework_capability {
     CAN_REVOCABLE = 1,
     CAN_KILLING = 2,
@@ -50,7 +51,8 @@ struct framework {
     struct master *m;
     char *id;
     enum framework_state state;
-    bool active; /* it gets offers; only while connected */
+    bool is_stored; /* it is known only from stored tasks */
+    bool active;    /* it gets offers; only while connected */
     struct upid pid;
     char *name, *user, *hostname, *webui_url;
     char *principal; /* NULL: none */
@@ -238,6 +240,8 @@ struct master {
 
 struct framework *framework_find(struct master *m, const char *id);
 struct framework *framework_by_pid(struct master *m, const struct upid *pid);
+/* The framework of a stored task, with the task's role. It is created if it is unknown. */
+struct framework *framework_recover(struct master *m, const Mesos__Stored__Identity *id);
 bool framework_connected(const struct framework *f);
 /* Sends a message to the framework's scheduler. */
 void framework_send(struct master *m, struct framework *f, const char *name, const ProtobufCMessage *msg);

@@ -176,6 +176,7 @@ void task_drop_agent_half(struct master *m, struct task *t)
     free_updates(t);
     if (t->run) m->config.io.forget(t->run, m->config.io.arg);
     t->run = NULL;
+    if (m->config.io.release) m->config.io.release(t, m->config.io.arg);
     if (!t->at_master && !t->unreachable) task_free(m, t);
 }
 

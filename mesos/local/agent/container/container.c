@@ -3,6 +3,7 @@
 #include "core/base/logline.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -210,7 +211,8 @@ static void note_started(struct container *c, const cJSON *json)
     buf_release(&chosen);
 
     c->pid = !c->progress.has_exited && cJSON_IsNumber(pid) ? pid->valueint : 0;
-    c->has_own_network = strcmp(container_json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
+    c->has_own_network =
+        strcmp(container_json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
     c->address = xstrdup(container_json_text(cJSON_GetArrayItem(networks, 0), "IPAddress"));
     c->was_seen = c->progress.has_run = true;
 }
@@ -352,17 +354,36 @@ static void on_searched(const struct child_result *result, void *arg)
         remove_container(c);
 }
 
-struct container *container_start(const struct container_config *config)
+static struct container *container_new(const struct container_config *config, const char *name)
 {
     struct container *c = xcalloc(1, sizeof(*c));
-    struct buf name = { 0 };
-    buf_addf(&name, "%s%s", config->engine->prefix, config->id);
     c->config = *config;
-    c->name = xstrdup(buf_cstr(&name));
-    c->image = xstrdup(config->image);
-    buf_release(&name);
+    c->name = xstrdup(name);
     uv_timer_init(config->engine->loop, &c->kill_timer);
     c->kill_timer.data = c;
+    return c;
+}
+
+struct container *container_adopt(const struct container_config *config, const char *name,
+                                  const struct container_progress *progress)
+{
+    assert(engine_keeps_containers(config->engine) && config->engine->is_adopting && container_name_is_valid(name));
+    struct container *c = container_new(config, name);
+    c->progress = *progress;
+    c->creating = c->is_detached = true;
+    config->engine->containers++;
+    WORDS_ADD(&config->engine->adopted, name);
+    detached_adopt(c);
+    return c;
+}
+
+struct container *container_start(const struct container_config *config)
+{
+    struct buf name = { 0 };
+    buf_addf(&name, "%s%s", config->engine->prefix, config->id);
+    struct container *c = container_new(config, buf_cstr(&name));
+    c->image = xstrdup(config->image);
+    buf_release(&name);
 
     if (config->engine->program)
         get_image(c);
@@ -373,9 +394,26 @@ struct container *container_start(const struct container_config *config)
 
 /* ---------------- reaching in ---------------- */
 
+bool container_name_is_valid(const char *name)
+{
+    const char *end = name;
+    while (isalnum((unsigned char)*end) || (*end && strchr("_.-", *end))) end++;
+    return *name && !*end;
+}
+
 const char *container_name(const struct container *c)
 {
     return c->name;
+}
+
+const struct container_progress *container_progress(const struct container *c)
+{
+    return &c->progress;
+}
+
+bool container_is_detached(const struct container *c)
+{
+    return c->is_detached;
 }
 
 pid_t container_pid(const struct container *c)

@@ -43,7 +43,7 @@ struct container_end {
     const char *failure; /* why it could not run; NULL if it has run, or was killed before */
     bool has_run;
     bool is_missing; /* the engine no longer has it, and its status is unknown */
-    int status; /* 128 + N also after signal N */
+    int status;      /* 128 + N also after signal N */
     bool out_of_memory;
 };
 
@@ -74,11 +74,19 @@ struct container_config {
 
 /* No callback is called before this returns. */
 struct container *container_start(const struct container_config *config);
+/* Continues with a container of an earlier mesos-local, after engine_resume(). It is started if it has not run yet. Of
+ * the configuration, it needs neither the id and the image nor `describe`. */
+struct container *container_adopt(const struct container_config *config, const char *name,
+                                  const struct container_progress *progress);
 /* Asks it to stop. A container that does not run yet is removed at once. */
 void container_terminate(struct container *c);
 void container_kill(struct container *c);
 
+bool container_name_is_valid(const char *name);
 const char *container_name(const struct container *c);
+const struct container_progress *container_progress(const struct container *c);
+/* Whether it exists, or is about to, and needs no process of ours. */
+bool container_is_detached(const struct container *c);
 /* The first process, as the host sees it; 0 unless it runs. */
 pid_t container_pid(const struct container *c);
 /* Appends the words that precede a command to run it in the container, with its user, directory and variables. They

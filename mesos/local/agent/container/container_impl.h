@@ -51,6 +51,7 @@ void container_note_end(struct container *c);
 
 /* Each starts the container, and ends with container_note_end(). To abandon it leads there without delay. */
 void detached_start(struct container *c);
+void detached_adopt(struct container *c);
 void detached_abandon(struct container *c);
 void attached_start(struct container *c);
 void attached_abandon(struct container *c);

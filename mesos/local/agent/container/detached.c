@@ -178,7 +178,7 @@ static void act_on_state(struct detached *d)
     } else if (c->was_seen) {
         if (!d->output.is_calling) output_copy_start(&d->output, true);
     } else if (!d->was_started && !c->terminating) {
-        if (!d->awaits_copy) start(d); /* the first one got no response */
+        if (!d->awaits_copy) start(d); /* the first one got no response, or was never sent */
     } else {
         if (!c->failure.len) buf_adds(&c->failure, "Failed to start the container");
         detached_abandon(c);
@@ -254,4 +254,9 @@ static struct detached *watch(struct container *c)
 void detached_start(struct container *c)
 {
     start(watch(c));
+}
+
+void detached_adopt(struct container *c)
+{
+    look(watch(c));
 }

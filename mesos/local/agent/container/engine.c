@@ -18,10 +18,10 @@
 /* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
 
-/* Arguments: the label, the prefix of our own containers, and the candidates. Prints the program, its kind, its
+/* Arguments: the label, the prefix of our own containers, the adopted ones, and the candidates. Prints the program, its kind, its
  * mode and its address. A client without a daemon does not count. */
 static const char search_script[] = SCRIPT_LEFTOVERS
-    "label=$1 prefix=$2 left=; shift 2\n"
+    "label=$1 prefix=$2 adopted=$3 left=; shift 3\n"
     "for program; do\n"
     "  command -v \"$program\" >/dev/null || continue\n"
     "  \"$program\" ps --quiet >/dev/null || continue\n"
@@ -37,8 +37,10 @@ static const char search_script[] = SCRIPT_LEFTOVERS
     "exit 1\n";
 
 /* An engine that has been uninstalled runs nothing. */
-static const char sweep_script[] = SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3; shift 3; left=$*\n"
-                                                    "! command -v \"$program\" || remove_leftovers\n";
+static const char sweep_script[] = SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3 adopted=$4; shift 4; left=$*\n"
+                                                    "command -v \"$program\" || exit 0\n"
+                                                    "[ -n \"$left\" ] || stop_leftovers\n"
+                                                    "remove_leftovers\n";
 
 static const char prune_script[] = SCRIPT_PULLED_IMAGES "program=$1; shift; prune_images \"$@\"\n";
 
@@ -95,9 +97,12 @@ static struct path link_path(const struct engine *e)
     return in_work_dir(e, ".", "engine");
 }
 
-void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted, const char *work_dir)
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted,
+                 const char *work_dir)
 {
-    *e = (struct engine){ .loop = loop, .guard = guard, .client = client, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1 };
+    *e = (struct engine){
+        .loop = loop, .guard = guard, .client = client, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1
+    };
     /* A Mesos agent on this machine would remove containers whose names begin with "mesos-". */
     (void)snprintf(e->prefix, sizeof(e->prefix), "local-%x-%llx-", (unsigned)getpid(), (unsigned long long)time(NULL));
     if (uv_exepath(e->own_program, &(size_t){ sizeof(e->own_program) })) strcpy(e->own_program, "/proc/self/exe");
@@ -110,6 +115,7 @@ void engine_release(struct engine *e)
 {
     if (!e->containers && !engine_has_leftovers(e)) (void)unlink(link_path(e).text);
     words_release(&e->left);
+    words_release(&e->adopted);
     docker_daemon_close(e->daemon);
     if (e->janitor_fd < 0) return;
     if (!e->containers) (void)send(e->janitor_fd, "\n", 1, MSG_NOSIGNAL);
@@ -128,12 +134,21 @@ struct child_config engine_call(const struct engine *e, char **argv, engine_call
                                   .arg = arg };
 }
 
+/* The arguments with which leftovers.sh tells leftovers from the containers in use. */
+static void add_ownership(const struct engine *e, struct words *argv)
+{
+    struct buf adopted = { 0 };
+    for (size_t i = 0; i < e->adopted.n; i++) buf_addf(&adopted, "%s ", e->adopted.v[i]);
+    words_addf(argv, LABEL "=%s", e->work_dir);
+    WORDS_ADD(argv, e->prefix, buf_cstr(&adopted));
+    buf_release(&adopted);
+}
+
 struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
 {
     struct words argv = { 0 };
     WORDS_ADD(&argv, "/bin/sh", "-c", search_script, "search");
-    words_addf(&argv, LABEL "=%s", e->work_dir);
-    WORDS_ADD(&argv, e->prefix);
+    add_ownership(e, &argv);
     if (strcmp(e->wanted, "auto") == 0)
         WORDS_ADD(&argv, "docker", "podman");
     else if (strcmp(e->wanted, "none") != 0)
@@ -160,8 +175,7 @@ struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg)
     assert(engine_has_leftovers(e));
     struct words argv = { 0 };
     WORDS_ADD(&argv, "/bin/sh", "-c", sweep_script, "sweep", e->last_program[0] ? e->last_program : e->program);
-    words_addf(&argv, LABEL "=%s", e->work_dir);
-    WORDS_ADD(&argv, e->prefix);
+    add_ownership(e, &argv);
     e->n_sweeping = e->last_program[0] ? 0 : e->left.n;
     words_add_list(&argv, (const char *const *)e->left.v, e->n_sweeping);
 
@@ -238,6 +252,16 @@ bool engine_keeps_containers(const struct engine *e)
     return e->is_server && e->daemon && !e->is_rootless;
 }
 
+bool engine_resume(struct engine *e, const char *socket_path)
+{
+    if (strcmp(e->wanted, "auto") != 0 && strcmp(e->wanted, "docker") != 0) return false;
+    if (!e->daemon) open_daemon(e, socket_path);
+    if (!e->daemon) return false;
+    if (!e->program && !e->last_program[0]) (void)write_link(e, "docker");
+    e->program = "docker";
+    return true;
+}
+
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text)
 {
     if (e->program) return true; /* another task was searching at the same time */
@@ -250,15 +274,16 @@ bool engine_found(struct engine *e, const struct child_result *result, struct bu
         buf_addf(err_text, "Cannot write into the work directory %s", e->work_dir);
         return false;
     }
-    if (!start_janitor(e, program)) {
+    e->is_podman = strstr(result->output, " podman ") != NULL;
+    e->is_rootless = strstr(result->output, " rootless ") != NULL;
+    const char *host = strstr(result->output, " unix://");
+    if (host && !e->daemon) open_daemon(e, host + strlen(" unix://"));
+
+    if (!engine_keeps_containers(e) && !start_janitor(e, program)) {
         buf_adds(err_text, "Cannot start the process that removes containers");
         return false;
     }
     e->program = program;
-    e->is_podman = strstr(result->output, " podman ") != NULL;
-    e->is_rootless = strstr(result->output, " rootless ") != NULL;
-    const char *host = strstr(result->output, " unix://");
-    if (host) open_daemon(e, host + strlen(" unix://"));
     return true;
 }
 

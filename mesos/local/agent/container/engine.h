@@ -1,9 +1,9 @@
 /* The container engine: Docker or Podman, used through its command line and Docker's socket. It is looked for when the
  * first task needs it, so mesos-local starts without one.
  *
- * Containers outlive their clients. A janitor process therefore waits for the end of mesos-local and removes those that
- * are left. If it dies too, or the engine is down, they are *leftovers*, which may still write to their volumes.
- * The link `engine` in the work directory tells that to the next mesos-local. */
+ * On a server, Docker's containers outlast mesos-local, and the next one adopts them. Elsewhere a janitor process waits
+ * for the end of mesos-local, and removes them. One that is neither adopted nor removed is a *leftover*, which may still
+ * write to its volumes. The link `engine` in the work directory tells the next mesos-local to look for those. */
 #ifndef AURORA_MESOS_LOCAL_ENGINE_H
 #define AURORA_MESOS_LOCAL_ENGINE_H
 
@@ -28,15 +28,17 @@ struct engine {
     bool is_server;       /* set it after engine_init() */
     char prefix[48];      /* of the names of this process's containers */
 
-    const char *program; /* NULL until an engine has been found */
-    bool is_podman;      /* also if the program is called docker */
-    bool is_rootless;    /* root in a container is the user of mesos-local */
+    const char *program;          /* NULL until an engine has been found */
+    bool is_podman;               /* also if the program is called docker */
+    bool is_rootless;             /* root in a container is the user of mesos-local */
     struct docker_daemon *daemon; /* NULL unless it is a Docker with a Unix socket */
-    int janitor_fd;      /* -1: there is no janitor */
-    uint32_t containers; /* those that may exist */
+    int janitor_fd;               /* -1: there is no janitor */
+    uint32_t containers;          /* those that may exist */
 
     char own_program[PATH_MAX];          /* mesos-local. After an upgrade, /proc/self/exe no longer has its path. */
     char last_program[sizeof("docker")]; /* the engine in which the last mesos-local may have leftovers; empty: none */
+    bool is_adopting;                    /* no sweep has begun yet, so a container can still be adopted */
+    struct words adopted;                /* the names of its containers that are no leftovers */
     struct words left;                   /* the names of our own leftovers */
     size_t n_sweeping;                   /* how many of those the last sweep has got */
 };
@@ -44,7 +46,8 @@ struct engine {
 typedef void engine_callback(const struct child_result *result, void *arg);
 
 /* The strings must outlive the engine. */
-void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted, const char *work_dir);
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, struct http_client *client, const char *wanted,
+                 const char *work_dir);
 void engine_release(struct engine *e);
 
 /* Looks for an engine that answers. The callback passes its result to engine_found(). */
@@ -52,6 +55,8 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg);
 /* False if there is none, with advice for the user in err_text. */
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text);
 
+/* Uses the Docker of an earlier mesos-local without a search, since it may be down now. False if it must not. */
+bool engine_resume(struct engine *e, const char *socket_path);
 /* Whether its detached containers outlast mesos-local. */
 bool engine_keeps_containers(const struct engine *e);
 /* Whether it is known not to respond. */

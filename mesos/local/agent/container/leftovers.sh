@@ -1,15 +1,20 @@
 # shellcheck shell=sh disable=SC2154 # the caller sets the variables
-# Leftovers are the containers with the label $label whose names lack the prefix $prefix, or are among the words $left.
-# $program is the engine.
+# Leftovers are the containers with the label $label that are among the words $left, or else have neither the prefix
+# $prefix nor a name among the words $adopted. $program is the engine.
 
 list_leftovers() {
     names=$("$program" ps "$@" --filter "label=$label" --format '{{.Names}}') || return
     for name in $names; do
-        case $name in
-        "$prefix"*) case " $left " in *" $name "*) echo "$name" ;; esac ;;
-        *) echo "$name" ;;
-        esac
+        case " $left " in *" $name "*) echo "$name" && continue ;; esac
+        case " $adopted " in *" $name "*) continue ;; esac
+        case $name in "$prefix"*) continue ;; esac
+        echo "$name"
     done
+}
+
+# Gives each its own signal and time.
+stop_leftovers() {
+    list_leftovers | xargs -r "$program" stop >/dev/null
 }
 
 # Succeeds if none of them runs any more. One that has stopped, but cannot be removed, does no harm.

@@ -122,11 +122,16 @@ void records_end(const struct run *run)
     arena_release(&a);
 }
 
-void records_recover(const char *work_dir)
+void records_recover(struct runner *r)
 {
+    const char *work_dir = runner_config(r)->work_dir;
     struct arena a = { 0 };
     glob_t executors = path_glob(work_dir, CHECKPOINT_EXECUTORS "/*");
-    for (size_t i = 0; i < executors.gl_pathc; i++) mark_terminated(work_dir, executors.gl_pathv[i], &a);
+    for (size_t i = 0; i < executors.gl_pathc; i++) {
+        const struct run *run = runner_runs(r);
+        while (run && !run_has_executor(run, executors.gl_pathv[i])) run = run->next;
+        if (!run) mark_terminated(work_dir, executors.gl_pathv[i], &a);
+    }
     globfree(&executors);
     arena_release(&a);
 }

@@ -10,8 +10,8 @@ char *records_begin(const struct run *run);
 void records_link_output(const struct run *run);
 /* For a task that has its outcome. The last task of an executor marks that as terminated. */
 void records_end(const struct run *run);
-/* Marks the executors of an earlier mesos-local as terminated. */
-void records_recover(const char *work_dir);
+/* Marks the executors of an earlier mesos-local as terminated, unless one of their tasks has been adopted. */
+void records_recover(struct runner *r);
 
 /* The directory of links to output, which only the user of mesos-local can enter. It is created if it is missing. */
 const char *records_links_dir(const char *work_dir, struct arena *a);

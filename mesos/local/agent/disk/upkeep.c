@@ -101,7 +101,7 @@ void upkeep_expect_output(struct upkeep *u)
 
 /* ---------------- old sandboxes and volumes ---------------- */
 
-/* Each start of mesos-local has new agents, whose directories would stay. */
+/* A start of mesos-local may have new agents, whose directories would stay. */
 static void remove_empty_directories(const char *work_dir, const char *pattern)
 {
     glob_t found = path_glob(work_dir, pattern);
@@ -223,7 +223,7 @@ struct upkeep *upkeep_new(struct runner *r)
     struct upkeep *u = xcalloc(1, sizeof(*u));
     u->runner = r;
     u->config = runner_config(r);
-    records_recover(u->config->work_dir);
+    records_recover(r);
     if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
     tend_engine(u, uv_now(u->config->loop));
 

@@ -10,6 +10,7 @@
 
 struct upkeep;
 
+/* It removes what an earlier mesos-local has left, so adoption must precede it. */
 struct upkeep *upkeep_new(struct runner *r);
 /* Starts the trimmer, if that has not happened yet. */
 void upkeep_expect_output(struct upkeep *u);

@@ -1,4 +1,4 @@
-/* The persistent volumes of agents on disk. They outlive mesos-local, whose agents then return with new ids.
+/* The persistent volumes of agents on disk. They outlive mesos-local, whose agents may return with new ids.
  *
  *     WORK_DIR/volumes/AGENT/checkpoint        the reservations and volumes of the agent with this number
  *     WORK_DIR/volumes/AGENT/checkpoint.copy   the same, for the operator if that is damaged

@@ -233,6 +233,11 @@ void bridge_use(struct bridge *b, struct in_addr address)
         if (!agent->gateway || agent->state == GATEWAY_ENDED) start_gateway(b, agent);
 }
 
+void bridge_keep(struct bridge *b, struct in_addr address)
+{
+    get_agent(b, address)->was_ready = true;
+}
+
 static void advance_port(struct port *port)
 {
     struct agent *agent = port->agent;

@@ -22,6 +22,8 @@ void bridge_add_port(struct bridge *b, const void *owner, struct in_addr agent, 
 void bridge_remove_ports(struct bridge *b, const void *owner);
 /* A container of this agent is about to start. From now on, each agent with a port has a gateway. */
 void bridge_use(struct bridge *b, struct in_addr agent);
+/* An adopted container depends on this agent's gateway, which is therefore started until it runs. */
+void bridge_keep(struct bridge *b, struct in_addr agent);
 /* Does what has become possible. Returns false while a gateway is starting. */
 bool bridge_advance(struct bridge *b);
 

@@ -4,6 +4,7 @@
 #include "mesos/local/agent/container/container_options.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -18,9 +19,11 @@
 #define PROGRAM "/program/bin/mesos-local"
 #define LIBRARIES "/program/lib"
 #define SOCKET_NAME "socket"
+/* A link in the directory, whose target is the name of the container. */
+#define CONTAINER_LINK "container"
 
 /* The process sends this many pairs of sockets in advance, and another for each byte that it receives. */
-enum { SPARE_PAIRS = 16, CONNECT_TIMEOUT_MS = 30000 };
+enum { SPARE_PAIRS = 16, CONNECT_TIMEOUT_MS = 30000, RECONNECT_US = 50000 };
 
 struct gateway {
     enum gateway_state state;
@@ -62,15 +65,32 @@ static bool send_new_pair(int connection)
     return is_sent;
 }
 
-int gateway_main(void)
+/* Until mesos-local exits. False if it cannot be reached. */
+static bool send_pairs(void)
 {
     struct sockaddr_un address = { AF_UNIX, DIRECTORY "/" SOCKET_NAME };
     int connection = socket(AF_UNIX, SOCK_SEQPACKET, 0);
     bool ok = connection >= 0 && connect(connection, (struct sockaddr *)&address, sizeof(address)) == 0;
     for (int i = 0; ok && i < SPARE_PAIRS; i++) ok = send_new_pair(connection);
-    while (ok && read(connection, &(char){ 0 }, 1) == 1) ok = send_new_pair(connection);
-    if (!ok) perror("Cannot send sockets to mesos-local");
-    return !ok;
+    while (ok && read(connection, &(char){ 0 }, 1) == 1 && send_new_pair(connection)) continue;
+    int error = errno;
+    if (connection >= 0) close(connection);
+    errno = error;
+    return ok;
+}
+
+int gateway_main(void)
+{
+    if (!send_pairs()) {
+        perror("Cannot send sockets to mesos-local");
+        return 1;
+    }
+
+    /* Wait for the next mesos-local, since adopted containers have this address as their resolver. */
+    for (;;) {
+        usleep(RECONNECT_US);
+        (void)send_pairs();
+    }
 }
 
 /* ---------------- sockets ---------------- */
@@ -182,6 +202,30 @@ static void on_end(const struct container_end *end, void *arg)
         buf_addf(&g->failure, "it has exited with status %d; see %s/stderr", end->status, g->directory.path);
 }
 
+static void start_container(struct gateway *g, const char *id)
+{
+    struct container_config config = { .engine = g->engine,
+                                       .image = ENGINE_EMPTY_IMAGE,
+                                       .sandbox = &g->directory,
+                                       .describe = describe,
+                                       .on_running = on_running,
+                                       .on_end = on_end,
+                                       .arg = g };
+    char link[PATH_MAX], name[NAME_MAX] = "";
+    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
+    if (g->engine->is_adopting && readlink(link, name, sizeof(name) - 1) > 0 && container_name_is_valid(name)) {
+        g->container = container_adopt(&config, name, &(struct container_progress){ 0 });
+        return;
+    }
+
+    /* Each container gets a new name, since the engine may still have the last one. */
+    (void)snprintf(name, sizeof(name), "%s-%llx", id, (unsigned long long)uv_hrtime());
+    config.id = name;
+    g->container = container_start(&config);
+    (void)unlink(link);
+    (void)!symlink(container_name(g->container), link);
+}
+
 struct gateway *gateway_start(struct engine *engine, const char *id)
 {
     struct gateway *g = xmalloc(sizeof(*g));
@@ -199,18 +243,7 @@ struct gateway *gateway_start(struct engine *engine, const char *id)
         return g;
     }
 
-    /* Each container gets a new name, since the engine may still have the last one. */
-    struct buf name = { 0 };
-    buf_addf(&name, "%s-%llx", id, (unsigned long long)uv_hrtime());
-    g->container = container_start(&(struct container_config){ .engine = engine,
-                                                               .id = buf_cstr(&name),
-                                                               .image = ENGINE_EMPTY_IMAGE,
-                                                               .sandbox = &g->directory,
-                                                               .describe = describe,
-                                                               .on_running = on_running,
-                                                               .on_end = on_end,
-                                                               .arg = g });
-    buf_release(&name);
+    start_container(g, id);
     return g;
 }
 

@@ -343,6 +343,31 @@ struct named_task *names_join(struct names *n, const struct named_task_config *c
     return t;
 }
 
+void names_store(const struct named_task *t, Mesos__Stored__Names *out)
+{
+    out->is_on_bridge = t->is_on_bridge;
+    out->resolver = t->resolver;
+    out->hosts_at = t->hosts_at;
+}
+
+void names_resume(struct named_task *t, const Mesos__Stored__Names *stored)
+{
+    t->progress = STARTED;
+    if (!stored) return;
+    t->is_on_bridge = stored->is_on_bridge;
+    t->resolver = stored->resolver;
+    if (t->is_on_bridge) bridge_keep(t->names->bridge, t->agent);
+    if (!stored->hosts_at) return;
+
+    struct buf path = { 0 };
+    buf_addf(&path, "%s.private/hosts", t->c.sandbox->path);
+    t->hosts_file = xstrdup(buf_cstr(&path));
+    t->hosts_at = stored->hosts_at;
+    int fd = open(t->hosts_file, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) (void)files_read(fd, t->hosts_at, HOSTS_BYTES, &t->written, &(uint64_t){ 0 });
+    buf_release(&path);
+}
+
 void names_leave(struct named_task *t)
 {
     if (!t) return;

@@ -13,6 +13,7 @@
 #include "mesos/local/agent/container/container.h"
 
 #include "mesos/mesos.pb-c.h"
+#include "mesos/stored_task.pb-c.h"
 
 struct names;
 struct named_task;
@@ -41,6 +42,10 @@ void names_leave(struct named_task *t);
 
 /* Adds to the request for a container what its network needs. If that is impossible, says so in the task's stderr. */
 void names_add_to_container(struct named_task *t, struct container_request *request);
+/* What the last function has given the task, for the next mesos-local. */
+void names_store(const struct named_task *t, Mesos__Stored__Names *out);
+/* Follows names_join() for an adopted container, in place of on_ready. `stored` may be NULL. */
+void names_resume(struct named_task *t, const Mesos__Stored__Names *stored);
 /* For a process of the host: returns the file for own_hosts_spawn(), which lives until names_leave(), or NULL. */
 const char *names_make_hosts_file(struct named_task *t);
 
