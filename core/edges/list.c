@@ -4,6 +4,7 @@
 #include "core/certificates/certificates.h"
 #include "core/sched/read.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/unconfirmed.h"
 #include "core/traffic/traffic.h"
 
 #include <stdlib.h>
@@ -38,7 +39,7 @@ static struct api_route_status describe_route(struct sched *s, const struct rout
 
     const struct job *j = store_job(s->store, job->key);
     bool is_running = j && j->record && j->record->goal == API_JOB_GOAL_RUNNING;
-    THRIFT_SET(&status, available, j ? (int32_t)job_running_healthy(j) : 0);
+    THRIFT_SET(&status, available, j && !job_is_unconfirmed(s, j) ? (int32_t)job_running_healthy(j) : 0);
     THRIFT_SET(&status, instances, is_running ? j->record->instances : 0);
     if (is_running && job_follows_agents(j)) status.instances = (int32_t)job_present(j);
 

@@ -10,6 +10,7 @@
 #include "core/store/job_records.h"
 #include "core/store/update_status.h"
 #include "core/tasks/status.h"
+#include "core/tasks/unconfirmed.h"
 #include "core/thrift/task_messages.h"
 #include "core/traffic/traffic.h"
 #include "core/update/engine.h"
@@ -152,6 +153,9 @@ static struct finding find_unavailable(const struct inquiry *q)
 {
     /* An instance that keeps crashing is often unhealthy in between. That is the same problem. */
     if (q->v->loops.n_instances) return NO_PROBLEM;
+
+    /* The problem no_master stands for all jobs. */
+    if (q->v->reason == API_JOB_REASON_UNREACHABLE && job_is_unconfirmed(q->s, q->j)) return NO_PROBLEM;
 
     if (q->v->reason == API_JOB_REASON_UNHEALTHY || q->v->reason == API_JOB_REASON_UNREACHABLE)
         return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };

@@ -18,6 +18,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
+#include "core/tasks/unconfirmed.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -114,6 +115,17 @@ static void list_older_secrets(struct inquiry *q, const struct task *t, const st
     }
 }
 
+static const char *why_not_shown_available(const struct inquiry *q, const struct task *t)
+{
+    if (task_is_unconfirmed(q->s, t)) return "may have ended: Mesos cannot be reached";
+    return task_why_unavailable(q->s, t);
+}
+
+static bool is_shown_available(const struct inquiry *q, const struct task *t)
+{
+    return task_is_available(q->s, t) && !task_is_unconfirmed(q->s, t);
+}
+
 static void describe_instance(struct inquiry *q, const struct task *t, struct api_instance_status *out)
 {
     THRIFT_SET(out, instance_id, t->instance_id);
@@ -123,7 +135,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
     out->task_id = step_pin(&q->s->step, t)->id;
     out->host = t->slave_host;
     if (t->is_extra) THRIFT_SET(out, extra, true);
-    out->problem = str_c(task_why_unavailable(q->s, t));
+    out->problem = str_c(why_not_shown_available(q, t));
     struct task_verdict verdict = task_verdict(q->s, t);
     THRIFT_SET(out, state, verdict.state);
     THRIFT_SET(out, reason_code, verdict.reason);
@@ -171,14 +183,14 @@ static void count_active(struct inquiry *q, const struct task *t)
     if (q->n_shown == 2 * LIMIT_STATUS_ROWS) keep_lowest_instances(q);
     q->shown[q->n_shown++] = t;
     if (t->is_extra && !q->args->n_instances) {
-        q->n_serving_extras += task_is_available(q->s, t);
+        q->n_serving_extras += is_shown_available(q, t);
         return;
     }
 
     r->active++;
     int64_t quiet_ms = q->args->wait ? task_quiet_ms(q->s, t, &q->quiet_budget) : 0;
     if (quiet_ms < q->quiet_ms) q->quiet_ms = quiet_ms;
-    if (task_is_available(q->s, t)) {
+    if (is_shown_available(q, t)) {
         /* The job has been steady for as long as its youngest available instance. */
         if (!r->available || task_age_ms(q->s, t) < r->steady_ms) r->steady_ms = task_age_ms(q->s, t);
         r->available++;
@@ -240,7 +252,7 @@ static void summarize_active(struct inquiry *q)
                                 q->n_serving_extras == 1 ? " is" : "s are");
     if (!worst || q->of_worst.state == API_JOB_STATE_RUNNING) return;
 
-    const char *problem = task_why_unavailable(q->s, worst);
+    const char *problem = why_not_shown_available(q, worst);
     if (!problem) problem = q->of_worst.reason == API_JOB_REASON_CRASH_LOOP ? "keeps crashing" : "has just restarted";
     r->summary = arena_strf(q->a, "%s Instance %d %s.", r->summary.p, worst->instance_id, problem);
     if (q->n_serving_extras && worst->status == API_SCHEDULE_STATUS_PENDING)

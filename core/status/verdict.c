@@ -10,6 +10,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/group_status.h"
+#include "core/tasks/unconfirmed.h"
 #include "core/thrift/job_options.h"
 #include "core/update/canary.h"
 #include "core/update/engine.h"
@@ -82,6 +83,7 @@ static enum api_job_reason reason_of_instance(const struct sched *s, const struc
     /* Earlier crashes say nothing about an instance that is stopping, or that nobody can reach. */
     if (status_in(t->status, TASKS_STOPPING)) return API_JOB_REASON_STOPPING;
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED || brake_doubts(s, t->id)) return API_JOB_REASON_UNREACHABLE;
+    if (task_is_unconfirmed(s, t)) return API_JOB_REASON_UNREACHABLE;
 
     bool is_service = t->config->api->is_service;
     if (is_service) examine_crashes(s, t, v);
@@ -283,7 +285,9 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
     if (j->active_update) note_instances(v, reason_of_update(j->active_update), 1);
     note_instances(v, API_JOB_REASON_PENDING, n_in[API_SCHEDULE_STATUS_PENDING]);
     if (per_agent_falls_short(s, j) && !n_in[API_SCHEDULE_STATUS_PENDING]) note_instances(v, API_JOB_REASON_PENDING, 1);
-    note_instances(v, API_JOB_REASON_UNREACHABLE, n_in[API_SCHEDULE_STATUS_PARTITIONED]);
+    uint32_t n_unconfirmed = job_is_unconfirmed(s, j) ? n_in[API_SCHEDULE_STATUS_RUNNING] : 0;
+    note_instances(v, API_JOB_REASON_UNREACHABLE, n_in[API_SCHEDULE_STATUS_PARTITIONED] + n_unconfirmed);
+    if (n_unconfirmed) verdict_expire_within(v, RECOVERY_MS);
     note_instances(v, API_JOB_REASON_UNHEALTHY, n_unhealthy - n_stopping_groups);
     note_instances(v, API_JOB_REASON_THROTTLED, n_in[API_SCHEDULE_STATUS_THROTTLED]);
     bool has_only_extras = latest && j->n_tasks - j->n_terminal == j->n_extra;
