@@ -91,6 +91,14 @@ static void count_directory(struct walk *w, DIR *list, enum level level)
     closedir(list);
 }
 
+void disk_use_add_layer(struct disk_use *use, const char *directory)
+{
+    static const struct streams none;
+    struct walk w = { .output = &none, .use = *use };
+    count_directory(&w, opendir(directory), LEVEL_IMAGE);
+    *use = w.use;
+}
+
 struct disk_use disk_use_measure(const char *sandbox, const char *layer, const struct streams *output)
 {
     struct walk w = { .output = output };
@@ -98,7 +106,7 @@ struct disk_use disk_use_measure(const char *sandbox, const char *layer, const s
     if (!layer) return w.use;
 
     glob_t roots = path_glob(layer, "*/upperdir");
-    for (size_t i = 0; i < roots.gl_pathc; i++) count_directory(&w, opendir(roots.gl_pathv[i]), LEVEL_IMAGE);
+    for (size_t i = 0; i < roots.gl_pathc; i++) disk_use_add_layer(&w.use, roots.gl_pathv[i]);
     globfree(&roots);
     return w.use;
 }

@@ -21,6 +21,9 @@ struct disk_use {
 /* `layer` is that of struct checkpoint, or NULL. Uses only the inodes of the streams. */
 struct disk_use disk_use_measure(const char *sandbox, const char *layer, const struct streams *output);
 
+/* Adds the upper directory of an overlay that is a container's root. */
+void disk_use_add_layer(struct disk_use *use, const char *directory);
+
 static inline int64_t disk_use_total(const struct disk_use *use)
 {
     return use->output_bytes + use->file_bytes;

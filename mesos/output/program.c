@@ -33,14 +33,14 @@ static const char usage[] =
     "  --work_dir=DIR            the agent's --work_dir; required\n"
     "  --links_dir=DIR           where to keep hard links to the output, for a shipper; on the same file system\n"
     "  --terminated_output=SIZE  for the output of all terminated tasks, like 20GB (a tenth of the file system)\n"
-    "  --notice_file=FILE        while it exists, report its first line to the scheduler\n"
+    "  --notice_file=FILE        while it exists, report its first line to the scheduler; may be given twice\n"
     "  --no-trim                 remove no output\n"
     "  --help                    show this help\n";
 
 struct program {
     struct output_settings settings;
     char work_dir[PATH_MAX], links_dir[PATH_MAX];
-    const char *notice_file;
+    const char *notice_files[2]; /* the first that has a notice counts */
     const char *file_system_notice; /* or NULL */
     struct volume_meter volumes;
     bool wants_help;
@@ -92,7 +92,7 @@ static bool parse_options(struct program *p, int argc, char **argv)
         if (option == 't' && !parse_size(optarg, &s->terminated_bytes)) return false;
         if (option == 'w') s->work_dir = optarg;
         if (option == 'l') s->links_dir = optarg;
-        if (option == 'f') p->notice_file = optarg;
+        if (option == 'f') p->notice_files[p->notice_files[0] != NULL] = optarg;
         if (option == 'n') p->state = OUTPUT_TURNED_OFF;
         if (option == 'h') p->wants_help = true;
     }
@@ -197,7 +197,8 @@ static void write_status(const struct program *p, enum output_state state)
 {
     struct output_status status = { .state = state };
     char notice[OUTPUT_NOTICE_BYTES];
-    if (p->notice_file) status.notice = read_notice(p->notice_file, notice);
+    for (int i = 0; i < 2 && p->notice_files[i] && !status.notice.n; i++)
+        status.notice = read_notice(p->notice_files[i], notice);
     if (!status.notice.n && p->file_system_notice) status.notice = str_c(p->file_system_notice);
 
     struct statvfs fs;

@@ -20,6 +20,7 @@ from tiers import extended
 TIER = "ci"
 
 ENGINE = Engine("docker")
+DAEMON = "--live-restore", "--storage-driver=overlay2"
 DOCKER = {"image": BUSYBOX}
 IDLE = "echo ready; while :; do sleep 0.1; done"
 AWAIT_GO = 'echo ready; until [ -e "$MESOS_SANDBOX/go" ]; do sleep 0.1; done'
@@ -28,7 +29,7 @@ WEB = {"ports": {"http": {"host": 7000, "container": 80}}, "health": {"path": "/
 
 
 def setUpModule():
-    unittest.addModuleCleanup(ENGINE.start("--live-restore").stop)
+    unittest.addModuleCleanup(ENGINE.start(*DAEMON).stop)
 
 
 @contextlib.contextmanager
@@ -38,7 +39,7 @@ def docker_down():
     try:
         yield
     finally:
-        ENGINE.start_docker("--live-restore")
+        ENGINE.start_docker(*DAEMON)
 
 
 @contextlib.contextmanager
@@ -151,6 +152,16 @@ class Detached(Supervised):
         wait_until(lambda: "again" in self.output(task), DEADLINE_S)
         self.assertEqual(self.running("web"), {task})
 
+    @extended
+    def test_a_container_that_fills_its_own_layer_is_named(self):
+        def notice():
+            return self.aurora("status", status=None).stdout.decode()
+
+        task = self.start("hog", f"head -c 30000000 /dev/zero >/tmp/big; {IDLE}", docker=DOCKER, disk="16 MB")
+        wait_until(lambda: "www-data/prod/hog exceeds its" in notice(), 3 * DEADLINE_S, pause=1)
+        self.assertRegex(notice(), r"of 16 MB.*/tmp/ 28\.\d MB")
+        self.assertEqual(self.running("hog"), {task})
+
 
 class Stops(Supervised):
     def test_each_task_gets_its_signal_and_data_goes_last(self):
@@ -193,6 +204,8 @@ class Adoption(Supervised):
                 self.go(batch)
                 ENGINE.run("wait", name)
                 self.assertEqual(page("127.0.0.1", 7000), b"hello\n")
+                self.assertEqual(self.available("command"), 0)
+                self.assertIn("may have ended", self.aurora("job", "status", f"{self.ROLE}/prod/web").stdout.decode())
             self.assertRegex(" ".join(self.end(batch)), "^FAILED .*status 7")
             self.assertEqual(self.output(batch), "ready\nlast\n")
             self.assertEqual(self.end(command)[0], commands_end)

@@ -7,13 +7,18 @@
 
 #include "core/base/logline.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* A task may end while it is measured, so this has only copies. */
 struct measured {
+    const char *job;
     const char *executor; /* its records */
     const char *volume;   /* the directory of its persistent volume, or NULL */
+    pid_t containers[CHECKPOINT_MAX_TASKS]; /* their first processes */
+    uint32_t n_containers;
     struct disk_use sandbox_use, volume_use;
+    struct disk_use whole_use; /* of the sandbox and of what the containers have written into their images */
     struct run_disk disk;
     struct measured *next;
 };
@@ -24,11 +29,30 @@ struct disk_survey {
     const char *work_dir, *links_dir;
     struct measured *executors;
     struct arena arena;
-    void (*cb)(void *arg);
+    void (*cb)(const char *notice, void *arg);
     void *arg;
 };
 
 /* ---------------- in the pool ---------------- */
+
+/* Every engine mounts an overlay as the container's root, unless it copies whole images. */
+static void add_layer(struct disk_use *use, pid_t container)
+{
+    char path[sizeof("/proc/2147483647/mounts")], *line = NULL;
+    (void)snprintf(path, sizeof(path), "/proc/%d/mounts", (int)container);
+    FILE *mounts = fopen(path, "re");
+    if (!mounts) return;
+
+    bool is_root_overlay = getline(&line, &(size_t){ 0 }, mounts) > 0 && str_has_prefix(str_c(line), "overlay / ");
+    char *option = is_root_overlay ? strstr(line, ",upperdir=/") : NULL;
+    if (option) {
+        char *directory = strchr(option, '/');
+        directory[strcspn(directory, ", ")] = 0;
+        disk_use_add_layer(use, directory);
+    }
+    free(line);
+    (void)fclose(mounts);
+}
 
 static void measure_executor(const struct disk_survey *s, struct measured *m)
 {
@@ -41,7 +65,9 @@ static void measure_executor(const struct disk_survey *s, struct measured *m)
     if (result != CHECKPOINT_INCOMPLETE) m->sandbox_use = disk_use_measure(c.sandbox, NULL, &streams);
 
     m->disk.limit_bytes = c.disk_bytes;
-    m->disk.used_bytes = disk_use_total(&m->sandbox_use);
+    m->whole_use = m->sandbox_use;
+    for (uint32_t i = 0; i < m->n_containers; i++) add_layer(&m->whole_use, m->containers[i]);
+    m->disk.used_bytes = disk_use_total(&m->whole_use);
     m->disk.volume_used_bytes = disk_use_total(&m->volume_use);
     streams_close(&streams);
     checkpoint_release(&c);
@@ -85,6 +111,25 @@ static void judge(struct run *run, const char *excess)
     run_complain(run, "mesos-local: a real agent would kill this task", excess);
 }
 
+/* A container is not killed for its files, so the operator must hear of the worst one. */
+static void describe_worst_container(const struct disk_survey *s, struct buf *out)
+{
+    const struct measured *worst = NULL;
+    int64_t most_bytes = 0;
+    for (const struct measured *m = s->executors; m; m = m->next) {
+        int64_t excess_bytes = m->disk.used_bytes - m->disk.limit_bytes;
+        if (!m->n_containers || !m->disk.limit_bytes || excess_bytes <= most_bytes) continue;
+        worst = m;
+        most_bytes = excess_bytes;
+    }
+    if (!worst) return;
+
+    buf_addf(out, "A container of %s exceeds its \"disk\" of %lld MB. Raise that, or restart it. It has ",
+             log_value(str_c(worst->job)).text, (long long)(worst->disk.limit_bytes / MEGABYTE));
+    disk_use_write(out, &worst->whole_use);
+    buf_adds(out, ".\n");
+}
+
 static void on_measured(uv_work_t *work, int status)
 {
     (void)status;
@@ -101,7 +146,10 @@ static void on_measured(uv_work_t *work, int status)
         buf_release(&excess);
     }
 
-    s->cb(s->arg);
+    struct buf notice = { 0 };
+    describe_worst_container(s, &notice);
+    s->cb(buf_cstr(&notice), s->arg);
+    buf_release(&notice);
     arena_release(&s->arena);
     free(s);
 }
@@ -115,7 +163,7 @@ static int64_t volume_limit_bytes(const Mesos__TaskInfo *info)
     return 0;
 }
 
-void disk_survey_start(struct runner *r, void (*cb)(void *arg), void *arg)
+void disk_survey_start(struct runner *r, void (*cb)(const char *notice, void *arg), void *arg)
 {
     struct disk_survey *s = xmalloc(sizeof(*s));
     *s = (struct disk_survey){ .work.data = s, .runner = r, .cb = cb, .arg = arg };
@@ -130,6 +178,10 @@ void disk_survey_start(struct runner *r, void (*cb)(void *arg), void *arg)
         m->executor = arena_str(&s->arena, str_c(run->records)).p;
         if (run->volumes.n) m->volume = arena_str(&s->arena, str_c(run->volumes.v[1])).p;
         m->disk.volume_limit_bytes = volume_limit_bytes(run->info);
+        m->job = arena_str(&s->arena, str_c(run->info->name)).p;
+        for (const struct run *member = run; member && m->n_containers < CHECKPOINT_MAX_TASKS; member = member->next)
+            if (member->container && member->pid && run_has_executor(member, run->records))
+                m->containers[m->n_containers++] = member->pid;
         m->next = s->executors;
         s->executors = m;
     }

@@ -6,6 +6,7 @@
 #include "mesos/local/agent/runner.h"
 
 /* Measures in the thread pool, and calls cb from the loop. The runner must last until then. */
-void disk_survey_start(struct runner *r, void (*cb)(void *arg), void *arg);
+/* `notice` is a line about a container that exceeds its disk, or empty. */
+void disk_survey_start(struct runner *r, void (*cb)(const char *notice, void *arg), void *arg);
 
 #endif

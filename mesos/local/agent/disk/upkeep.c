@@ -11,6 +11,7 @@
 #include "core/base/logline.h"
 
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@ struct upkeep {
     struct runner *runner;
     const struct runner_config *config;
     uv_timer_t timer;
+    int notice_fd; /* a file in memory, from which the trimmer reports the survey's notice; -1: none */
     struct child *trimmer, *remover, *sweeper, *pruner;
     bool needs_trimmer, is_surveying, is_searching;
     uint32_t failed_sweeps;        /* in a row */
@@ -40,6 +42,7 @@ struct upkeep {
 static void on_closed(uv_handle_t *timer)
 {
     struct upkeep *u = timer->data;
+    if (u->notice_fd >= 0) close(u->notice_fd);
     u->close_cb(u->close_arg);
     free(u);
 }
@@ -94,6 +97,7 @@ void upkeep_expect_output(struct upkeep *u)
               records_links_dir(u->config->work_dir, &a), "--terminated_output=2GB");
     if (u->config->is_server) WORDS_ADD(&argv, "--notice_file=/run/aurora-firewall.notice");
     if (!u->config->trim_output) WORDS_ADD(&argv, "--no-trim");
+    if (u->notice_fd >= 0) words_addf(&argv, "--notice_file=/proc/%d/fd/%d", (int)getpid(), u->notice_fd);
     u->trimmer = start_child(u, argv.v, STDERR_FILENO, on_trimmer_end);
     words_release(&argv);
     arena_release(&a);
@@ -193,9 +197,12 @@ static void tend_engine(struct upkeep *u, uint64_t now_ms)
 
 /* ---------------- the timer ---------------- */
 
-static void on_surveyed(void *arg)
+static void on_surveyed(const char *notice, void *arg)
 {
     struct upkeep *u = arg;
+    if (u->notice_fd >= 0 && pwrite(u->notice_fd, notice, strlen(notice), 0) >= 0)
+        (void)!ftruncate(u->notice_fd, (off_t)strlen(notice));
+
     uint64_t now_ms = uv_now(u->config->loop);
     u->is_surveying = false;
     u->survey_ms = now_ms + MIN((now_ms - u->survey_ms) * SURVEY_PARTS, MAX_SURVEY_PAUSE_MS);
@@ -208,7 +215,7 @@ static void on_tick(uv_timer_t *timer)
     uint64_t now_ms = uv_now(u->config->loop);
     if (u->needs_trimmer) upkeep_expect_output(u);
 
-    if (runner_runs(u->runner) && !u->is_surveying && now_ms >= u->survey_ms) {
+    if (u->needs_trimmer && !u->is_surveying && now_ms >= u->survey_ms) {
         u->is_surveying = true;
         u->survey_ms = now_ms;
         disk_survey_start(u->runner, on_surveyed, u);
@@ -223,6 +230,7 @@ struct upkeep *upkeep_new(struct runner *r)
     struct upkeep *u = xcalloc(1, sizeof(*u));
     u->runner = r;
     u->config = runner_config(r);
+    u->notice_fd = u->config->is_server ? memfd_create("notice", MFD_CLOEXEC) : -1;
     records_recover(r);
     if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
     tend_engine(u, uv_now(u->config->loop));
