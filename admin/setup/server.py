@@ -3,7 +3,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from . import checks, client, credentials, edge, features, paths, services, settings
+from . import checks, client, credentials, edge, features, live_restore, paths, services, settings
 from .machine import Machine, bash, text_of
 from .steps import Step, say, wait_until
 
@@ -107,7 +107,8 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
 
 def start_steps(machine: Machine) -> Iterator[Step]:
     yield services.start_step(machine, "aurora-firewall")
-    # A running mesos-local is never restarted here, because that restarts every task.
+    yield from live_restore.steps(machine)
+    # A running mesos-local is never restarted here, because that restarts the commands of tasks.
     yield services.start_step(machine, "aurora-local")
     yield services.start_step(machine, "aurora-scheduler", features.SCHEDULER_READS)
     yield Step(machine, "wait for the scheduler", lambda: wait_until(
