@@ -265,6 +265,19 @@ class Adoption(Supervised):
         self.assertEqual(self.inside("db", 'cat "$MESOS_SANDBOX/data/log"').split()[:2], ["start", "stop"])
 
     @extended
+    def test_a_container_is_replaced_when_its_port_is_opened_or_closed(self):
+        task = self.start("web", f"httpd -h /www; {IDLE}", docker=DOCKER, **WEB)
+        other = self.start("other", docker=DOCKER, ports=["http"])
+        program = self.c.programs / "mesos-local.once"
+        closed = program.read_text()
+        for script, address in (f"{closed.rstrip()} --public-ports=7000", "0.0.0.0"), (closed, "127.0.0.1"):
+            with self.c.mesos_down(signal.SIGHUP):
+                program.write_text(script)
+            task = self.await_successor("web", task)
+            self.assertIn(f"{address}:7000->80/tcp", ENGINE.run("ps", "--format={{.Ports}}").split())
+        self.assertEqual(self.running("other"), {other})
+
+    @extended
     def test_docker_is_down_at_the_start(self):
         task = self.start("count", COUNT, docker=DOCKER)
         with docker_down():

@@ -930,6 +930,11 @@ static void adopt(struct run *run, struct stored_task stored)
     struct container_progress progress = stored_run_container_progress(stored.progress);
     run->container = container_adopt(&config, stored.progress->container, &progress);
     if (stored.progress->has_kill_at_ms) runner_kill(run, stored_run_grace_left_ms(stored.progress));
+
+    /* Replace a task whose port the operator has opened or closed, since Docker cannot publish a port again. */
+    bool publishes = run->has_own_network && (task_info_is_docker(run->info) || cni_network(run->info));
+    if (publishes && task_info_ports_differ(run->info, place->public_ports, run->config->public_ports))
+        runner_kill(run, run_grace_ms(run));
 }
 
 /* The message of its end, or NULL. A container that is not adopted is stopped as a leftover. */

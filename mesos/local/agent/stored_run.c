@@ -195,6 +195,7 @@ bool stored_run_add_place(struct run *run, struct buf *err_text)
     place.uid = run->sandbox.uid;
     place.gid = run->sandbox.gid;
     place.records = run->records;
+    place.public_ports = (char *)run->config->public_ports;
     place.volumes = run->volumes.v;
     place.n_volumes = run->volumes.n;
     place.is_isolated = run->confinement.is_isolated;

@@ -293,6 +293,14 @@ bool task_info_has_port(const Mesos__TaskInfo *info, uint32_t port)
     return false;
 }
 
+bool task_info_ports_differ(const Mesos__TaskInfo *info, const char *list, const char *other_list)
+{
+    uint32_t port;
+    for (uint64_t n = 0; n <= UINT16_MAX && (port = (uint32_t)nth_port(info, n)); n++)
+        if (port_list_find(list, port) != port_list_find(other_list, port)) return true;
+    return false;
+}
+
 static bool add_port_mappings(const struct translation *t)
 {
     const Mesos__ContainerInfo__DockerInfo *d = t->info->container->docker;

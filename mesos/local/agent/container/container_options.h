@@ -15,6 +15,8 @@ bool task_info_is_docker(const Mesos__TaskInfo *info);
 /* The name of the task's Docker image, under either containerizer; NULL if it has none. */
 const char *task_info_image(const Mesos__TaskInfo *info);
 bool task_info_has_port(const Mesos__TaskInfo *info, uint32_t port);
+/* Whether one of the task's ports is in only one of the lists (port_list.h). */
+bool task_info_ports_differ(const Mesos__TaskInfo *info, const char *list, const char *other_list);
 /* The address on which the task's agent publishes ports. */
 const char *run_agent_address(const struct run *run);
 
