@@ -14,6 +14,7 @@
 
 /* A request, and its answer in `out`. */
 struct control {
+    struct memory_census census; /* for /monitor/statistics */
     struct wire *w;
     struct http_request *r;
     const cJSON *body; /* of a POST; NULL: there is none */
@@ -127,7 +128,7 @@ static int get_statistics(struct control *c)
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     if (c->w->runner)
-        runner_write_statistics(c->w->runner, (double)now.tv_sec + (double)now.tv_nsec / 1e9, &c->out);
+        runner_write_statistics(c->w->runner, &c->census, (double)now.tv_sec + (double)now.tv_nsec / 1e9, &c->out);
     else
         buf_adds(&c->out, "[]\n"); /* simulated tasks use nothing */
     return 200;
@@ -519,10 +520,19 @@ struct file_request {
     struct file_request *next;
 };
 
+/* Only the search of /proc happens in the pool for these. */
+static bool is_for_statistics(const struct http_request *r)
+{
+    return str_eq(r->path, STR("/monitor/statistics"));
+}
+
 static void read_files(uv_work_t *work)
 {
     struct file_request *f = work->data;
-    f->status = dispatch(&f->c);
+    if (is_for_statistics(&f->copy))
+        memory_census_take(&f->c.census);
+    else
+        f->status = dispatch(&f->c);
 }
 
 static void on_files_read(uv_work_t *work, int status)
@@ -530,8 +540,10 @@ static void on_files_read(uv_work_t *work, int status)
     (void)status;
     struct file_request *f = work->data;
     LL_DELETE(f->c.w->file_requests, f);
+    if (f->original && is_for_statistics(&f->copy)) f->status = dispatch(&f->c);
     if (f->original) respond(f->original, f->status, &f->c);
     buf_release(&f->c.out);
+    free(f->c.census.processes);
     arena_release(&f->arena);
     free(f);
 }
@@ -562,7 +574,8 @@ void control_handle(struct http_request *r, void *arg)
     bool is_get = str_eq(r->method, STR("GET"));
     if (is_get && add_given_response(&c))
         respond(r, 200, &c);
-    else if (is_get && (str_has_prefix(r->path, "/files/") || str_has_prefix(r->path, "/sandbox/")))
+    else if (is_get &&
+             (str_has_prefix(r->path, "/files/") || str_has_prefix(r->path, "/sandbox/") || is_for_statistics(r)))
         queue_file_request(&c);
     else
         respond(r, dispatch(&c), &c);

@@ -8,9 +8,6 @@
 #include "mesos/local/agent/runner.h"
 #include "mesos/local/agent/process/isolation.h"
 
-/* In the command of a task that is started by the runner of core/launch/scripts/shelter.sh. */
-#define RUNNER_MARK ": aurora_runner"
-
 /* The last status of a task. */
 struct outcome {
     Mesos__TaskState state;
@@ -86,7 +83,7 @@ void run_kill_for_disk(struct run *run, const char *message);
 void run_complain(const struct run *run, const char *what, const char *detail);
 
 /* statistics.c: the session whose processes, and those of the sessions that it has started, count as the task's. */
-int run_session(struct run *run);
+int run_session(struct run *run, const struct memory_census *census);
 /* statistics.c: the limits of the executor of a task group. */
 struct task_limits run_group_limits(const struct run *run);
 

@@ -367,7 +367,7 @@ static void on_memory_poll(uv_timer_t *timer)
     if (run->r->census_period != period) memory_census_take(&run->r->census);
     run->r->census_period = period;
 
-    uint64_t used = session_memory_bytes(&run->r->census, run_session(run));
+    uint64_t used = session_memory_bytes(&run->r->census, run_session(run, &run->r->census));
     if (used <= run->limits.memory_bytes) return;
     set_out_of_memory(run, used);
     uv_timer_stop(timer);

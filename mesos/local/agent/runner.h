@@ -4,6 +4,7 @@
 #define AURORA_MESOS_LOCAL_RUNNER_H
 
 #include "mesos/local/agent/process/guard.h"
+#include "mesos/local/agent/process/task_limits.h"
 #include "mesos/local/master/master.h"
 
 #include <uv.h>
@@ -52,7 +53,7 @@ void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);
 void runner_release(struct runner *r, const struct task *t);
 /* Appends the answer to an agent's /monitor/statistics: what running tasks use. */
-void runner_write_statistics(struct runner *r, double now_secs, struct buf *out);
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out);
 
 enum stop_scope {
     STOP_ALL,

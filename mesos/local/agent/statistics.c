@@ -10,15 +10,13 @@ static void add_usage(struct session_process *sum, const struct session_process 
     sum->memory_bytes += p->memory_bytes;
 }
 
-int run_session(struct run *run)
+int run_session(struct run *run, const struct memory_census *census)
 {
-    if (run->shelter) return run->shelter;
-    const char *script = run->info->command ? run->info->command->value : NULL;
-    if (!script || !strstr(script, RUNNER_MARK)) return run->pid;
-
-    int session = process_marks_session(run->mark, run->pid);
-    if (session != run->pid) run->shelter = session;
-    return session;
+    for (uint32_t i = 0; i < census->n && run->mark.count && !run->shelter; i++) {
+        const struct session_process *p = &census->processes[i];
+        if (p->runner_mark == run->mark.first && p->pid != run->pid) run->shelter = p->pid;
+    }
+    return run->shelter ? run->shelter : run->pid;
 }
 
 static bool is_of_run(const struct session_process *p, const struct run *run)
@@ -27,7 +25,7 @@ static bool is_of_run(const struct session_process *p, const struct run *run)
     return run->pid && (session == p->session || session == p->outer_session);
 }
 
-static void add_process(const struct session_process *p, void *runner)
+static void add_process(const struct session_process *p, struct runner *runner)
 {
     struct run *run = runner_runs(runner);
     while (run && !is_of_run(p, run)) run = run->next;
@@ -111,13 +109,13 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_end_objects(out, 2);
 }
 
-void runner_write_statistics(struct runner *r, double now_secs, struct buf *out)
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out)
 {
     for (struct run *run = runner_runs(r); run; run = run->next) {
         run->used = (struct session_process){ 0 };
-        if (run->pid) (void)run_session(run);
+        if (run->pid) (void)run_session(run, census);
     }
-    session_each_process(add_process, r);
+    for (uint32_t i = 0; i < census->n; i++) add_process(&census->processes[i], r);
 
     buf_addc(out, '[');
     for (const struct run *run = runner_runs(r); run; run = run->next)

@@ -49,13 +49,11 @@ static char *boot_id(void)
 
 #define COPY(a, pointer) memcpy(ARENA_NEW(a, typeof(*(pointer))), pointer, sizeof(*(pointer)))
 
-/* A container that exists needs nothing of its command, except what statistics.c and names.c look for. */
+/* A container that exists needs nothing of its command, except what names.c looks for. */
 static Mesos__CommandInfo *reduce_command(const Mesos__CommandInfo *command, struct arena *a)
 {
     Mesos__CommandInfo *reduced = ARENA_NEW(a, Mesos__CommandInfo);
     mesos__command_info__init(reduced);
-    if (command && command->value && strstr(command->value, RUNNER_MARK)) reduced->value = (char *)RUNNER_MARK;
-
     for (size_t i = 0; command && command->environment && i < command->environment->n_variables; i++) {
         Mesos__Environment__Variable **variable = &command->environment->variables[i];
         if (strcmp((*variable)->name, "AURORA_INSTANCE") != 0 || (*variable)->secret) continue;

@@ -83,6 +83,7 @@ void session_each_process(void (*fn)(const struct session_process *p, void *arg)
     for (pid_t pid; (pid = next_pid(proc));) {
         if (!read_process(pid, &p)) continue;
         p.outer_session = outer_session(p.session);
+        if (p.pid == p.session) p.runner_mark = process_marks_of_runner(pid);
         fn(&p, arg);
     }
     closedir(proc);

@@ -26,7 +26,8 @@ void guard_stop(struct guard *g);
 /* A process and what it has used, its ended children included. */
 struct session_process {
     pid_t pid, parent, session;
-    pid_t outer_session; /* that of the parent of its session's leader */
+    pid_t outer_session;  /* that of the parent of its session's leader */
+    uint64_t runner_mark; /* process_marks_of_runner(), if it leads its session */
     double user_secs, system_secs;
     uint64_t memory_bytes;
 };

@@ -104,14 +104,10 @@ static bool is_runner(pid_t pid)
     return matches;
 }
 
-int process_marks_session(struct process_marks mark, int first)
+uint64_t process_marks_of_runner(pid_t pid)
 {
-    DIR *proc = opendir("/proc");
-    if (!proc) return first;
-    pid_t pid = next_marked(proc, mark);
-    while (pid && (getsid(pid) != pid || !is_runner(pid))) pid = next_marked(proc, mark);
-    closedir(proc);
-    return pid ? pid : first;
+    uint64_t mark = read_mark(pid);
+    return mark >= RANGE_SIZE && mark != RLIM_INFINITY && is_runner(pid) ? mark : NO_MARK;
 }
 
 void process_marks_list(struct process_marks marks, const char *path)

@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /* A range of marks. */
 struct process_marks {
@@ -27,8 +28,7 @@ void process_marks_end(void);
 void process_marks_kill(struct process_marks marks);
 /* Writes their ids into a new file, in the format of cgroup.procs. */
 void process_marks_list(struct process_marks marks, const char *path);
-/* The session from which a task's command was started: that of its first process, or of the runner in
- * core/launch/scripts/shelter.sh. */
-int process_marks_session(struct process_marks mark, int first);
+/* The mark of the process, if it is the runner of core/launch/scripts/shelter.sh; otherwise 0. */
+uint64_t process_marks_of_runner(pid_t pid);
 
 #endif
