@@ -10,6 +10,7 @@ static bool are_of_one_task(const struct run *a, const struct run *b)
 /* A sidecar has the data of its main process. */
 static bool has_data(const struct run *run)
 {
+    if (!run->member.group) return volumes_any(run->info);
     for (const struct run *other = runner_runs(run->r); other; other = other->next)
         if (are_of_one_task(run, other) && volumes_any(other->info)) return true;
     return false;
