@@ -7,27 +7,55 @@ That needs a linux.uml with NF_TABLES_INET, which Debian's lacks.
 import json
 import os
 import re
+import subprocess
 import sys
 import tempfile
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
 from clock import LIBRARY  # noqa: E402
-from debian_image import BUILD, debian  # noqa: E402
+from debian_image import BUILD, debian, install_build  # noqa: E402
+from engines import root_file_system  # noqa: E402
 from guest_machine import add_guest  # noqa: E402
-from machines import Machines  # noqa: E402
-from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS  # noqa: E402
+from machines import Machines, lasting_boot  # noqa: E402
+from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
 from package import with_version  # noqa: E402
-from production import ACME, ORDER, ProductionTest  # noqa: E402
+from production import ACME, ORDER, SITE, Docker, ProductionTest  # noqa: E402
+from releases import RELEASES, build_release  # noqa: E402
 from test_docs import Command, steps  # noqa: E402
+from tree import make  # noqa: E402
 
 PUBLIC_PORTS = {22, 80, 443, 8443}
 FAST_CLOCK = f"""[Service]
 Environment=LD_PRELOAD={LIBRARY} FAKETIME_TIMESTAMP_FILE=/etc/%N.clock FAKETIME_NO_CACHE=1
 Environment=FAKETIME_DONT_FAKE_MONOTONIC=0
 """
+
+
+def restart_under_requests(test: ServerTest, url: str, units: tuple[str, ...]) -> None:
+    """No request of the other machine fails, and no container restarts. Last, Docker restarts, which closes the ports
+    that it publishes for a moment."""
+    def statuses() -> list[str]:
+        return test.outside.run("cat /srv/statuses").stdout.split()
+
+    containers = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort"
+    before = test.server.run(containers).stdout, test.running("shop")
+    test.outside.run("rm -f /srv/statuses; systemd-run -q --unit=visitor -p StandardError=file:/srv/statuses "
+                     f"curl -s -m 60 --rate 5/s -w '%{{stderr}}%{{http_code}}\\n' '{url}?[1-99999]'")
+    for unit in units:
+        test.server.run(f"systemctl restart {unit}")
+        n = len(statuses())
+        test.until(f"requests after the restart of {unit}", lambda n=n: len(statuses()) > n + 25)
+        test.assertEqual(set(statuses()), {"200"}, unit)
+    test.outside.run("systemctl stop visitor")
+    print(f"{len(statuses())} requests have succeeded while {', '.join(units)} restarted", flush=True)
+
+    test.server.run("systemctl restart docker")
+    test.until("the site responds", lambda: test.outside.run(f"curl -sf -m 30 {url}", check=False).returncode == 0)
+    test.assertEqual((test.server.run(containers).stdout, test.running("shop")), before)
 
 
 class LifeTest(ProductionTest):
@@ -102,11 +130,8 @@ class LifeTest(ProductionTest):
             self.assertNotEqual(pid, "0", unit)
             self.server.run(f"kill -9 {pid}")
             self.until(f"{unit} is back", lambda unit=unit, pid=pid: self.pids(unit)[0] not in ("0", pid))
-            if unit in ("aurora-local", "docker"):
-                self.until("the tasks have ended", lambda tasks=tasks: not tasks & self.running("shop"))
             self.sells(f"kill -9 of {unit}")
-            if unit in ("aurora-firewall", "aurora-scheduler", "aurora-edge"):
-                self.assertEqual(self.running("shop"), tasks)
+            self.assertEqual(self.running("shop"), tasks)
 
     def upgrade(self) -> None:
         for deb in set(BUILD.glob("aurora-*.deb")) - set(BUILD.glob("*-dbgsym_*")):
@@ -117,6 +142,7 @@ class LifeTest(ProductionTest):
         self.sells("an upgrade")
         self.assertEqual((self.running("shop"), self.pids()), before)
         self.assertRegex(self.type("aurora_admin check --probe --image postgres:17"), r"docker +passed")
+        restart_under_requests(self, f"{SITE}/", UNITS)
 
     def pass_three_days(self) -> None:
         """The scheduler's clock jumps by an hour whenever no backup is in progress. That of mesos-local follows less
@@ -174,6 +200,101 @@ class LifeTest(ProductionTest):
         self.type("sudo apt purge 'aurora-*'")
         self.assertEqual(self.server.run("docker ps -q").stdout, "")
         self.assertIn("PG_VERSION", self.server.run("find /var/lib/aurora-local -name PG_VERSION").stdout)
+
+
+class BadDaysTest(ServerTest):
+    """A server that the last release has set up."""
+
+    SITE = "http://shop.example.com"
+    IDLE = "while :; do sleep 0.2; done"
+    JOBS = {
+        "db": {"command": f"trap 'echo db >>/state/notes; exit' INT; echo start >>/state/notes; httpd -p 5432 -h /state; {IDLE}",
+               "stop_signal": "SIGINT", "data": {"size": "16 MB", "mount": "/state"},
+               "ports": {"sql": {"host": 5432, "container": 5432}}},
+        "worker": {"command": f"trap 'sleep 3; wget -qO- http://db:5432/notes && echo stored; exit' QUIT; {IDLE}",
+                   "stop_signal": "SIGQUIT"},
+        "web": {"command": "httpd -p 8000 -h /www; trap exit TERM; while :; do seq 100 | xargs; sleep 0.2; done",
+                "ports": {"http": {"container": 8000}}, "health": {"path": "/", "timeout": "1m"},
+                "routes": [{"host": "shop.example.com", "certificate": "none"}]},
+    }
+
+    def setUp(self) -> None:
+        self.dir = self.enterContext(tempfile.TemporaryDirectory(prefix="server-", dir=BUILD))
+        machines = self.enterContext(Machines())
+        self.outside = machines.add("outside", OUTSIDE)
+        self.outside.run(f"echo {SERVER} shop.example.com >>/etc/hosts")
+        subprocess.run(["mkfs.ext4", "-q", f"{self.dir}/disk", "1500M"], check=True, capture_output=True)
+        boot = lasting_boot(f'mount -o loop {self.dir}/disk "$1"')
+        self.enterContext(mock.patch("machines.lasting_boot", return_value=boot))
+        self.server = machines.add("server", SERVER, debian())
+
+    def serves(self) -> bool:
+        return self.outside.run(f"curl -s -m 30 {self.SITE}", check=False).stdout == "hello\n"
+
+    def await_all(self) -> None:
+        self.until("all jobs run", lambda: len(self.running("shop")) == len(self.JOBS) and self.serves())
+
+    def set_up_last_release(self) -> None:
+        make("-o", "all", "install", f"DESTDIR={self.dir}/old", "PREFIX=/usr", cwd=Path(build_release(RELEASES[-1])).parent)
+        with mock.patch("debian_image.staged", return_value=f"{self.dir}/old"):
+            install_build(self.server)
+        self.type("sudo aurora-setup init")
+        commands = subprocess.check_output(["/bin/busybox", "--list"], text=True).split()
+        Docker(self.server).run("import", "--change=ENV PATH=/bin", "-", "busybox", data=root_file_system(commands, {}))
+        for name, job in self.JOBS.items():
+            small = {"docker": {"image": "busybox"}, "cpus": 0.1, "ram": "32 MB", "disk": "16 MB", "stop": "1m"}
+            self.save("job.json", json.dumps(small | job))
+            self.type(f"aurora job run --detach shop/prod/{name} job.json")
+        self.await_all()
+
+    def upgrade(self) -> None:
+        """The containers of the last release cannot be adopted, so its restart still replaces them."""
+        before = self.running("shop")
+        install_build(self.server)
+        self.server.run("systemctl daemon-reload && systemctl restart aurora-scheduler aurora-edge aurora-local")
+        self.until("the tasks are replaced", lambda: not before & self.running("shop"))
+        self.assertIn("turn on live-restore", self.type("sudo aurora-setup init"))
+        self.await_all()
+
+    def fill_the_disk(self) -> None:
+        before = self.running("shop")
+        self.server.run("fallocate -l 2G /var/filler", check=False)
+        for _ in range(20):
+            self.server.run("cat /dev/zero >>/var/rest; sleep 0.2", check=False)
+            self.assertTrue(self.serves())
+        self.server.run("rm /var/filler /var/rest")
+        self.until("the scheduler responds", lambda: self.type("aurora job list shop", None).count("shop/prod/") == 3)
+        self.assertEqual(self.running("shop"), before)
+
+    def shut_down(self) -> None:
+        before = self.running("shop")
+        self.server.run("systemctl poweroff --no-block", check=False)
+        self.server.popen.wait(300)
+        self.server.power_off()
+        self.server.power_on()
+        self.server.wait_booted()
+        self.until("the scheduler responds", lambda: self.type("aurora job list shop", None).count("shop/prod/") == 3)
+        self.until("the tasks are replaced", lambda: not before & self.running("shop"))
+        self.await_all()
+
+        jobs = json.loads(self.type("aurora job status --json shop"))
+        ends = [t["status"] for job in jobs for t in job["inactive"] if t["assignedTask"]["taskId"] in before]
+        self.assertEqual(ends, ["KILLED"] * len(before))
+        (worker,) = (task for task in before if "worker" in task)
+        output = self.server.run(f"cat /var/lib/aurora-local/slaves/*/frameworks/*/executors/*{worker}/runs/latest/stdout")
+        self.assertEqual(output.stdout.split()[-2:], ["start", "stored"])
+        notes = self.server.run("cat /var/lib/aurora-local/volumes/1/roles/*/*/notes").stdout
+        self.assertEqual(notes.split()[:4], ["start", "db"] * 2)
+
+    def test_an_upgrade_restarts_a_full_disk_and_a_shutdown(self) -> None:
+        self.set_up_last_release()
+        self.upgrade()
+        restart_under_requests(self, f"{self.SITE}/", ("aurora-local", "aurora-scheduler", "aurora-firewall"))
+        self.fill_the_disk()
+        self.shut_down()
+
+        self.server.run("systemctl stop aurora-local")
+        self.assertEqual((self.server.run("docker ps -aq").stdout, self.running("shop")), ("", set()))
 
 
 if __name__ == "__main__":

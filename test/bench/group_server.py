@@ -1,4 +1,5 @@
-"""What our programs cost on an idle server of `aurora-setup init` with ten small jobs. Needs root."""
+"""What our programs cost on an idle server of `aurora-setup init` with ten small jobs, and with sixty containers.
+Needs root."""
 import contextlib
 import json
 import os
@@ -9,11 +10,15 @@ from pathlib import Path
 
 from cluster import wait_until
 from debian_image import install_build
+from engines import root_file_system
 from machines import Machine, Machines
 from one_server import SERVER, UNITS
+from production import Docker, enable_docker
 from table import row
 
 JOBS, WEB_JOBS = 10, 5
+CONTAINERS, SERVE = 60, ["/bin/httpd", "-f", "-p", "8000", "-h", "/www"]
+ENGINE_UNITS = ("docker", "containerd")
 SETTLE_S, SECONDS_PER_ROUND = 10, 20
 
 
@@ -59,17 +64,52 @@ def resident_mb(root: Path, unit: str) -> float:
     return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
 
 
-def run(_build: str, rounds: int) -> None:
+def measure(server: Machine, units: tuple[str, ...], rounds: int) -> tuple[dict[str, float], dict[str, float]]:
+    """Each unit's share of a core, and its memory."""
+    time.sleep(SETTLE_S)
+    root, seconds = Path(f"/proc/{server.pid}/root"), SECONDS_PER_ROUND * rounds
+    before = {unit: cpu_s(root, unit) for unit in units}
+    time.sleep(seconds)
+    return ({unit: (cpu_s(root, unit) - before[unit]) / seconds for unit in units},
+            {unit: resident_mb(root, unit) for unit in units})
+
+
+def measure_containers(rounds: int) -> None:
+    """The same containers as tasks with the default HTTP check, and then under plain Docker without a check."""
+    web = {"job": "www-data/production/web", "instances": CONTAINERS, "docker": {"image": "web"}, "entrypoint": SERVE,
+           "cpus": 0.01, "ram": "16 MB", "disk": "16 MB", "ports": {"http": {"container": 8000}},
+           "health": {"path": "/"}, "stop": "0s"}
+    with Machines() as machines:
+        server = machines.add("server", SERVER)
+        server.run("ln -s / /host && useradd -m ops")
+        install_build(server)
+        enable_docker(server)
+        server.run("SUDO_USER=ops aurora-setup init")
+        Docker(server).run("import", "-", "web", data=root_file_system(["httpd"], {}))
+        server.run(f"runuser -u ops -- aurora job run --timeout 20m - <<<{shlex.quote(json.dumps(web))}")
+        shares, sizes = measure(server, UNITS + ENGINE_UNITS, rounds)
+
+        server.run("systemctl stop aurora-local && systemctl restart docker")
+        server.run(f"for n in $(seq {CONTAINERS}); do docker run -d -p 127.0.0.1::8000 web {shlex.join(SERVE)}; done")
+        plain_shares, plain_sizes = measure(server, ENGINE_UNITS, rounds)
+
+    def total(values: dict[str, float], units: tuple[str, ...]) -> float:
+        return sum(values[unit] for unit in units)
+
+    row(f"{CONTAINERS} idle containers with HTTP checks: CPU of our services", f"{total(shares, UNITS):.2%} of a core",
+        "; ".join(f"{unit}: {shares[unit]:.2%}" for unit in UNITS), aim="< 2%")
+    row("the same, resident memory", f"{total(sizes, UNITS):.0f} MB",
+        "; ".join(f"{unit}: {sizes[unit]:.0f}" for unit in UNITS), aim="< 100 MB")
+    row("the same, Docker itself", f"{total(shares, ENGINE_UNITS):.2%}; {total(sizes, ENGINE_UNITS):.0f} MB",
+        f"plain Docker: {total(plain_shares, ENGINE_UNITS):.2%}; {total(plain_sizes, ENGINE_UNITS):.0f} MB")
+
+
+def measure_commands(rounds: int) -> None:
     with Machines() as machines:
         server = machines.add("server", SERVER)
         set_up(server)
-        time.sleep(SETTLE_S)
-
-        root, seconds = Path(f"/proc/{server.pid}/root"), SECONDS_PER_ROUND * rounds
-        before = {unit: cpu_s(root, unit) for unit in UNITS}
-        time.sleep(seconds)
-        shares = {unit: (cpu_s(root, unit) - before[unit]) / seconds for unit in UNITS}
-        sizes = {unit: resident_mb(root, unit) for unit in UNITS}
+        shares, sizes = measure(server, UNITS, rounds)
+        root = Path(f"/proc/{server.pid}/root")
         has_task_cgroups = any(cgroup(root, "aurora-local").parent.glob("task-*"))
 
     row(f"an idle server with {JOBS} jobs: resident memory", f"{sum(sizes.values()):.0f} MB",
@@ -77,3 +117,8 @@ def run(_build: str, rounds: int) -> None:
     caveat = "" if has_task_cgroups else " (no controllers of cgroups v2: with the tasks, whose memory is polled)"
     row(f"the same, CPU{caveat}", f"{sum(shares.values()):.2%} of a core",
         "; ".join(f"{unit}: {share:.2%}" for unit, share in shares.items()), aim="< 1%")
+
+
+def run(_build: str, rounds: int) -> None:
+    measure_commands(rounds)
+    measure_containers(rounds)
