@@ -18,6 +18,7 @@
 enum {
     TICK_MS = 1000,
     SURVEY_PARTS = 20,               /* surveys take one part in this many of the time... */
+    SERVER_SURVEY_PARTS = 500,       /* ...on a server, one in this many... */
     MAX_SURVEY_PAUSE_MS = 15 * 1000, /* ...but are no rarer than on an agent */
     REMOVAL_PAUSE_MS = 60 * 1000,
     SWEEPS_PER_LOG_LINE = 60,
@@ -205,7 +206,8 @@ static void on_surveyed(const char *notice, void *arg)
 
     uint64_t now_ms = uv_now(u->config->loop);
     u->is_surveying = false;
-    u->survey_ms = now_ms + MIN((now_ms - u->survey_ms) * SURVEY_PARTS, MAX_SURVEY_PAUSE_MS);
+    uint64_t parts = u->config->is_server ? SERVER_SURVEY_PARTS : SURVEY_PARTS;
+    u->survey_ms = now_ms + MIN((now_ms - u->survey_ms) * parts, MAX_SURVEY_PAUSE_MS);
     close_if_idle(u);
 }
 

@@ -185,6 +185,8 @@ static void add_hosts_of_job(const Mesos__TaskInfo *info, struct buf *out)
     }
 }
 
+static void tick_now(struct names *n);
+
 static void create_hosts_file(struct named_task *t)
 {
     struct buf text = { 0 }, path = { 0 };
@@ -200,6 +202,7 @@ static void create_hosts_file(struct named_task *t)
         t->hosts_file = xstrdup(buf_cstr(&path));
         t->hosts_at = text.len;
         update_hosts_file(t);
+        tick_now(t->names);
     } else {
         complain(t, "cannot write its /etc/hosts");
     }
@@ -274,6 +277,18 @@ static void check_resolver(struct named_task *t)
     t->c.on_resolver_moved(t->c.arg);
 }
 
+/* Without a hosts file, lookups only keep the keeper's copy fresh. So their rate does not grow with the tasks. */
+static uint64_t idle_tick_ms(const struct names *n)
+{
+    enum { MS_PER_TASK = 80, LONGEST_MS = 5000 };
+    uint64_t ms = 0;
+    for (const struct named_task *t = n->tasks; t; t = t->next) {
+        if (t->hosts_file) return TICK_MS;
+        if (ms < LONGEST_MS) ms += MS_PER_TASK;
+    }
+    return ms > TICK_MS ? ms : TICK_MS;
+}
+
 static void after_lookups(void *arg)
 {
     struct names *n = arg;
@@ -300,7 +315,7 @@ static void after_lookups(void *arg)
         uv_close((uv_handle_t *)&n->tick, free_names);
         return;
     }
-    (void)uv_timer_start(&n->tick, on_tick, is_in_hurry ? QUICK_TICK_MS : TICK_MS, 0);
+    (void)uv_timer_start(&n->tick, on_tick, is_in_hurry ? QUICK_TICK_MS : idle_tick_ms(n), 0);
 }
 
 static void on_tick(uv_timer_t *tick)
