@@ -1,4 +1,5 @@
 /* All parts of the scheduler, in the order in which they hear of changes. */
+#include "core/addresses/addresses.h"
 #include "core/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
@@ -81,6 +82,8 @@ const struct sched_feature *const sched_features[] = {
     &record_feature,
     &routes_feature,
     &edges_feature,
+    &addresses_feature,
+    &misleading_names_feature,
     &stop_feature,
     &release_feature,
     &verdict_feature,

@@ -1,5 +1,6 @@
 #include "core/methods.h"
 
+#include "core/addresses/addresses.h"
 #include "core/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
@@ -155,6 +156,7 @@ const struct method method_table[] = {
             .run = cmd_sla_drain_hosts),
     WRITES(SNAPSHOT),
     READS(GET_EDGE_STATE, .needs_leader = true, .run = cmd_get_edge_state),
+    READS(GET_ADDRESS_STATE, .needs_leader = true, .run = cmd_get_address_state),
     /* It stores nothing, and each edge calls it every second, so it is not audited as a write is. */
     READS(REPORT_TRAFFIC, .needs_leader = true, .also_for = "getEdgeState", .run = cmd_report_traffic),
     WRITES(REENCRYPT_SECRETS, .run = cmd_reencrypt_secrets),

@@ -79,6 +79,10 @@ static int listen_for_queries(struct dns_port *d, struct buf *err_text)
 
 int dns_port_open(struct app *a, struct buf *err_text)
 {
+    if (!flag_text(a->flags, FLAG_dns_port) && a->settings->sched.job_addresses.n) {
+        buf_adds(err_text, "flag -job_addresses: needs -dns_port, at which tasks look the addresses up");
+        return ERR_INVALID;
+    }
     if (!flag_text(a->flags, FLAG_dns_port)) {
         if (a->flags->v[FLAG_dns_domain].given)
             logline(LOG_WARN, "no-effect", "flag=dns_domain reason=\"it needs -dns_port\"");

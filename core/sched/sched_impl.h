@@ -172,6 +172,8 @@ struct sched {
     struct records *records;
     struct routes *routes;
     struct edges *edges;
+    struct addresses *addresses;
+    struct misleading_names *misleading_names;
     struct volumes *volumes;
     struct operations *operations;
     struct releases *releases;

@@ -6,18 +6,28 @@
 #include "core/json/jsonin.h"
 #include "core/launch/plan.h"
 #include "core/store/update_plan.h"
+#include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/availability_options.h"
 #include "core/thrift/command_task.h"
 
-enum { DAY_SECS = 86400 };
+enum { DAY_SECS = 86400, ADDRESS_DELAY_MS = 2000 };
 
 /* ---------------- the time that a task is given ---------------- */
+
+/* The time that machines get to send the calls to a job's address to its other instances, if it has any. */
+static int64_t address_delay_ms(const struct sched *s, const struct task *t)
+{
+    if (!s->config.job_addresses.n || !t->config->ports) return 0;
+    const struct job *j = store_job(s->store, task_job(t));
+    return j && job_running_healthy(j) ? ADDRESS_DELAY_MS : 0;
+}
 
 int64_t kill_delay_left_ms(const struct sched *s, const struct task *t)
 {
     const struct api_task_config *c = t->config->api;
     int64_t delay = option_positive(metadata_value(c->metadata, c->n_metadata, STR(OPTION_SHUTDOWN_DELAY)));
+    if (delay < ADDRESS_DELAY_MS && address_delay_ms(s, t)) delay = ADDRESS_DELAY_MS;
     if (!delay || !status_in(t->status, TASKS_STOPPING)) return 0;
 
     for (uint32_t i = 1; i < t->n_events; i++) {

@@ -42,7 +42,8 @@ class AuditTest(unittest.TestCase):
 
     def test_every_change_is_recorded_however_it_ends(self):
         reads = {"listBackups", "listReplicas", "queryRecovery", "compareRecovery", "maintenanceStatus", "listTokens",
-                 "reportTraffic", "getEdgeState", "getEdgeCertificates", "getRestore", "listVolumeBackups"}
+                 "reportTraffic", "getEdgeState", "getEdgeCertificates", "getRestore", "listVolumeBackups",
+                 "getAddressState"}
         changes = [m["name"] for m in self.methods if m.get("permission") and m["name"] not in reads]
         for user, path in (("stranger", "/api/v1/{}?dryRun"), ("root", "/api/v1/{}?dryRun"),
                            ("root", "/api/v1/{}?dryrun"), ("root", "/apibeta/{}?dryrun"), ("root", "/api/v1/{}?a=1")):

@@ -84,6 +84,8 @@ def usual_arguments(method, description):
         values["host"] = "example.com"
     if method["name"] == "addInstances":
         values["key"] = {"jobKey": key, "instanceId": 0}
+    if method["name"] == "getAddressState":
+        values["request"] = {"machine": {"name": "agent"}}
     if method["name"] == "getEdgeState":
         values["request"] = {"edge": {"name": "edge", "httpPort": 80, "httpsPort": 443}, "leaves": True}
     return {name: values[name] for name in method["arguments"] if name in values}

@@ -44,6 +44,7 @@ struct reply {
     uint8_t name[LDNS_MAX_DOMAINLEN + 1]; /* of the question, in lower case */
     size_t name_bytes, job_at, domain_at; /* the last two are offsets of labels in `name` */
     uint16_t n_answers, n_authority, n_additional;
+    bool wants_job_address;
 };
 
 /* ---- records ---- */
@@ -202,6 +203,7 @@ static int answer_question(struct reply *p, const ldns_rr *question)
     /* More than can fit, so that a truncation is noticed. */
     q.max_records = (uint32_t)(p->max_bytes / (RECORD_BYTES + LDNS_IP4ADDRLEN)) + 1;
     q.type = zone_type_of(type, &q);
+    q.wants_job_address = p->wants_job_address;
     struct zone_answer a = { .verdict = ZONE_NO_NAME };
     if (q.n_labels <= ZONE_MAX_LABELS) a = dns_zone_find(r->c.zone, &q);
     if (a.verdict == ZONE_UNKNOWN) return LDNS_RCODE_SERVFAIL;
@@ -277,7 +279,8 @@ struct str responder_respond(struct responder *r, const uint8_t *query, size_t n
         return (struct str){ 0 };
     }
 
-    struct reply p = { .r = r, .transport = transport };
+    /* aurora-names sets the header's bit Z where the machine follows the addresses (mesos/names/dns_message.h). */
+    struct reply p = { .r = r, .transport = transport, .wants_job_address = LDNS_Z_WIRE(query) != 0 };
     const uint8_t start[LDNS_HEADER_SIZE] = { query[0], query[1],
                                               LDNS_QR_MASK | (query[2] & (LDNS_OPCODE_MASK | LDNS_RD_MASK)),
                                               query[3] & LDNS_CD_MASK };

@@ -1,12 +1,11 @@
 #include "admin/api/dns/zone.h"
 
+#include "core/addresses/addresses.h"
 #include "core/base/limits.h"
 #include "core/store/config_ports.h"
 #include "core/store/job_names.h"
 #include "core/tasks/availability.h"
-#include "core/tasks/brake.h"
 #include "core/tasks/unreachable.h"
-#include "core/thrift/reported_lost.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,6 +21,7 @@ struct dns_zone {
     struct dns_hosts *hosts;
     struct str own_host;
     struct zone_record records[LIMIT_DNS_RECORDS];
+    struct host_addresses job; /* of a record with a job's own address */
 
     /* The addresses in `records`, as a hash set. A slot is empty unless it has the number of the present query. */
     uint64_t query;
@@ -36,8 +36,9 @@ struct search {
     const struct zone_query *q;
     struct str port; /* its folded name; unset: the query is for addresses */
     bool wants_udp;
-    bool wants_all;  /* also instances that are not available */
-    bool keeps_lost; /* see serves() */
+    bool wants_all;              /* also instances that are not available */
+    bool keeps_lost;             /* see serves() */
+    bool omits_tasks_with_ports; /* since their agents' addresses lead to other jobs too */
     uint32_t n_records;
     bool has_instance, has_port, lacks_address;
 };
@@ -68,16 +69,6 @@ static uint32_t count_healthy(const struct job *j)
     return j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
 }
 
-static bool keeps_lost_instances(const struct sched *s, const struct job *j)
-{
-    struct brake_state brake;
-    brake_look(s, &brake);
-    uint32_t n[2] = { 0 }, looks = 0;
-    for (const struct task *t = NULL; brake.waiting && looks++ < LIMIT_DNS_TASKS && (t = store_job_previous(j, t));)
-        if (task_runs_healthy(t)) n[task_is_available(s, t)]++;
-    return reported_lost_still_serve(n[false], n[true]);
-}
-
 /* A process may look itself up before the scheduler hears that it runs, so this begins with the launch. */
 static bool is_on_reachable_agent(const struct task *t)
 {
@@ -86,6 +77,7 @@ static bool is_on_reachable_agent(const struct task *t)
 
 static bool serves(const struct dns_zone *z, const struct search *s, const struct task *t)
 {
+    if (s->omits_tasks_with_ports && t->n_ports) return false;
     if (task_keeps_name(t)) return true;
     if (s->wants_all) return is_on_reachable_agent(t);
     return s->keeps_lost ? task_runs_healthy(t) : task_is_available(z->sched, t);
@@ -164,7 +156,7 @@ static struct zone_answer conclude(const struct dns_zone *z, const struct search
 
 static struct zone_answer find_instances(struct dns_zone *z, struct search *s, const struct job *j)
 {
-    s->keeps_lost = keeps_lost_instances(z->sched, j);
+    s->keeps_lost = job_keeps_lost_instances(z->sched, j);
     uint32_t left = count_healthy(j) + j->n_in[API_SCHEDULE_STATUS_PARTITIONED];
     const struct task *t = NULL;
     for (uint32_t looks = 0; left && looks < LIMIT_DNS_TASKS && s->n_records < s->q->max_records; looks++) {
@@ -206,16 +198,31 @@ static struct zone_answer find_one_instance(struct dns_zone *z, struct search *s
     int32_t id = parse_instance(label);
     const struct task *t = id < 0 ? NULL : store_job_instance(j, id);
     if (!t) return without_records(ZONE_NO_NAME);
-    s->keeps_lost = !task_is_available(z->sched, t) && keeps_lost_instances(z->sched, j);
+    s->keeps_lost = !task_is_available(z->sched, t) && job_keeps_lost_instances(z->sched, j);
     add_instance(z, s, t);
     return conclude(z, s, true);
+}
+
+/* A job that has ports but no address yet has no records. */
+static struct zone_answer find_job_address(struct dns_zone *z, struct search *s, const struct job *j)
+{
+    uint32_t address = htonl(job_address(z->sched, j));
+    s->omits_tasks_with_ports = true;
+    if (!address) return find_instances(z, s, j);
+    if (s->q->type != ZONE_A) return without_records(ZONE_FOUND);
+
+    z->job.has[DNS_V4] = true;
+    memcpy(z->job.ip[DNS_V4].bytes + sizeof(struct ip) - sizeof(address), &address, sizeof(address));
+    z->records[0] = (struct zone_record){ .host = &z->job };
+    return (struct zone_answer){ ZONE_FOUND, z->records, 1 };
 }
 
 static struct zone_answer find_in_job(struct dns_zone *z, const struct zone_query *q, const struct job *j)
 {
     struct search s = { .q = q };
     z->query++;
-    if (q->n_labels == ZONE_JOB_LABELS) return find_instances(z, &s, j);
+    bool has_addresses = q->wants_job_address && z->sched->config.job_addresses.n;
+    if (q->n_labels == ZONE_JOB_LABELS) return has_addresses ? find_job_address(z, &s, j) : find_instances(z, &s, j);
 
     struct str label = q->labels[ZONE_JOB_LABELS];
     s.wants_all = str_eq(label, STR("all"));

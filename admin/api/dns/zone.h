@@ -7,6 +7,8 @@
  *     _PORT._tcp.NAME.ENV.ROLE   an SRV record for each available instance; _udp for a UDP port
  *     ns                         this scheduler, as the target of the domain's NS record
  *
+ * With -job_addresses, the resolver of tasks gets the job's own address for the first form, if the job has ports.
+ *
  * The labels of a job are its folded key (core/store/job_names.h). A job that is spelled exactly so owns the name.
  * Otherwise it belongs to the only job with active tasks; if there are several, it has no answer. */
 #ifndef AURORA_ADMIN_API_DNS_ZONE_H
@@ -25,7 +27,8 @@ struct zone_query {
     struct str labels[ZONE_MAX_LABELS]; /* in lower case, the role first */
     uint32_t n_labels;                  /* 0: the domain itself */
     enum zone_type type;
-    uint32_t max_records; /* 1 to LIMIT_DNS_RECORDS */
+    uint32_t max_records;   /* 1 to LIMIT_DNS_RECORDS */
+    bool wants_job_address; /* its machine can reach the addresses of jobs */
 };
 
 struct zone_record {

@@ -3,6 +3,7 @@
 #include "admin/server/config/credential_file.h"
 #include "admin/server/config/tier_file.h"
 #include "admin/server/config/timezone.h"
+#include "core/addresses/range.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -385,6 +386,7 @@ static int check_host_access(const struct sched_config *c, struct buf *err_text)
     } flags[] = {
         { "allowed_docker_parameters", c->allowed_docker_parameters, docker_parameters_flag_problem },
         { "allowed_host_paths", c->allowed_host_paths, host_paths_flag_problem },
+        { "job_addresses", c->job_addresses, range_flag_problem },
         { "shared_storage", c->shared_storage, storage_flag_problem },
     };
     for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++) {

@@ -2294,6 +2294,67 @@ struct EdgeState {
 }
 
 /** Not in Aurora. */
+struct AddressedMachine {
+  /** The host name of its agent. */
+  1: string name
+  /** The IPv4 address at which other machines reach its tasks. Unset: that of its name. */
+  2: optional string address
+}
+
+struct AddressRequest {
+  1: AddressedMachine machine
+  /** That of the last response. Without it, everything is sent. */
+  2: optional string cursor
+  /** For how long to wait for a change; 20 seconds at most. */
+  3: optional i32 waitMs
+  /** What the machine could not apply. */
+  4: optional string error
+}
+
+struct AddressPort {
+  /** tcp or udp */
+  1: string protocol
+  /** At the job's address. */
+  2: i32 port
+  /** Where it leads, on the endpoint's agent. */
+  3: i32 hostPort
+}
+
+/** An instance. */
+struct AddressEndpoint {
+  1: string host
+  2: list<AddressPort> ports
+}
+
+struct AddressedJob {
+  /** role/environment/name */
+  1: string job
+  /** Unset, like the other fields, if the job has none any more. */
+  2: optional string address
+  /** In DNS. Unset if it has none, or if another job may own it. */
+  3: optional string name
+  /** The instances that get new connections. */
+  4: optional list<AddressEndpoint> endpoints
+  /** The host ports of all its instances on agents with loopback addresses, which containers cannot reach directly. */
+  5: optional list<AddressEndpoint> loopbackEndpoints
+}
+
+struct AddressState {
+  1: string cursor
+  /** The jobs from here on replace all that the machine knows. */
+  2: bool isReset
+  /** Call again before applying the changes. */
+  3: bool more
+  /** Those that have changed. */
+  4: list<AddressedJob> jobs
+  5: list<AddressedMachine> machines
+  /** The value of -job_addresses; unset without it. */
+  6: optional string range
+  /** It differs after the scheduler has lost its log. */
+  7: string frameworkId
+}
+
+/** Not in Aurora. */
 struct ExplainResult {
   /** A summary in a sentence or two. */
   1: string summary
@@ -2369,6 +2430,7 @@ union Result {
   95: EdgeCertificates edgeCertificates
   96: RouteCa routeCa
   91: EdgeState edgeState
+  130: AddressState addressState
   44: JobStatusResult jobStatusResult
   45: JobHistoryResult jobHistoryResult
   80: TaskHistoryResult taskHistoryResult
@@ -2633,6 +2695,8 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response snapshot()
   /** For aurora-edge: the routes and endpoints that have changed since its last call. */
   Response getEdgeState(1: EdgeRequest request)
+  /** For aurora-addresses: the addresses and endpoints of jobs that have changed since its last call. */
+  Response getAddressState(1: AddressRequest request)
   /** For aurora-edge. The leader keeps the figures in memory only. */
   Response reportTraffic(1: TrafficReport report)
   /** Encrypts stored secrets with the first key of -secrets_key_file. Repeat it until none remains. */

@@ -338,6 +338,14 @@ struct RouteHost {
   2: list<RouteClaim> claims
 }
 
+/** See core/addresses/addresses.h. */
+struct StoredAddress {
+  1: api.JobKey job
+  2: string address
+  /** Since when the job no longer needs it. */
+  3: optional i64 freedMs
+}
+
 /** Below 16. */
 enum RecordKind {
   APPLICATION = 0,
@@ -350,6 +358,8 @@ enum RecordKind {
 
   SHARED_DIRECTORY = 13,
   RESTORE = 14,
+
+  JOB_ADDRESS = 15,
 
   ROUTE_HOST = 7,
   EDGE = 8,
@@ -380,6 +390,9 @@ struct FeatureRecord {
   50: optional api.Restore restore
   // 45 to 49: shared directories.
   45: optional api.SharedDirectory sharedDirectory
+
+  // 60 to 64: addresses of jobs.
+  60: optional StoredAddress jobAddress
 
   // 30 to 39: routes.
   30: optional RouteHost routeHost

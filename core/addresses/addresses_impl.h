@@ -1,0 +1,78 @@
+/* What the files of this directory share. */
+#ifndef AURORA_CORE_ADDRESSES_ADDRESSES_IMPL_H
+#define AURORA_CORE_ADDRESSES_ADDRESSES_IMPL_H
+
+#include "core/addresses/addresses.h"
+#include "core/addresses/range.h"
+#include "core/base/limits.h"
+#include "core/base/map.h"
+
+enum subject_kind { ADDRESSED_JOB, ADDRESSED_MACHINE };
+
+/* What machines are told about. It is the first member of a job or a machine. */
+struct subject {
+    struct map_link in_feed; /* first member; by the job's key or the machine's name, which has no '/' */
+    enum subject_kind kind;
+    uint64_t version; /* of its last change */
+};
+
+enum address_state {
+    ADDRESS_NEW,     /* it has not been reviewed, and has no address */
+    ADDRESS_WAITING, /* the range is full */
+    ADDRESS_IN_USE,
+    ADDRESS_FREED, /* it is kept for the job, so that clients that remember it reach no other one */
+};
+
+struct addressed_job {
+    struct subject subject; /* first member */
+    struct api_job_key *key;
+    enum address_state state;
+    uint32_t address; /* 0 while it is new or waits */
+    int64_t freed_ms; /* wall clock */
+
+    struct map_link in_state; /* in `waiting` or `freed` */
+    struct map_link in_queue;
+    bool is_queued;
+    struct arena arena;
+};
+
+/* The leader's memory. sched.addresses is NULL without the flag. */
+struct addresses {
+    struct address_range range;
+    bool is_taken[RANGE_MAX_SIZE]; /* by offset in the range */
+    uint32_t n_taken;
+    struct map queue;          /* jobs whose address must be reviewed */
+    struct map waiting, freed; /* the oldest first */
+    struct sched_timer work, upkeep;
+    bool is_ready; /* a new leader has reviewed all jobs */
+
+    struct map feed; /* the least recently changed first */
+    uint64_t version;
+    uint64_t forgotten_version; /* changes up to it may be missing in the feed */
+    uint64_t woken_version;     /* when the waiting calls were last woken */
+    int64_t epoch;              /* tells this leader's cursors from those of others; 0: it has made none */
+    uint32_t n_doubted;         /* tasks that the brake held at the last upkeep */
+
+    struct map machines;
+    struct machine_sweep *sweep;
+};
+
+/* ---- feed.c ---- */
+
+/* The name must live as long as the subject. */
+void feed_add(struct addresses *all, struct subject *subject, enum subject_kind kind, struct str name);
+void feed_note_change(struct addresses *all, struct subject *subject);
+void feed_remove(struct addresses *all, struct subject *subject);
+/* Makes all machines fetch everything again if the brake's view has changed, which no change of a task announces. */
+void feed_follow_brake(struct sched *s);
+void feed_wake_calls(struct sched *s);
+
+/* ---- machines.c ---- */
+
+/* Returns false with an error in the response. */
+bool machines_note_call(struct command *c, const struct api_address_request *request);
+struct api_addressed_machine machine_describe(const struct subject *machine, struct arena *a);
+void machines_start(struct sched *s);
+void machines_release(struct sched *s);
+
+#endif

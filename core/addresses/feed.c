@@ -1,0 +1,306 @@
+/* getAddressState: the jobs and machines that have changed since a machine's cursor, a page at a time. Without any, the
+ * call waits. */
+#include "core/addresses/addresses_impl.h"
+
+#include "core/base/text.h"
+#include "core/launch/names.h"
+#include "core/sched/long_command.h"
+#include "core/store/config_ports.h"
+#include "core/store/job_names.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/brake.h"
+#include "core/tasks/unreachable.h"
+#include "core/thrift/reported_lost.h"
+
+enum {
+    MAX_WAIT_MS = 20 * 1000,
+    MAX_WAITING_CALLS = LIMIT_LONG_COMMANDS / 2, /* they must leave room for other long commands */
+    PAGE_ROWS = 250,                             /* subjects and tasks; only the last job of a page may exceed it */
+};
+
+/* "EPOCH-VERSION-BEGAN" in the RPC. */
+struct position {
+    int64_t epoch;
+    int64_t version; /* the machine has all changes up to it */
+    int64_t began;   /* the feed's version at the machine's last reset; it needs no earlier removal */
+};
+
+struct address_call {
+    struct long_command command; /* first member */
+    struct position from;
+    struct sched_timer patience;
+};
+
+/* ---------------- the order of changes ---------------- */
+
+void feed_add(struct addresses *all, struct subject *subject, enum subject_kind kind, struct str name)
+{
+    subject->kind = kind;
+    subject->version = ++all->version;
+    map_add(&all->feed, &subject->in_feed, name);
+}
+
+void feed_note_change(struct addresses *all, struct subject *subject)
+{
+    struct str name = subject->in_feed.key;
+    map_remove(&all->feed, &subject->in_feed);
+    feed_add(all, subject, subject->kind, name);
+}
+
+void feed_remove(struct addresses *all, struct subject *subject)
+{
+    if (subject->version > all->forgotten_version) all->forgotten_version = subject->version;
+    map_remove(&all->feed, &subject->in_feed);
+}
+
+void feed_follow_brake(struct sched *s)
+{
+    struct brake_state brake;
+    brake_look(s, &brake);
+    if (brake.waiting == s->addresses->n_doubted) return;
+    s->addresses->n_doubted = brake.waiting;
+    s->addresses->forgotten_version = ++s->addresses->version;
+}
+
+/* The subject with the oldest change after this version; NULL: there is none. */
+static const struct subject *changed_since(const struct addresses *all, int64_t version)
+{
+    if (!version) return (const struct subject *)all->feed.first;
+    const struct subject *oldest = NULL;
+    for (const struct map_link *l = all->feed.last; l; l = l->prev) {
+        if ((int64_t)((const struct subject *)l)->version <= version) break;
+        oldest = (const struct subject *)l;
+    }
+    return oldest;
+}
+
+/* ---------------- one job ---------------- */
+
+bool job_keeps_lost_instances(const struct sched *s, const struct job *j)
+{
+    struct brake_state brake;
+    brake_look(s, &brake);
+    uint32_t n[2] = { 0 }, looks = 0;
+    for (const struct task *t = NULL; brake.waiting && looks++ < LIMIT_DNS_TASKS && (t = store_job_previous(j, t));)
+        if (task_runs_healthy(t)) n[task_is_available(s, t)]++;
+    return reported_lost_still_serve(n[false], n[true]);
+}
+
+struct forwards {
+    struct api_address_endpoint *endpoint;
+    uint32_t n_mapped; /* the first ones, which are container ports */
+};
+
+static void add_forward(struct forwards *f, struct str protocol, int32_t port, int32_t host_port)
+{
+    /* A container port goes before a host port with the same number. */
+    struct api_address_endpoint *e = f->endpoint;
+    for (uint32_t i = 0; i < f->n_mapped; i++)
+        if (e->ports[i].port == port && str_eq(e->ports[i].protocol, protocol)) return;
+
+    struct api_address_port *p = &e->ports[e->n_ports++];
+    p->protocol = protocol;
+    THRIFT_SET(p, port, port);
+    THRIFT_SET(p, host_port, host_port);
+}
+
+static struct str protocol_of(const struct api_port_details *details)
+{
+    return str_eq(details->protocol, STR("udp")) ? STR("udp") : STR("tcp");
+}
+
+/* It has room for two forwards of each port. */
+static struct api_address_endpoint endpoint_without_ports(const struct task *t, struct arena *a)
+{
+    struct api_address_endpoint e = { .host = arena_str(a, t->slave_host) };
+    THRIFT_SET(&e, ports, ARENA_ARRAY(a, struct api_address_port, (size_t)2 * t->n_ports));
+    return e;
+}
+
+static struct api_address_endpoint describe_endpoint(const struct task *t, struct arena *a)
+{
+    struct api_address_endpoint e = endpoint_without_ports(t, a);
+    struct forwards f = { .endpoint = &e };
+    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+        const struct api_port_details *details = config_port_details(t->config, p->name);
+        if (details && details->container) add_forward(&f, protocol_of(details), details->container, p->port);
+    }
+
+    f.n_mapped = e.n_ports;
+    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+        const struct api_port_details *details = config_port_details(t->config, p->name);
+        if (!details || !details->host) continue;
+        add_forward(&f, protocol_of(details), p->port, p->port);
+
+        /* Without a mapping the task has the agent's port for both protocols, whichever its job names. */
+        bool is_tcp = str_eq(protocol_of(details), STR("tcp"));
+        if (!details->container) add_forward(&f, is_tcp ? STR("udp") : STR("tcp"), p->port, p->port);
+    }
+    return e;
+}
+
+static void describe_endpoints(struct command *c, const struct job *j, struct api_addressed_job *out)
+{
+    bool keeps_lost = job_keeps_lost_instances(c->s, j);
+    THRIFT_SET(out, endpoints, ARENA_ARRAY(c->a, struct api_address_endpoint, j->n_tasks - j->n_terminal));
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));)
+        if (keeps_lost ? task_runs_healthy(t) : task_is_available(c->s, t))
+            out->endpoints[out->n_endpoints++] = describe_endpoint(t, c->a);
+    if (out->n_endpoints) return;
+
+    /* An instance that waits for its agent may well run, and is better than none. */
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));)
+        if (task_keeps_name(t)) out->endpoints[out->n_endpoints++] = describe_endpoint(t, c->a);
+}
+
+static void describe_loopback_endpoints(struct command *c, const struct job *j, struct api_addressed_job *out)
+{
+    THRIFT_SET(out, loopback_endpoints, ARENA_ARRAY(c->a, struct api_address_endpoint, j->n_tasks - j->n_terminal));
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));) {
+        if (!host_is_loopback(t->slave_host)) continue;
+        struct forwards f = { .endpoint = &out->loopback_endpoints[out->n_loopback_endpoints++] };
+        *f.endpoint = endpoint_without_ports(t, c->a);
+        for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+            add_forward(&f, STR("tcp"), p->port, p->port);
+            add_forward(&f, STR("udp"), p->port, p->port);
+        }
+    }
+}
+
+/* Unset if another job may own the name, which only a scheduler can then decide. */
+static struct str certain_dns_name(struct command *c, const struct job *j)
+{
+    struct str folded = job_key_folded(&j->key, c->a);
+    bool is_alone = store_job_named(c->s->store, folded) == j && !store_next_namesake(j);
+    if (!is_alone && !str_eq(folded, j->text)) return (struct str){ 0 };
+    return launch_valid_dns_name(&j->key, c->s->config.dns_domain, c->a);
+}
+
+/* Returns the number of tasks that it has looked at. */
+static uint32_t describe_job(struct command *c, const struct addressed_job *job, struct api_addressed_job *out)
+{
+    *out = (struct api_addressed_job){ .job = arena_str(c->a, job->subject.in_feed.key) };
+    const struct job *j = store_job(c->s->store, job->key);
+    if (!j || job->state != ADDRESS_IN_USE) return 0;
+    out->address = address_text(job->address, c->a);
+    out->name = certain_dns_name(c, j);
+    describe_endpoints(c, j, out);
+    describe_loopback_endpoints(c, j, out);
+    return j->n_tasks - j->n_terminal;
+}
+
+/* ---------------- the call ---------------- */
+
+static struct position read_cursor(struct str text)
+{
+    struct position p;
+    bool is_valid = text.n && text_parse_i64(str_cut(&text, '-'), &p.epoch) &&
+                    text_parse_i64(str_cut(&text, '-'), &p.version) && text_parse_i64(text, &p.began);
+    return is_valid ? p : (struct position){ 0 };
+}
+
+static bool can_continue(const struct addresses *all, struct position p)
+{
+    if (p.epoch != all->epoch || p.version > (int64_t)all->version) return false;
+    return p.version >= (int64_t)all->forgotten_version || p.began >= (int64_t)all->forgotten_version;
+}
+
+static struct api_address_state *begin_response(struct command *c)
+{
+    struct api_address_state *state = command_result(c)->address_state = ARENA_NEW(c->a, struct api_address_state);
+    state->framework_id = arena_strf(c->a, "%.*s", STR_ARG(store_framework_id(c->s->store)));
+    state->cursor = STR("");
+    THRIFT_SET(state, is_reset, true);
+    THRIFT_SET(state, more, false);
+    THRIFT_SET(state, jobs, ARENA_ARRAY(c->a, struct api_addressed_job, PAGE_ROWS));
+    THRIFT_SET(state, machines, ARENA_ARRAY(c->a, struct api_addressed_machine, PAGE_ROWS));
+    return state;
+}
+
+static void respond(struct command *c, struct long_command *l)
+{
+    const struct addresses *all = c->s->addresses;
+    struct position p = ((struct address_call *)l)->from;
+    struct api_address_state *state = begin_response(c);
+    state->range = arena_str(c->a, c->s->config.job_addresses);
+    state->is_reset = !can_continue(all, p);
+    if (state->is_reset) p = (struct position){ .epoch = all->epoch, .began = (int64_t)all->version };
+
+    const struct subject *next = changed_since(all, p.version);
+    for (uint32_t rows = 0; next && rows < PAGE_ROWS; next = (const struct subject *)next->in_feed.next, rows++) {
+        if (next->kind == ADDRESSED_JOB)
+            rows += describe_job(c, (const struct addressed_job *)next, &state->jobs[state->n_jobs++]);
+        else
+            state->machines[state->n_machines++] = machine_describe(next, c->a);
+        p.version = (int64_t)next->version;
+    }
+
+    state->more = next != NULL;
+    if (!state->more) p.version = (int64_t)all->version;
+    state->cursor = arena_strf(c->a, "%lld-%lld-%lld", (long long)p.epoch, (long long)p.version, (long long)p.began);
+}
+
+static enum slice await_change(struct sched *s, struct long_command *l)
+{
+    const struct address_call *call = (struct address_call *)l;
+    bool has_news = !can_continue(s->addresses, call->from) || call->from.version < (int64_t)s->addresses->version;
+    return has_news || !sched_timer_is_set(&call->patience) ? SLICE_LAST : SLICE_WAITS;
+}
+
+static void on_patience_end(struct sched *s, struct sched_timer *t)
+{
+    (void)s;
+    long_command_wake(&container_of(t, struct address_call, patience)->command);
+}
+
+static void release_call(struct sched *s, struct long_command *l)
+{
+    sched_timer_cancel(s, &((struct address_call *)l)->patience);
+    free(l);
+}
+
+static const struct long_command_kind address_call_kind = { await_change, respond, release_call };
+
+void feed_wake_calls(struct sched *s)
+{
+    if (s->addresses->woken_version == s->addresses->version) return;
+    s->addresses->woken_version = s->addresses->version;
+    for (struct long_command *l = s->long_commands; l; l = l->next)
+        if (l->kind == &address_call_kind) long_command_wake(l);
+}
+
+static bool may_wait(const struct sched *s)
+{
+    uint32_t n = 0;
+    for (const struct long_command *l = s->long_commands; l; l = l->next) n += l->kind == &address_call_kind;
+    return n < MAX_WAITING_CALLS;
+}
+
+void cmd_get_address_state(struct command *c)
+{
+    const struct api_address_request *request = ((const struct api_get_address_state_args *)c->args)->request;
+    struct addresses *all = c->s->addresses;
+    if (!command_ready(c)) return;
+
+    /* A response without a range tells the machine to remove its rules. */
+    if (!all) {
+        (void)begin_response(c);
+        return;
+    }
+    if (!machines_note_call(c, request)) return;
+
+    /* An incomplete table would make machines drop jobs. */
+    if (!all->is_ready) {
+        (void)command_fail(c, API_RESPONSE_CODE_ERROR_TRANSIENT,
+                           "The leader has yet to give all jobs their addresses.");
+        return;
+    }
+    if (!all->epoch) all->epoch = c->s->wall_ms + (int64_t)rng_below(&c->s->rng, INT64_MAX / 2);
+
+    struct address_call *call = xcalloc(1, sizeof(*call));
+    call->from = read_cursor(request->cursor);
+    int32_t wait_ms = request->wait_ms < MAX_WAIT_MS ? request->wait_ms : MAX_WAIT_MS;
+    if (wait_ms > 0 && may_wait(c->s))
+        sched_timer_set(c->s, &call->patience, TIMER_NEEDS_NOTHING, wait_ms, on_patience_end);
+    long_command_start(c, &call->command, &address_call_kind);
+}

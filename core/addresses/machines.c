@@ -1,0 +1,181 @@
+/* The machines that follow the addresses, and the problem addresses_behind. Nothing is stored: each present agent must
+ * follow them, so a new leader misses the same ones. */
+#include "core/addresses/addresses_impl.h"
+
+#include "core/base/text.h"
+#include "core/placement/agents/agent_roster.h"
+#include "core/status/problems.h"
+#include "core/thrift/job_key.h"
+
+enum {
+    SWEEP_MS = 5 * 1000,
+    SILENCE_MS = 30 * 1000, /* longer than any call waits */
+    FORGET_MS = 24 * 3600 * 1000,
+    HOSTS_PER_STEP = 200,
+    MAX_MACHINES = 20000,
+    ERROR_BYTES = 300,
+    MACHINES_IN_REASON = 3,
+};
+
+/* The name under which a server calls, whose agents all have loopback addresses. */
+#define LOOPBACK_MACHINE STR("127.0.0.1")
+
+struct machine {
+    struct subject subject;  /* first member */
+    struct map_link by_name; /* the one that has been silent for longest first */
+    struct buf name, error;
+    uint32_t address; /* 0: it has not told */
+    int64_t heard_ms; /* on the monotonic clock */
+};
+
+/* A pass through the stored hosts. */
+struct machine_sweep {
+    struct sched_timer timer;
+    struct buf last_host; /* empty: it begins */
+    struct buf reason;
+    uint32_t n_behind;
+};
+
+static struct machine *find_machine(const struct addresses *all, struct str name)
+{
+    struct map_link *l = map_find(&all->machines, name);
+    return l ? container_of(l, struct machine, by_name) : NULL;
+}
+
+static struct machine *add_machine(struct addresses *all, struct str name)
+{
+    struct machine *m = xcalloc(1, sizeof(*m));
+    buf_add_str(&m->name, name);
+    feed_add(all, &m->subject, ADDRESSED_MACHINE, str_c(buf_cstr(&m->name)));
+    map_add(&all->machines, &m->by_name, m->subject.in_feed.key);
+    return m;
+}
+
+static void free_machine(struct addresses *all, struct machine *m)
+{
+    map_remove(&all->machines, &m->by_name);
+    feed_remove(all, &m->subject);
+    buf_release(&m->name);
+    buf_release(&m->error);
+    free(m);
+}
+
+struct api_addressed_machine machine_describe(const struct subject *machine, struct arena *a)
+{
+    const struct machine *m = (const struct machine *)machine;
+    struct api_addressed_machine out = { .name = arena_str(a, m->by_name.key) };
+    if (m->address) out.address = address_text(m->address, a);
+    return out;
+}
+
+bool machines_note_call(struct command *c, const struct api_address_request *request)
+{
+    struct addresses *all = c->s->addresses;
+    const struct api_addressed_machine *caller = request ? request->machine : NULL;
+    if (!caller || !identifier_valid(caller->name) || (caller->address.p && !address_parse(caller->address)))
+        return command_fail(
+            c, API_RESPONSE_CODE_INVALID_REQUEST,
+            "request.machine needs a name of letters, digits and \"_-.\", and may have an IPv4 address.");
+
+    struct machine *m = find_machine(all, caller->name);
+    if (!m && map_count(&all->machines) >= MAX_MACHINES)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "At most %d machines may follow the addresses.",
+                            MAX_MACHINES);
+    if (!m) m = add_machine(all, caller->name);
+
+    map_remove(&all->machines, &m->by_name);
+    map_add(&all->machines, &m->by_name, m->subject.in_feed.key);
+    m->heard_ms = c->s->mono_ms;
+    if (m->address != address_parse(caller->address)) feed_note_change(all, &m->subject);
+    m->address = address_parse(caller->address);
+
+    buf_reset(&m->error);
+    struct str error = utf8_cut(request->error, ERROR_BYTES);
+    for (uint32_t i = 0; i < error.n; i++) buf_addc(&m->error, (char)((uint8_t)error.p[i] < ' ' ? ' ' : error.p[i]));
+    return true;
+}
+
+/* ---------------- the problem ---------------- */
+
+/* Unset if the host's machine keeps up. */
+static struct str describe_trouble(struct sched *s, struct str host)
+{
+    struct machine *m = find_machine(s->addresses, host);
+    if (!m && host_is_loopback(host)) m = find_machine(s->addresses, LOOPBACK_MACHINE);
+
+    bool is_silent = m ? s->mono_ms - m->heard_ms > SILENCE_MS : !roster_has_joined_within(s, host, SILENCE_MS);
+    if (is_silent && s->mono_ms - s->leading_ms > SILENCE_MS)
+        return arena_strf(
+            &s->step.scratch,
+            "Agent %.*s does not follow the addresses of jobs: its aurora-addresses is down, cannot reach "
+            "the scheduler, or has no valid token.",
+            STR_ARG(host));
+    if (m && m->error.len)
+        return arena_strf(&s->step.scratch, "Agent %.*s cannot apply the addresses of jobs: %s.", STR_ARG(host),
+                          buf_cstr(&m->error));
+    return (struct str){ 0 };
+}
+
+/* Returns whether more hosts remain. */
+static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
+{
+    const struct api_host_attributes *hosts[HOSTS_PER_STEP];
+    struct str after = str_c(sweep->last_host.len ? buf_cstr(&sweep->last_host) : NULL);
+    uint32_t n = store_next_hosts(s->store, after, hosts, HOSTS_PER_STEP);
+    for (uint32_t i = 0; i < n; i++) {
+        if (roster_presence(s, hosts[i]) != AGENT_PRESENT) continue;
+        struct str trouble = describe_trouble(s, hosts[i]->host);
+        if (trouble.p && sweep->n_behind++ < MACHINES_IN_REASON)
+            buf_addf(&sweep->reason, "%s%s", sweep->reason.len ? " " : "", trouble.p);
+    }
+
+    buf_reset(&sweep->last_host);
+    if (n == HOSTS_PER_STEP) buf_add_str(&sweep->last_host, hosts[n - 1]->host);
+    return n == HOSTS_PER_STEP;
+}
+
+static void forget_silent_machines(struct sched *s)
+{
+    struct addresses *all = s->addresses;
+    for (int i = 0; i < HOSTS_PER_STEP && all->machines.first; i++) {
+        struct machine *m = container_of(all->machines.first, struct machine, by_name);
+        if (s->mono_ms - m->heard_ms <= FORGET_MS) return;
+        free_machine(all, m);
+    }
+}
+
+static void sweep_hosts(struct sched *s, struct sched_timer *t)
+{
+    struct machine_sweep *sweep = s->addresses->sweep;
+    if (examine_hosts(s, sweep)) {
+        sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, sweep_hosts);
+        return;
+    }
+
+    if (sweep->n_behind > MACHINES_IN_REASON)
+        buf_addf(&sweep->reason, " In all, %u agents are behind.", sweep->n_behind);
+    struct str reason = str_c(sweep->n_behind ? buf_cstr(&sweep->reason) : NULL);
+    problem_set(s, PROBLEM_ADDRESSES_BEHIND, STR(""), s->wall_ms, reason);
+    buf_reset(&sweep->reason);
+    sweep->n_behind = 0;
+    forget_silent_machines(s);
+    sched_timer_set(s, t, TIMER_NEEDS_NOTHING, SWEEP_MS, sweep_hosts);
+}
+
+void machines_start(struct sched *s)
+{
+    struct addresses *all = s->addresses;
+    if (!all->sweep) all->sweep = xcalloc(1, sizeof(*all->sweep));
+    sched_timer_set(s, &all->sweep->timer, TIMER_NEEDS_NOTHING, SWEEP_MS, sweep_hosts);
+}
+
+void machines_release(struct sched *s)
+{
+    struct addresses *all = s->addresses;
+    while (all->machines.first) free_machine(all, container_of(all->machines.first, struct machine, by_name));
+    if (!all->sweep) return;
+    sched_timer_cancel(s, &all->sweep->timer);
+    buf_release(&all->sweep->last_host);
+    buf_release(&all->sweep->reason);
+    free(all->sweep);
+}

@@ -1,0 +1,293 @@
+/* -job_addresses: who has which address, what machines are told, and the warnings without the flag. */
+#include "core/addresses/addresses.h"
+#include "core/addresses/range.h"
+#include "core/jobspec/jobspec.h"
+#include "core/sched/group_support.h"
+#include "core/status/problems.h"
+#include "test/lib/small_cluster.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, SMALL_CAPACITY = 15 };
+
+#define RANGE "198.19.0.0/16"
+#define SMALL_RANGE "198.19.0.0/27"
+#define SQL "ports: {sql: {container: 5432}}"
+
+static struct small_cluster *m;
+
+static void use_range(const char *range)
+{
+    m->rig.config.job_addresses = str_c(range);
+    small_fail_over(m);
+    small_run(m, 5 * SECOND);
+}
+
+static void start_cluster(const char *range)
+{
+    static struct executor_setting command = { .name = { "CommandExecutor", 15 } };
+    m = small_cluster_new(1, (const int[]){ 16, 16, 0 });
+    m->rig.config.executors = &command;
+    m->rig.config.n_executors = 1;
+    m->rig.config.dns_domain = STR("aurora");
+    m->rig.config_bytes = RIG_STEP_WORK;
+    use_range(range);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    small_cluster_free(m);
+    return 0;
+}
+
+#define assert_has(text, words) check_has(text, words, __LINE__)
+static void check_has(const char *text, const char *words, int line)
+{
+    if (!text || !strstr(text, words)) fail_msg("line %d: \"%s\" lacks \"%s\"", line, text ? text : "", words);
+}
+
+/* `fields` are lines of YAML. Returns the answer. */
+static const char *apply(const char *name, const char *fields)
+{
+    const char *file = small_text(m, "job: role/prod/%s\ncommand: run\ncpus: 1\nram: 10\ndisk: 1\n%s\n", name, fields);
+    struct jobspec spec;
+    struct jobspec_report report = { .arena = &m->texts };
+    (void)jobspec_read_file(str_c(file), &spec, &report);
+    if (report.error.text.p) fail_msg("%s", report.error.text.p);
+
+    struct api_deploy_request request = { .description = spec.job, .settings = spec.settings };
+    const struct api_response *r = rig_call(&m->rig, "applyJob", &(struct api_apply_job_args){ &request });
+    const char *answer = small_text(m, "%s", rig_answer(&m->rig, r ? r : rig_finish(&m->rig)));
+    assert_has(answer, "OK");
+    return answer;
+}
+
+static void deploy(const char *name, const char *fields)
+{
+    (void)apply(name, fields);
+    small_run(m, 10 * SECOND);
+}
+
+static void forget(const char *name)
+{
+    assert_has(small_call_on(m, "stopJob", name), "OK");
+    small_run(m, MINUTE);
+    assert_has(small_call_on(m, "forgetJob", name), "OK");
+    small_run(m, 5 * SECOND);
+}
+
+static const struct job *job_named(const char *name)
+{
+    return store_job(m->rig.s->store, &(struct api_job_key){ STR("role"), STR("prod"), str_c(name) });
+}
+
+static uint32_t address_of(const char *name)
+{
+    return job_address(m->rig.s, job_named(name));
+}
+
+static const struct api_address_state *follow(const char *host, const char *cursor, const char *error)
+{
+    const char *request = "{'request':{'machine':{'name':'%s','address':'10.0.0.1'},'cursor':'%s','error':'%s'}}";
+    assert_has(small_call(m, "getAddressState", small_text(m, request, host, cursor, error)), "OK");
+    return thrift_clone(&api_address_state_desc, m->rig.reply->result->address_state, &m->texts);
+}
+
+/* NULL: a new machine does not hear of the job. */
+static const struct api_addressed_job *told(const char *name)
+{
+    const struct api_address_state *state = follow("host-a0", "", "");
+    for (uint32_t i = 0; i < state->n_jobs; i++)
+        if (strcmp(state->jobs[i].job.p, small_text(m, "role/prod/%s", name)) == 0) return &state->jobs[i];
+    return NULL;
+}
+
+static const char *reason_of(enum problem_kind kind)
+{
+    const struct problem *p = problem_of(m->rig.s, kind, STR(""));
+    return p ? p->reason.p : NULL;
+}
+
+static void bad_ranges_are_rejected(void **state)
+{
+    (void)state;
+    static const char *const bad[] = {
+        "10.0.0.0",      "10.0.0.0/8",   "10.0.0.0/28", "10.0.0.1/16", "10.0.0/16", "10.0.0.0.0/16", "010.0.0.0/16",
+        "10.0.256.0/24", "224.0.0.0/16", "0.1.0.0/16",  "fd00::/64",   "10.0.0.0/", "10.0.0.0/16/1", "/",
+        "10..0.0/16"
+    };
+    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+        if (!range_flag_problem(str_c(bad[i]))) fail_msg("%s is accepted", bad[i]);
+    assert_null(range_flag_problem(STR("")));
+    assert_null(range_flag_problem(STR(RANGE)));
+    assert_int_equal(range_capacity(range_of(STR(SMALL_RANGE))), SMALL_CAPACITY);
+}
+
+static void an_address_outlasts_updates_stops_and_leaders(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    deploy("db", SQL);
+    deploy("other", SQL);
+    deploy("worker", "");
+    uint32_t address = address_of("db");
+    assert_true(range_has(range_of(STR(RANGE)), address));
+    assert_int_not_equal(address, address_of("other"));
+    assert_int_equal(address_of("worker"), 0);
+    assert_null(told("worker"));
+    assert_string_equal(told("db")->name.p, "db.prod.role.aurora");
+
+    deploy("db", SQL "\nenv: {A: b}");
+    small_run(m, 5 * MINUTE);
+    assert_has(small_call_on(m, "stopJob", "db"), "OK");
+    small_run(m, MINUTE);
+    use_range(RANGE);
+    assert_int_equal(address_of("db"), address);
+    assert_int_equal(address_parse(told("db")->address), address);
+    assert_int_equal(told("db")->n_endpoints, 0);
+
+    use_range("10.78.0.0/24");
+    assert_true(range_has(range_of(STR("10.78.0.0/24")), address_of("db")));
+    use_range("");
+    assert_int_equal(address_of("db"), 0);
+    assert_null(follow("host-a0", "", "")->range.p);
+}
+
+static void container_ports_and_fixed_ports_are_forwarded(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    deploy("db", "ports: {a: {container: 53, protocol: udp}, b: {host: 31001, container: 31002}, "
+                 "c: {host: 31002, container: 80}}");
+    deploy("plain", "ports: {a: {host: 31003}, random: {}}");
+    const char *texts[2] = { "", "" };
+    for (int k = 0; k < 2; k++) {
+        const struct api_address_endpoint *e = told(k ? "plain" : "db")->endpoints;
+        for (const struct api_address_port *p = e->ports; p < e->ports + e->n_ports; p++)
+            texts[k] = small_text(m, "%s%s:%d>%d ", texts[k], p->protocol.p, p->port, p->port == 53 ? 0 : p->host_port);
+    }
+    assert_string_equal(texts[0], "udp:53>0 tcp:31002>31001 tcp:80>31002 tcp:31001>31001 ");
+    assert_string_equal(texts[1], "tcp:31003>31003 udp:31003>31003 ");
+}
+
+static void a_freed_address_is_not_reused_soon(void **state)
+{
+    (void)state;
+    start_cluster(SMALL_RANGE);
+    for (int i = 0; i < SMALL_CAPACITY; i++) (void)apply(small_text(m, "job%d", i), SQL);
+    small_run(m, 10 * SECOND);
+    uint32_t seen = 0, freed = address_of("job3");
+    for (int i = 0; i < SMALL_CAPACITY; i++) seen |= 1u << (address_of(small_text(m, "job%d", i)) & 31);
+    assert_int_equal(seen, 0x7fff0000);
+
+    const char *cursor = follow("host-a0", "", "")->cursor.p;
+    forget("job3");
+    const struct api_address_state *change = follow("host-a0", cursor, "");
+    assert_false(change->is_reset);
+    assert_int_equal(change->n_jobs, 1);
+    assert_null(change->jobs[0].address.p);
+
+    deploy("late", SQL);
+    use_range(SMALL_RANGE);
+    assert_int_equal(address_of("late"), 0);
+    assert_has(reason_of(PROBLEM_ADDRESSES_MISSING), "role/prod/late has no address");
+    small_run(m, HOUR);
+    assert_int_equal(address_of("late"), freed);
+    assert_null(reason_of(PROBLEM_ADDRESSES_MISSING));
+}
+
+static void an_instance_leaves_the_table_before_it_is_killed(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    deploy("web", SQL "\ninstances: 2");
+    assert_int_equal(told("web")->n_endpoints, 2);
+
+    rig_clear(&m->rig);
+    assert_has(small_call(m, "killTasks", "{'job':{'role':'role','environment':'prod','name':'web'},'instances':[1]}"),
+               "OK");
+    assert_int_equal(told("web")->n_endpoints, 1);
+    rig_run(&m->rig, 1900);
+    assert_null(strstr(buf_cstr(&m->rig.trace), "kill t"));
+    rig_run(&m->rig, 200);
+    assert_has(buf_cstr(&m->rig.trace), "kill t");
+}
+
+static void an_agent_that_is_silent_or_fails_is_a_problem(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    for (int i = 0; i < 6; i++) {
+        (void)follow("host-a0", "", "");
+        small_run(m, 10 * SECOND);
+    }
+    assert_has(reason_of(PROBLEM_ADDRESSES_BEHIND), "Agent host-a1 does not follow");
+    assert_null(strstr(reason_of(PROBLEM_ADDRESSES_BEHIND), "host-a0"));
+
+    (void)follow("host-a1", "", "nft:\\nno NAT");
+    small_run(m, 6 * SECOND);
+    assert_string_equal(reason_of(PROBLEM_ADDRESSES_BEHIND),
+                        "Agent host-a1 cannot apply the addresses of jobs: nft: no NAT.");
+    (void)follow("host-a1", "", "");
+    small_run(m, 6 * SECOND);
+    assert_null(reason_of(PROBLEM_ADDRESSES_BEHIND));
+    assert_has(small_call(m, "getAddressState", "{'request':{'machine':{'name':'a/b'}}}"), "INVALID_REQUEST");
+}
+
+static void addresses_wait_for_the_whole_group(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_7);
+    deploy("db", SQL);
+    assert_int_equal(address_of("db"), 0);
+    assert_has(reason_of(PROBLEM_ADDRESSES_MISSING), "release 0.8");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_8);
+    small_run(m, 5 * SECOND);
+    assert_int_not_equal(address_of("db"), 0);
+}
+
+static void without_the_flag_a_misleading_name_is_reported(void **state)
+{
+    (void)state;
+    static const char fixed[] = "ports: {sql: {host: 31001, container: 31001}}";
+    static const char mapped[] = "ports: {sql: {host: 31002, container: 31001}}";
+    static const char pair[] = "a call to second:31001, meant for role/prod/second, can reach role/prod/first";
+    start_cluster("");
+    assert_null(strstr(apply("first", fixed), "can reach"));
+    small_run(m, 10 * SECOND);
+    assert_null(reason_of(PROBLEM_NAME_MISLEADS));
+
+    assert_has(apply("second", mapped), pair);
+    small_run(m, 10 * SECOND);
+    assert_has(reason_of(PROBLEM_NAME_MISLEADS), "aurora-setup init --job-addresses");
+    use_range("");
+    small_run(m, 5 * SECOND);
+    assert_has(reason_of(PROBLEM_NAME_MISLEADS), pair);
+
+    forget("first");
+    assert_null(reason_of(PROBLEM_NAME_MISLEADS));
+    assert_has(apply("first", fixed), pair);
+    use_range(RANGE);
+    assert_null(strstr(apply("third", "ports: {sql: {container: 31001}}"), "can reach"));
+    assert_null(reason_of(PROBLEM_NAME_MISLEADS));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bad_ranges_are_rejected),
+        cmocka_unit_test_teardown(an_address_outlasts_updates_stops_and_leaders, tear_down),
+        cmocka_unit_test_teardown(container_ports_and_fixed_ports_are_forwarded, tear_down),
+        cmocka_unit_test_teardown(a_freed_address_is_not_reused_soon, tear_down),
+        cmocka_unit_test_teardown(an_instance_leaves_the_table_before_it_is_killed, tear_down),
+        cmocka_unit_test_teardown(an_agent_that_is_silent_or_fails_is_a_problem, tear_down),
+        cmocka_unit_test_teardown(addresses_wait_for_the_whole_group, tear_down),
+        cmocka_unit_test_teardown(without_the_flag_a_misleading_name_is_reported, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
