@@ -49,6 +49,8 @@ static const struct option options[] = {
     { "dns-port", PORT, AT(dns_port), "0",
       "the scheduler's -dns_port at --ip; lets tasks call jobs by name where the attribute aurora_dns is the agent's "
       "address" },
+    { "job-addresses", TEXT, AT(job_addresses), NULL,
+      "the file `names` of aurora-addresses; while it exists, names give the addresses of jobs" },
     { "http-command-executor", SWITCH, AT(http_command_executor), NULL,
       "keep the result of a command that exits while its agent restarts" },
     { "stop-gracefully", SWITCH, AT(stop_gracefully), NULL,

@@ -8,7 +8,7 @@
 struct options {
     const char *ip, *advertise_ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;
     const char *agent_hostname, *calls, *private_file, *container_engine, *cni_network, *shared_ports;
-    const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent;
+    const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent, *job_addresses;
     const char *cgroup_root; /* no option: main() finds it for --server */
     uint16_t port, advertise_port, dns_port;
     uint32_t agents, burst_limit, max_processes, gc_headroom;

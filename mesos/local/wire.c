@@ -426,6 +426,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .cni_network = o->cni_network,
                                   .ip = o->ip,
                                   .dns_port = o->dns_port,
+                                  .job_addresses = o->job_addresses,
                                   .guard = guard,
                                   .on_event = on_task_event,
                                   .on_health = on_task_health,

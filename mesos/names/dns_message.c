@@ -1,6 +1,7 @@
 #include "mesos/names/dns_message.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <strings.h>
 
 enum {
@@ -14,6 +15,8 @@ enum {
     OPT_BYTES = 11,
     MIN_UDP_BYTES = 512,
     POINTER = 0xc0,
+    FLAG_Z = 0x40, /* in the fourth byte of the header */
+    TTL_SECS = 2,  /* as the schedulers' */
     TYPE_A = 1,
     TYPE_OPT = 41,
     CLASS_IN = 1,
@@ -149,6 +152,36 @@ void dns_write_empty(struct buf *out, struct str query, enum dns_empty kind)
     if (kind == DNS_FAILURE) header[3] = RCODE_SERVFAIL;
     buf_add(out, header, sizeof(header));
     buf_add_str(out, dns_question(query));
+}
+
+struct str dns_question_name(struct str message, char space[DNS_QUESTION_BYTES])
+{
+    struct str question = dns_question(message), name = { space, 0 };
+    assert(question.p);
+    for (const uint8_t *label = (const uint8_t *)question.p; *label; label += 1 + *label) {
+        if (*label > LABEL_BYTES || memchr(label + 1, '.', *label)) return (struct str){ 0 };
+        if (name.n) space[name.n++] = '.';
+        for (uint32_t i = 1; i <= *label; i++) space[name.n++] = (char)tolower(label[i]);
+    }
+    return name;
+}
+
+void dns_ask_for_job_address(uint8_t *query)
+{
+    query[3] |= FLAG_Z;
+}
+
+void dns_write_address(struct buf *out, struct str query, struct in_addr address)
+{
+    static const uint8_t record[] = { POINTER, HEADER_BYTES, 0, TYPE_A, 0, CLASS_IN, 0, 0, 0, TTL_SECS, 0, 4 };
+    struct str question = dns_question(query);
+    size_t begin = out->len;
+    dns_write_empty(out, query, DNS_NO_RECORDS);
+    if (memcmp(question.p + question.n - QUESTION_BYTES, record + 2, QUESTION_BYTES) != 0) return;
+
+    out->data[begin + ANSWER_COUNT_AT + 1] = 1;
+    buf_add(out, record, sizeof(record));
+    buf_add(out, &address, sizeof(address));
 }
 
 static bool is_opt_record(struct str message, size_t at)

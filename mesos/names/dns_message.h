@@ -31,6 +31,13 @@ struct str dns_question(struct str message);
 bool dns_is_query(struct str message);
 bool dns_responds_to(struct str response, struct str query);
 
+/* The name of the question, in lower case and without a final dot. Unset if it has a pointer, or a label with a dot. */
+struct str dns_question_name(struct str message, char space[DNS_QUESTION_BYTES]);
+/* Sets the header's unused bit Z, at which a scheduler answers with a job's own address. Earlier ones ignore it. */
+void dns_ask_for_job_address(uint8_t *query);
+/* Appends the response for a name that has this address, and no other record. */
+void dns_write_address(struct buf *out, struct str query, struct in_addr address);
+
 bool dns_is_truncated(struct str response);
 bool dns_has_answers(struct str response);
 /* Appends a response without records. */

@@ -180,6 +180,7 @@ static void refresh_one_name(uv_timer_t *tick)
 {
     struct keeper *k = tick->data;
     struct dns_query query;
+    job_addresses_refresh(&k->lookups.addresses);
     if (last_answers_take_oldest(&k->lookups.answers, uv_now(tick->loop), REFRESH_AGE_MS, &query))
         lookup_start(&k->lookups, &query, NULL, NULL);
 }
@@ -199,19 +200,29 @@ static bool listen_at(struct keeper *k, uint16_t port)
     return uv_udp_recv_start(&k->udp, lend_buffer, on_datagram) == 0;
 }
 
-struct keeper *keeper_open(uv_loop_t *loop, uint16_t port, const struct sockaddr_storage *servers, uint32_t n)
+struct keeper *keeper_open(uv_loop_t *loop, const struct keeper_config *c)
 {
-    assert(n >= 1 && n <= LOOKUP_SERVERS);
+    assert(c->n_servers >= 1 && c->n_servers <= LOOKUP_SERVERS);
 
     /* Several ports are tried, because one that is free for TCP may be taken for UDP. */
-    for (int attempts = port ? 1 : PORT_ATTEMPTS; attempts > 0; attempts--) {
+    for (int attempts = c->port ? 1 : PORT_ATTEMPTS; attempts > 0; attempts--) {
         struct keeper *k = xcalloc(1, sizeof(*k));
-        k->lookups = (struct lookups){ .loop = loop, .n_servers = n };
-        memcpy(k->lookups.servers, servers, n * sizeof(*servers));
-        if (listen_at(k, port)) return k;
+        k->lookups = (struct lookups){ .loop = loop,
+                                       .n_servers = c->n_servers,
+                                       .addresses.path = c->addresses_file,
+                                       .serves_containers = c->serves_containers };
+        memcpy(k->lookups.servers, c->servers, c->n_servers * sizeof(*c->servers));
+        job_addresses_refresh(&k->lookups.addresses);
+        if (listen_at(k, c->port)) return k;
         keeper_close(k);
     }
     return NULL;
+}
+
+const struct job_addresses *keeper_job_addresses(struct keeper *k)
+{
+    job_addresses_refresh(&k->lookups.addresses);
+    return &k->lookups.addresses;
 }
 
 const struct sockaddr_storage *keeper_address(const struct keeper *k)

@@ -11,8 +11,18 @@
 
 struct keeper;
 
-/* Port 0 takes a free one. There are 1 to LOOKUP_SERVERS servers. NULL if it cannot listen. */
-struct keeper *keeper_open(uv_loop_t *loop, uint16_t port, const struct sockaddr_storage *servers, uint32_t n);
+struct keeper_config {
+    uint16_t port; /* 0 takes a free one */
+    const struct sockaddr_storage *servers;
+    uint32_t n_servers;         /* 1 to LOOKUP_SERVERS */
+    const char *addresses_file; /* of job_addresses.h; borrowed, and may be NULL */
+    bool serves_containers;     /* as in lookups.h */
+};
+
+/* NULL if it cannot listen. */
+struct keeper *keeper_open(uv_loop_t *loop, const struct keeper_config *c);
+/* As the file is now. */
+const struct job_addresses *keeper_job_addresses(struct keeper *k);
 const struct sockaddr_storage *keeper_address(const struct keeper *k);
 /* The loop frees the memory. */
 void keeper_close(struct keeper *k);

@@ -35,17 +35,30 @@ struct lookup {
 
 /* ---------------- the end of a lookup ---------------- */
 
+static void replace_for_containers(struct in_addr *address, void *addresses)
+{
+    *address = job_addresses_for_containers(addresses, *address);
+}
+
 static void respond(struct lookup *l, struct str response)
 {
     lookup_cb *cb = l->cb;
     l->cb = NULL;
-    if (cb) cb(response, l->arg);
+    if (!cb) return;
+
+    struct buf out = { 0 };
+    buf_add_str(&out, response);
+    if (l->all->serves_containers) dns_visit_addresses(out.data, out.len, replace_for_containers, &l->all->addresses);
+    cb(dns_message_in(&out), l->arg);
+    buf_release(&out);
 }
 
 static void respond_if_known(struct lookup *l)
 {
     struct buf out = { 0 };
-    if (last_answers_write(&l->all->answers, &l->query, &out)) respond(l, dns_message_in(&out));
+    if (job_addresses_write(&l->all->addresses, l->query.message, &out) ||
+        last_answers_write(&l->all->answers, &l->query, &out))
+        respond(l, dns_message_in(&out));
     buf_release(&out);
 }
 
@@ -104,6 +117,7 @@ void lookups_release(struct lookups *all)
 {
     while (all->running) end_lookup(all->running);
     last_answers_release(&all->answers);
+    job_addresses_release(&all->addresses);
 }
 
 /* ---------------- one server ---------------- */
@@ -118,6 +132,7 @@ static bool send_query(const struct lookup *l, struct attempt *a)
         dns_write_framed(&out, l->query.message);
     else
         buf_add_str(&out, l->query.message);
+    if (l->all->addresses.base) dns_ask_for_job_address(out.data + out.len - l->query.message.n);
 
     a->is_sent = send(a->fd, out.data, out.len, MSG_NOSIGNAL) == (ssize_t)out.len;
     buf_release(&out);

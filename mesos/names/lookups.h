@@ -1,8 +1,10 @@
 /* Sends a query to all schedulers at the same time. The first conclusive response wins, and is kept. If all fail, or
- * are silent for LOOKUP_PATIENCE_MS, the client gets the response that was kept, or in the end SERVFAIL. */
+ * are silent for LOOKUP_PATIENCE_MS, the client gets the job's own address if the machine has it, or the response that
+ * was kept, or in the end SERVFAIL. */
 #ifndef AURORA_MESOS_NAMES_LOOKUPS_H
 #define AURORA_MESOS_NAMES_LOOKUPS_H
 
+#include "mesos/names/job_addresses.h"
 #include "mesos/names/last_answers.h"
 
 #include <uv.h>
@@ -11,11 +13,13 @@ enum { LOOKUP_SERVERS = 16, LOOKUP_PATIENCE_MS = 400 };
 
 typedef void lookup_cb(struct str response, void *arg);
 
-/* The caller sets the first three fields, and zeroes the others. */
+/* The caller sets the first five fields, and zeroes the others. */
 struct lookups {
     uv_loop_t *loop;
     struct sockaddr_storage servers[LOOKUP_SERVERS];
     uint32_t n_servers;
+    struct job_addresses addresses;
+    bool serves_containers; /* responses pass job_addresses_for_containers() */
 
     struct last_answers answers;
     struct lookup *running;

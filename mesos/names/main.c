@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-#define USAGE "Usage: aurora-names PORT SCHEDULER_PORT SCHEDULER_ADDRESS...\n"
+#define USAGE "Usage: aurora-names [--job-addresses=FILE] PORT SCHEDULER_PORT SCHEDULER_ADDRESS...\n"
+#define FILE_OPTION "--job-addresses="
 
 enum { FIRST_ADDRESS = 3, EXIT_USAGE = 2 };
 
@@ -24,15 +25,22 @@ int main(int argc, char **argv)
 {
     if (argc == 2 && strcmp(argv[1], "--help") == 0) return fputs(USAGE, stdout) < 0;
 
+    struct keeper_config config = { .serves_containers = true };
+    if (argc > 1 && strncmp(argv[1], FILE_OPTION, strlen(FILE_OPTION)) == 0) {
+        config.addresses_file = argv[1] + strlen(FILE_OPTION);
+        argv++;
+        argc--;
+    }
+
     int n = argc - FIRST_ADDRESS;
     if (n < 1 || n > LOOKUP_SERVERS) {
         (void)fprintf(stderr, USAGE "It takes 1 to %d addresses.\n", LOOKUP_SERVERS);
         return EXIT_USAGE;
     }
 
-    uint16_t port, scheduler_port;
+    uint16_t scheduler_port;
     struct sockaddr_storage servers[LOOKUP_SERVERS] = { 0 };
-    if (!read_port(argv[1], &port) || !read_port(argv[2], &scheduler_port)) return EXIT_USAGE;
+    if (!read_port(argv[1], &config.port) || !read_port(argv[2], &scheduler_port)) return EXIT_USAGE;
     for (int i = 0; i < n; i++) {
         if (addr_parse(argv[FIRST_ADDRESS + i], scheduler_port, &servers[i]) == 0) continue;
         (void)fprintf(stderr, "aurora-names: \"%s\" is not an IP address\n", argv[FIRST_ADDRESS + i]);
@@ -40,8 +48,10 @@ int main(int argc, char **argv)
     }
 
     (void)signal(SIGPIPE, SIG_IGN);
-    if (!keeper_open(uv_default_loop(), port, servers, (uint32_t)n)) {
-        (void)fprintf(stderr, "aurora-names: cannot listen on 127.0.0.1:%u\n", port);
+    config.servers = servers;
+    config.n_servers = (uint32_t)n;
+    if (!keeper_open(uv_default_loop(), &config)) {
+        (void)fprintf(stderr, "aurora-names: cannot listen on 127.0.0.1:%u\n", config.port);
         return 1;
     }
     return uv_run(uv_default_loop(), UV_RUN_DEFAULT);

@@ -1009,7 +1009,7 @@ int runner_new(const struct runner_config *c, struct runner **ret)
 
     struct sockaddr_storage dns_server = { 0 };
     if (c->dns_port && addr_parse(c->ip, c->dns_port, &dns_server) == 0)
-        r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN);
+        r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN, c->job_addresses);
     *ret = r;
     return 0;
 }

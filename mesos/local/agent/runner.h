@@ -31,7 +31,7 @@ struct runner_config {
     const char *cgroup_root; /* cgroups.h; NULL: commands get no cgroups */
     uint32_t max_processes;  /* of a task; 0: any number */
     /* The options with these names, which outlive the runner. */
-    const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent;
+    const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent, *job_addresses;
     int64_t image_gc_delay_ms;
     uint32_t gc_headroom;
     struct volume_store *volumes; /* outlives the runner too */

@@ -154,9 +154,15 @@ bool bridge_add_options(struct bridge *b, struct in_addr address, const char *se
         return false;
     }
 
+    bridge_add_resolver_options(gateway_address(agent->gateway), search_domain, options);
+    return true;
+}
+
+void bridge_add_resolver_options(struct in_addr resolver, const char *search_domain, struct words *options)
+{
     /* A rootless Podman would give each container a network without neighbors. */
     WORDS_ADD(options, "--network=bridge");
-    words_addf(options, "--dns=%s", inet_ntoa(gateway_address(agent->gateway)));
+    words_addf(options, "--dns=%s", inet_ntoa(resolver));
 
     struct host_resolver host = read_host_resolver();
     if (launch_can_search(NAMES_BY_DOCKER, str_c(search_domain))) words_addf(options, "--dns-search=%s", search_domain);
@@ -164,7 +170,6 @@ bool bridge_add_options(struct bridge *b, struct in_addr address, const char *se
         if (launch_can_search(NAMES_BY_DOCKER, str_c(host.search.v[i])))
             words_addf(options, "--dns-search=%s", host.search.v[i]);
     release_host_resolver(&host);
-    return true;
 }
 
 /* ---------------- gateways and ports ---------------- */

@@ -33,5 +33,7 @@ in_addr_t bridge_resolver(const struct bridge *b, struct in_addr agent);
  * False, with a reason in err_text, if the agent has no gateway. */
 bool bridge_add_options(struct bridge *b, struct in_addr agent, const char *search_domain, struct words *options,
                         struct buf *err_text);
+/* The same for a resolver that is no gateway's. */
+void bridge_add_resolver_options(struct in_addr resolver, const char *search_domain, struct words *options);
 
 #endif

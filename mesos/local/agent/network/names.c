@@ -39,7 +39,8 @@ struct named_task {
     char *search_domain; /* may be empty */
     uint64_t joined_ms;
     bool is_on_bridge;
-    in_addr_t resolver; /* that its container has there; 0: none */
+    in_addr_t resolver;              /* that its container has there; 0: none */
+    struct in_addr machine_resolver; /* that it gets in place of a gateway's; 0: none */
 
     char *hosts_file;   /* NULL: it has none */
     size_t hosts_at;    /* where our lines begin in it, after those of the host */
@@ -246,7 +247,9 @@ void names_add_to_container(struct named_task *t, struct container_request *requ
         if (t->hosts_file) words_addf(&request->options, "--volume=%s:/etc/hosts:ro", t->hosts_file);
     }
 
-    if (request->network == CONTAINER_ON_BRIDGE) {
+    if (request->network == CONTAINER_ON_BRIDGE && t->machine_resolver.s_addr) {
+        bridge_add_resolver_options(t->machine_resolver, t->search_domain, &request->options);
+    } else if (request->network == CONTAINER_ON_BRIDGE) {
         t->is_on_bridge = true;
         t->resolver = bridge_resolver(t->names->bridge, t->agent);
         struct buf why = { 0 };
@@ -326,6 +329,10 @@ static void on_tick(uv_timer_t *tick)
         add_names_of(t, &all);
         if (t->progress == AWAITS_LOOKUPS) t->progress = IN_LOOKUPS;
     }
+
+    /* A job's address is valid without a task, so a client that resolves it only once can start before the job. */
+    for (const struct map_link *l = keeper_job_addresses(n->keeper)->names.first; l && n->tasks; l = l->next)
+        words_addf(&all, "%.*s", STR_ARG(l->key));
     n->is_looking_up = true;
     host_table_refresh(n->table, &all);
     words_release(&all);
@@ -353,7 +360,11 @@ struct named_task *names_join(struct names *n, const struct named_task_config *c
     if (!t->search_domain) t->search_domain = xstrdup("");
 
     add_ports(t);
-    if (t->wants_names && c->may_have_own_network) bridge_use(n->bridge, t->agent);
+    const struct job_addresses *addresses = keeper_job_addresses(n->keeper);
+    if (addresses->base)
+        t->machine_resolver = job_addresses_resolver(addresses);
+    else if (t->wants_names && c->may_have_own_network)
+        bridge_use(n->bridge, t->agent);
     tick_now(n);
     return t;
 }
@@ -396,9 +407,11 @@ void names_leave(struct named_task *t)
     free(t);
 }
 
-struct names *names_new(struct engine *engine, const struct sockaddr_storage *dns_server, const char *domain)
+struct names *names_new(struct engine *engine, const struct sockaddr_storage *dns_server, const char *domain,
+                        const char *addresses_file)
 {
-    struct keeper *keeper = keeper_open(engine->loop, 0, dns_server, 1);
+    struct keeper_config config = { .servers = dns_server, .n_servers = 1, .addresses_file = addresses_file };
+    struct keeper *keeper = keeper_open(engine->loop, &config);
     if (!keeper) return NULL;
 
     struct names *n = xcalloc(1, sizeof(*n));

@@ -6,7 +6,10 @@
  *     a network of its own   the resolver of bridge.h
  *     the host's network     a file at /etc/hosts that follows the scheduler's DNS server (host_table.h)
  *
- * Both ask through one keeper (mesos/names/keeper.h), which thus knows the names of all tasks. */
+ * Both ask through one keeper (mesos/names/keeper.h), which thus knows the names of all tasks.
+ *
+ * While the file of --job-addresses exists, the kernel carries calls, and new containers get the machine's own resolver
+ * (mesos/names/job_addresses.h). They need no gateway. */
 #ifndef AURORA_MESOS_LOCAL_NAMES_H
 #define AURORA_MESOS_LOCAL_NAMES_H
 
@@ -30,8 +33,9 @@ struct named_task_config {
     void *arg;
 };
 
-/* The domain is borrowed. NULL on failure. */
-struct names *names_new(struct engine *engine, const struct sockaddr_storage *dns_server, const char *domain);
+/* The domain and the file, which may be NULL, are borrowed. NULL on failure. */
+struct names *names_new(struct engine *engine, const struct sockaddr_storage *dns_server, const char *domain,
+                        const char *addresses_file);
 /* cb is called when all tasks have left, and `n` has been freed. */
 void names_close(struct names *n, void (*cb)(void *arg), void *arg);
 
