@@ -94,7 +94,7 @@ module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
 PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output $(B)/aurora-volume \
-    $(B)/aurora-edge $(B)/aurora-names $(B)/aurora-setup
+    $(B)/aurora-edge $(B)/aurora-names $(B)/aurora-setup $(B)/aurora-addresses
 UNIT_SRC := $(wildcard test/unit/*/*.c)
 # test/unit/core/store.c becomes the program core_store.
 unit_name = $(subst /,_,$(patsubst test/unit/%.c,%,$(1)))
@@ -214,8 +214,9 @@ $(B)/aurora-volume: $(VOLUME_PARTS)
 # One executable zip file of the Python package.
 $(B)/aurora-edge: $(wildcard admin/edge/*.py)
 $(B)/aurora-setup: $(wildcard admin/setup/*.py)
-$(B)/aurora-edge $(B)/aurora-setup: $(B)/aurora-%:
-	@rm -rf $(OBJ)/$* && mkdir -p $(OBJ)/$*/$* && cp $^ $(OBJ)/$*/$*
+$(B)/aurora-addresses: $(wildcard admin/addresses/*.py admin/edge/*.py)
+$(B)/aurora-edge $(B)/aurora-setup $(B)/aurora-addresses: $(B)/aurora-%:
+	@rm -rf $(OBJ)/$* && mkdir -p $(OBJ)/$* && tar -C admin -c $(^:admin/%=%) | tar -C $(OBJ)/$* -x
 	@$(PYTHON) -m zipapp $(OBJ)/$* --main $*.main:main --python '/usr/bin/env python3' --output $@.new
 	@chmod 755 $@.new && mv $@.new $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
@@ -509,7 +510,7 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, auro
 	@mv $(DEB)/tree/lib/systemd/system/aurora-scheduler.service $(DEB)/tree/lib/systemd/system/aurora-edge.service \
 	    $(DEB)/debian # debhelper knows its place in each release
 	@mkdir -p $(DEB)/tree/usr/lib/systemd/system && mv $(DEB)/tree/lib/systemd/system/aurora.slice $(DEB)/tree/usr/lib/systemd/system
-	@for unit in aurora-local.service aurora-firewall.service; do mv $(DEB)/tree/lib/systemd/system/$$unit $(DEB)/debian/aurora-setup.$$unit; done
+	@for unit in aurora-local.service aurora-local-addresses.service aurora-local-dns.service aurora-firewall.service; do mv $(DEB)/tree/lib/systemd/system/$$unit $(DEB)/debian/aurora-setup.$$unit; done
 	@for unit in $(DEB)/tree/lib/systemd/system/*; do mv $$unit $(DEB)/debian/aurora-mesos.$${unit##*/}; done
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(DEB_VERSION)' \

@@ -11,6 +11,7 @@ import traceback
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import baseline  # noqa: E402
 import failover_faults  # noqa: E402
+import group_addresses  # noqa: E402
 import group_aurora  # noqa: E402
 import group_configs  # noqa: E402
 import group_core  # noqa: E402
@@ -41,7 +42,8 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run,
           "spread": group_placement.run_spread, "launch": group_placement.run_launch, "submit": group_submit.run,
           "configs": group_configs.run, "edge": group_edge.run,
-          "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
+          "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "addresses": group_addresses.run,
+          "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
           "offsite": group_offsite.run, "server": group_server.run,

@@ -1,0 +1,1 @@
+"""aurora-addresses: makes the addresses of jobs lead to their instances."""

@@ -1,0 +1,75 @@
+"""What the scheduler says about the addresses of jobs, as checked values."""
+import json
+import re
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from edge.files import replace_file
+from edge.state import checked, number
+
+NAME = re.compile(r"[A-Za-z0-9_.-]{1,253}")
+PROTOCOL = re.compile("tcp|udp")
+FILE_VERSION = 1  # new fields need no new version
+
+
+class Forward(NamedTuple):
+    protocol: str
+    port: int
+    agent: str  # its host name
+    host_port: int
+
+
+@dataclass(frozen=True)
+class Job:
+    address: str
+    name: str  # in DNS; may be empty
+    forwards: list[Forward]
+    loopback_forwards: list[Forward]
+    source: Any  # the AddressedJob of the RPC
+
+
+@dataclass(frozen=True)
+class State:
+    range: IPv4Network | None = None  # None: the scheduler has no -job_addresses
+    jobs: dict[str, Job] = field(default_factory=dict)
+    agents: dict[str, str] = field(default_factory=dict)  # their addresses, by name
+    framework_id: str = ""  # of the scheduler that has sent the jobs
+
+
+def ipv4(text: Any) -> str:
+    return str(IPv4Address(str(text)))
+
+
+def read_range(text: Any) -> IPv4Network | None:
+    return IPv4Network(str(text)) if text else None
+
+
+def read_forwards(endpoints: Any) -> list[Forward]:
+    return [Forward(checked(PROTOCOL, p["protocol"]), number(p["port"], 1, 65535), str(endpoint["host"]),
+                    number(p["hostPort"], 1, 65535)) for endpoint in endpoints for p in endpoint["ports"]]
+
+
+def read_job(job: Any, addresses: IPv4Network | None) -> Job:
+    """Raises one of MALFORMED."""
+    if not addresses or IPv4Address(str(job["address"])) not in addresses:
+        raise ValueError(f"the address of {job['job']!r:.80} is outside the range")
+    return Job(ipv4(job["address"]), checked(NAME, job["name"]) if "name" in job else "",
+               read_forwards(job.get("endpoints", [])), read_forwards(job.get("loopbackEndpoints", [])), job)
+
+
+def load_state(path: Path) -> State:
+    """Raises OSError or one of MALFORMED."""
+    stored = json.loads(path.read_bytes())
+    if stored["version"] != FILE_VERSION:
+        raise ValueError("a later release has written it")
+    addresses = read_range(stored["range"])
+    return State(addresses, {job["job"]: read_job(job, addresses) for job in stored["jobs"]},
+                 {name: ipv4(address) for name, address in stored["agents"].items()}, stored["frameworkId"])
+
+
+def save_state(path: Path, state: State) -> None:
+    replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id,
+                                   "range": str(state.range or ""), "agents": state.agents,
+                                   "jobs": [job.source for job in state.jobs.values()]}))

@@ -1,0 +1,80 @@
+"""The addresses of jobs: a query between two containers, and the time until a large table has changed. Needs root."""
+import os
+import socket
+import subprocess
+import sys
+import time
+
+from address_machine import AddressMachine, in_network_of, job
+from engines import BUSYBOX, Engine
+from table import median, row
+
+JOBS, QUERIES, PORT, HOST_PORT, ADDRESS = 1000, 20000, 6379, 31000, "198.19.200.1"
+
+
+def query_us(client_pid: int, address: str) -> float:
+    """The median of Redis's round trips on one connection."""
+    times = []
+    with in_network_of(client_pid, lambda: socket.create_connection((address, PORT), 10)) as s:
+        for _ in range(QUERIES):
+            began = time.perf_counter()
+            s.sendall(b"PING\r\n")
+            assert s.recv(100) == b"+PONG\r\n"
+            times.append(time.perf_counter() - began)
+    return float(median(times)) * 1e6
+
+
+def change_s(machine: AddressMachine, shift: int) -> float:
+    """From the scheduler's response, in which each job has other instances, until the state is applied and stored."""
+    jobs = [job(f"job{i}", f"198.19.{1 + i // 250}.{1 + i % 250}",
+                *((f"10.0.{k}.{1 + i % 50}", "tcp", 80, 31001 + (i + shift) % 999) for k in range(3)))
+            for i in range(JOBS)]
+    jobs.append(job("redis", ADDRESS, ("127.0.0.1", "tcp", PORT, HOST_PORT)))
+    path = machine.state / "state.json"
+    old, began = path.stat().st_ino, time.perf_counter()
+    machine.feed.set(jobs)
+    while path.stat().st_ino == old:
+        assert time.perf_counter() - began < 60, machine.process.log
+        time.sleep(0.005)
+    return time.perf_counter() - began
+
+
+def measure(build: str, rounds: int, engine: Engine) -> list[float]:
+    for name, options in ("server", [f"-p127.0.0.1:{HOST_PORT}:{PORT}"]), ("client", []):
+        engine.run("run", "-d", f"--name={name}", *options, BUSYBOX, "sleep", "9999")
+    server, client = (int(engine.run("inspect", "-f", "{{.State.Pid}}", name)) for name in ("server", "client"))
+    direct = engine.run("inspect", "-f", "{{.NetworkSettings.IPAddress}}", "server").strip()
+
+    machine = AddressMachine(build)
+    redis = subprocess.Popen(["nsenter", f"--net=/proc/{server}/ns/net", "redis-server", "--protected-mode", "no",
+                              "--save", ""], stdout=subprocess.DEVNULL)
+    try:
+        machine.apply()
+        changes = [change_s(machine, shift) for shift in range(rounds + 1)]
+        pairs = [(query_us(client, ADDRESS), query_us(client, direct)) for _ in range(2 * rounds + 1)]
+    finally:
+        redis.kill()
+        redis.wait()
+        machine.close()
+    return [median([ours for ours, _ in pairs]), median([theirs for _, theirs in pairs]), max(changes)]
+
+
+def run(build: str, rounds: int) -> None:
+    """In another process, because an engine moves its process into new namespaces."""
+    if os.geteuid() != 0:
+        row("a query by name between containers", "needs root")
+        return
+    output = subprocess.check_output([sys.executable, __file__, build, str(rounds)], text=True,
+                                     env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
+    ours, direct, change = map(float, output.split())
+    row("a query by name between containers", f"{ours:.1f} µs", f"straight over the bridge {direct:.1f} µs",
+        f"{ours / direct:.2f}", "<= 1.25")
+    row(f"slowest change of all instances of {JOBS} jobs with addresses", f"{change:.2f} s", aim="<= 1 s")
+
+
+if __name__ == "__main__":
+    docker = Engine("docker").start()
+    try:
+        print(*measure(os.path.abspath(sys.argv[1]), int(sys.argv[2]), docker))
+    finally:
+        docker.stop()
