@@ -22,6 +22,8 @@ Table = dict[Port, list[Port]]  # where each port of a job leads
 Shortcuts = dict[Port, Port]  # the container behind a host port
 
 # Chains of the type nat run in the order of their priority until one translates, and Docker's and CNI's have -100.
+# Without `fully-random`, two callers can get the same port at once, and one loses its SYN. An invalid packet, such as a
+# late one, is not translated, and a reset for it would end a healthy connection.
 FIXED_PART = """
 table {table} {{
   map ports {{ type ipv4_addr . inet_proto . inet_service : verdict; }}
@@ -43,11 +45,12 @@ table {table} {{
   chain translate_own {{ type nat hook output priority -90; {translate}; }}
   chain hide_caller {{
     type nat hook postrouting priority 90
-    ct original ip daddr {range} ct status dnat oifname != "lo" masquerade
+    ct original ip daddr {range} ct status dnat oifname != "lo" masquerade fully-random
   }}
 
   chain refuse {{
     ip daddr {own} accept
+    ct state invalid drop
     meta l4proto tcp reject with tcp reset
     reject
   }}
