@@ -38,6 +38,9 @@ def write_server_units(prefix: str, settings: str, out: Path) -> None:
     in_both = {"/etc/default/aurora-local": settings.replace("%", "%%")} | script("firewall")
     copy_replacing("local/aurora-firewall.service", out, in_both)
     copy_replacing("local/aurora-local.service", out, in_both | script("start"))
+    copy_replacing("local/aurora-local-dns.service", out, script("resolver"))
+    program = "/bin/aurora-addresses"
+    copy_replacing("local/aurora-local-addresses.service", out, {"/usr/local" + program: systemd_quote(prefix + program)})
 
 
 def main(prefix: str, settings: str, out: str) -> None:

@@ -2,20 +2,23 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, features, mesos_init, receivers, server
+from . import addresses, checks, features, mesos_init, receivers, server
 from .machine import Machine
 from .steps import Step, perform
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     features.add_options(parser)
+    addresses.add_options(parser)
     mesos_init.add_options(parser)
 
 
 def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
+    yield from addresses.flag_steps(machine, options)
     yield from server.configure_steps(machine)
     yield from features.steps(machine, options)
     yield from server.start_steps(machine)
+    yield from addresses.server_steps(machine, options.job_range)
     yield from features.backup_steps(machine, options)
     yield from receivers.test_steps(machine, options)
     yield server.probe_step(machine)
@@ -28,6 +31,7 @@ def run(options: argparse.Namespace) -> None:
 
     machine = Machine()
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
+    addresses.settle_for_server(machine, options)
     perform(server_steps(machine, options), options.dry_run)
     if not options.dry_run:
         features.print_summary(machine, server.address(machine))

@@ -3,7 +3,7 @@ import argparse
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import checks, client, mesos_checks, mesos_growth, services, settings
+from . import addresses, checks, client, mesos_checks, mesos_growth, services, settings
 from .machine import Machine
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
 from .mesos_zookeeper import CLIENT_PORT
@@ -57,15 +57,16 @@ def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
 
     # The other servers are not contacted, so that an agent can be added while one is down.
     for name in cluster.server_names():
-        addresses = [cluster.ip] if name == cluster.name else resolve(cluster.here, name)
-        if addresses and agent.ip not in addresses:
-            yield from mesos_checks.knows(agent.machine, name, addresses[0])
+        ips = [cluster.ip] if name == cluster.name else resolve(cluster.here, name)
+        if ips and agent.ip not in ips:
+            yield from mesos_checks.knows(agent.machine, name, ips[0])
 
 
 def problems(cluster: Cluster, machine: Machine, checked: list[Agent]) -> Iterator[str]:
     """Appends the machine to `checked`."""
     yield from mesos_checks.agent(machine)
     yield from mesos_checks.same_cluster(cluster, machine)
+    yield from addresses.machine_problems(machine, addresses.present_range(cluster.here))
 
     agent = describe(cluster, machine)
     if agent.has_run and not machine.exists(BUNDLE) and services.is_active(machine, AGENT):
@@ -100,6 +101,7 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
 
     yield cluster.bundle_step(agent.machine, "agent")
     yield settings.step(agent.machine, MESOS_SETTINGS, values)
+    yield from addresses.agent_steps(cluster.here, agent.machine, addresses.present_range(cluster.here))
     yield services.start_step(agent.machine, AGENT, [MESOS_SETTINGS, BUNDLE])
     yield services.start_step(agent.machine, RESOLVER, [MESOS_SETTINGS])
 

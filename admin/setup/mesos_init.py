@@ -2,7 +2,19 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, credentials, edge, features, mesos_checks, mesos_growth, receivers, server, services, settings
+from . import (
+    addresses,
+    checks,
+    credentials,
+    edge,
+    features,
+    mesos_checks,
+    mesos_growth,
+    receivers,
+    server,
+    services,
+    settings,
+)
 from .machine import Failure
 from .mesos_cluster import MASTER, Cluster, has_log, urls_of
 from .paths import DNS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
@@ -57,6 +69,7 @@ def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
 
 def steps(cluster: Cluster, ip: str, options: argparse.Namespace) -> Iterator[Step]:
     here = cluster.here
+    yield from addresses.flag_steps(here, options)
     yield from credentials.key_steps(here)
     if has_log(here):
         yield services.start_step(here, MASTER)
@@ -66,6 +79,7 @@ def steps(cluster: Cluster, ip: str, options: argparse.Namespace) -> Iterator[St
     yield from cluster.restart_steps(here)
     yield credentials.login_step(cluster.server_names())
     yield from edge.steps(here, urls_of(cluster.server_names()))
+    yield from addresses.cluster_steps(cluster, options)
     yield from features.backup_steps(here, options)
     yield from receivers.test_steps(here, options)
 
@@ -79,6 +93,7 @@ def run(options: argparse.Namespace) -> None:
         raise Failure("--mesos needs --ip, the address at which the other machines reach this one.")
 
     checks.require({cluster.here: [features.problems(cluster.here, options), problems(cluster, ip)]})
+    addresses.settle_for_cluster(cluster, options)
     perform(steps(cluster, ip, options), options.dry_run)
     if options.dry_run:
         return

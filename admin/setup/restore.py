@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 
-from . import checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
+from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
 from . import restore_calls as calls
 from . import restore_plan, restore_settings
 from .machine import Failure, Machine
@@ -118,6 +118,7 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
                "awaited": list(plan.data)}
     if options.at:
         restore["untilMs"] = options.at
+    yield from addresses.restored_steps(local)
     yield Step(local, "restore the state", lambda: calls.commit_state(local, restore))
 
 
@@ -209,6 +210,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
 
     if not plan.is_resumed:
         perform(state_steps(schedulers, plan, options), options.dry_run)
+    perform(addresses.restored_steps(local), options.dry_run)
     perform(data_steps(schedulers, plan, repository), options.dry_run)
     if not options.rehearse:
         perform(offsite_steps(schedulers, options.offsite), options.dry_run)

@@ -1,0 +1,201 @@
+"""--job-addresses: an address for each job. The schedulers get the range, and each machine with tasks follows them."""
+import argparse
+import json
+from collections.abc import Iterator, Sequence
+from ipaddress import IPv4Network
+
+from . import checks, client, server, services, settings
+from .machine import Failure, Machine
+from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
+from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, wait_until
+
+FLAG, AUTOMATIC, OFF = "job_addresses", "auto", "off"
+# The first two are reserved for benchmarks (RFC 2544), so neither a provider's network nor Docker's is likely to use them.
+CANDIDATES = "198.19.0.0/16", "198.18.0.0/16", "10.78.0.0/16", "192.168.252.0/22"
+TOKEN = "/etc/aurora-addresses.token"
+NAMES = "/var/lib/aurora-addresses/names"
+PERMISSION = "thrift.AuroraAdmin:getAddressState"
+AGENT_UNIT, SERVER_UNIT, SERVER_RESOLVER = "aurora-mesos-addresses", "aurora-local-addresses", "aurora-local-dns"
+NAT_CHECK = b"table ip aurora-check { chain c { type nat hook output priority 0; dnat to 127.0.0.1; }; }\n"
+
+
+def option_value(text: str) -> str:
+    if text in (AUTOMATIC, OFF):
+        return text
+    try:
+        network = IPv4Network(text)
+    except ValueError:
+        network = None
+    if not network or not 16 <= network.prefixlen <= 27 or not 0 < network[0].packed[0] < 224:
+        raise argparse.ArgumentTypeError(f"must be off, or a network such as {CANDIDATES[0]} with a length from 16 to "
+                                         f"27 (got {text!r})")
+    return str(network)
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--job-addresses", type=option_value, nargs="?", const=AUTOMATIC, metavar="RANGE",
+                        help="give each job an address of its own, from a range that no machine routes; or: off")
+
+
+def present_range(machine: Machine) -> str:
+    return settings.flags(machine).get(FLAG, "")
+
+
+def rival_route(machine: Machine, addresses: str) -> IPv4Network | None:
+    """A VPN may write its default route as two halves."""
+    for route in json.loads(machine.run("ip", "-4", "-json", "route", "show", "table", "all")):
+        network = IPv4Network(route["dst"].replace("default", "0.0.0.0/0"), strict=False)
+        if network.prefixlen > 1 and route.get("dev") != "aurora0" and network.overlaps(IPv4Network(addresses)):
+            return network
+    return None
+
+
+def choose_range(here: Machine, machines: Sequence[Machine], wish: str) -> str:
+    """Empty for none."""
+    if wish != AUTOMATIC:
+        return "" if wish == OFF else wish
+    if present := present_range(here):
+        return present
+    for candidate in CANDIDATES:
+        if not any(rival_route(machine, candidate) for machine in machines):
+            return candidate
+    raise Failure("the usual ranges for the addresses of jobs are all routed. Name one with --job-addresses=RANGE.")
+
+
+def machine_problems(machine: Machine, addresses: str) -> Iterator[str]:
+    """Of one that runs tasks."""
+    if not addresses:
+        return
+    yield from checks.programs(machine, {"aurora-addresses": "aurora-mesos", "nft": "nftables", "python3": "python3"})
+    if route := rival_route(machine, addresses):
+        yield f"it has a route to {route}, which overlaps the addresses of jobs. Choose others: init --job-addresses=RANGE"
+    if machine.attempt("nft", "--check", "-f", "-", input=NAT_CHECK).returncode:
+        yield "the addresses of jobs need nftables with NAT. After an upgrade of the kernel, reboot."
+
+
+def flag_step(machine: Machine, addresses: str) -> Step:
+    """Without a range, a flag that is missing stays so, and earlier releases can still start."""
+    return Step(machine, f"set -{FLAG} in {SCHEDULER_SETTINGS}",
+                lambda: settings.update_flags(machine, {FLAG: addresses}), lambda: present_range(machine) == addresses,
+                writes=[SCHEDULER_SETTINGS])
+
+
+def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
+    if options.job_addresses:
+        yield flag_step(machine, options.job_range)
+
+
+def token_step(here: Machine, machine: Machine) -> Step:
+    def is_valid() -> bool:
+        token = machine.read(TOKEN)
+        return bool(token) and client.attempt(here, "aurora", "login", input=token or b"").returncode == 0
+
+    def create() -> None:
+        # Revoke one of that name first: an interrupted run may have created it and lost its value.
+        name = f"addresses-{machine.run('uname', '-n')}"[:64]
+        client.attempt(here, "aurora", "token", "revoke", name)
+        token = client.aurora(here, "token", "create", "--permission", PERMISSION, "--expires", "never", name)
+        machine.write(TOKEN, f"{token}\n".encode())
+
+    return Step(machine, f"create the token in {TOKEN}", create, is_valid, writes=[TOKEN])
+
+
+def wait_step(machine: Machine, unit: str, addresses: str) -> Step:
+    def is_applied() -> bool:
+        first_line = (machine.read(NAMES) or b"").partition(b"\n")[0]
+        return first_line.decode(errors="replace") == addresses.partition("/")[0]
+
+    return Step(machine, "wait for the addresses of jobs", lambda: wait_until(
+        "the machine has the addresses of jobs", is_applied, advice=f"See `journalctl -u {unit}` there."))
+
+
+# ---------------- one server ----------------
+
+def server_problems(machine: Machine, addresses: str) -> Iterator[str]:
+    yield from machine_problems(machine, addresses)
+    listeners = machine.run("ss", "-Hltn", "sport", "=", ":53").split()
+    if addresses and any(address in listeners for address in ("0.0.0.0:53", "*:53")):
+        yield ("the resolver of containers needs port 53 at an address of its own, but another program listens there on "
+               "all addresses. Restrict that one, or give --job-addresses=off.")
+
+
+def settle_for_server(machine: Machine, options: argparse.Namespace) -> None:
+    """Sets options.job_range to the range that the server will have, and checks it."""
+    wish = options.job_addresses
+    options.job_range = choose_range(machine, [machine], wish) if wish else present_range(machine)
+    checks.require({machine: [server_problems(machine, options.job_range)]})
+
+
+def server_steps(machine: Machine, addresses: str) -> Iterator[Step]:
+    """The scheduler must be running with that range."""
+    if not addresses and not services.is_enabled(machine, SERVER_UNIT):
+        return
+    yield token_step(machine, machine)
+
+    # Containers keep their resolver, so a change of its address or its end restarts them. Its beginning does not.
+    moves = (machine.read(NAMES) or b"").partition(b"\n")[0] not in (b"", addresses.partition("/")[0].encode())
+    yield services.start_step(machine, SERVER_UNIT)
+    yield services.start_step(machine, SERVER_RESOLVER)
+    yield wait_step(machine, SERVER_UNIT, addresses)
+    if moves:
+        yield Step(machine, "restart all tasks, which have the old resolver",
+                   lambda: machine.run("systemctl", "restart", SERVER_RESOLVER, "aurora-local"))
+    elif addresses:
+        yield Step(machine, "restart aurora-local, which is of an earlier release",
+                   lambda: services.restart(machine, "aurora-local"), lambda: local_reads_names(machine))
+
+
+def local_reads_names(machine: Machine) -> bool:
+    processes = machine.attempt("ps", "-ww", "-o", "args=", "-C", "mesos-local").stdout
+    return not processes or NAMES.encode() in processes
+
+
+# ---------------- a cluster on Mesos ----------------
+
+def agent_steps(here: Machine, machine: Machine, addresses: str) -> Iterator[Step]:
+    """The agent's settings must be complete."""
+    if not addresses:
+        return
+    yield token_step(here, machine)
+    yield services.start_step(machine, AGENT_UNIT, [MESOS_SETTINGS])
+    yield wait_step(machine, AGENT_UNIT, addresses)
+
+    # A resolver of an earlier release would go on giving the addresses of agents.
+    yield services.start_step(machine, RESOLVER, [MESOS_SETTINGS, TOKEN])
+
+
+def agents_of(cluster: Cluster) -> list[Machine]:
+    return [cluster.machine(name) for name in sorted(cluster.agents())]
+
+
+def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
+    """Sets options.job_range and options.agents, and checks them. Without the option, no other machine is contacted."""
+    if not options.job_addresses:
+        return
+    options.agents = agents_of(cluster) if has_log(cluster.here) and services.is_active(cluster.here, MASTER) else []
+    options.job_range = choose_range(cluster.here, [*cluster.servers(), *options.agents], options.job_addresses)
+    checks.require({machine: [machine_problems(machine, options.job_range)] for machine in options.agents})
+
+
+def cluster_steps(cluster: Cluster, options: argparse.Namespace) -> Iterator[Step]:
+    """All schedulers come first, because a leader without the flag makes the agents remove their rules."""
+    if not options.job_addresses:
+        return
+    for machine in cluster.servers()[1:]:
+        yield flag_step(machine, options.job_range)
+        yield from cluster.restart_steps(machine)
+    for machine in options.agents:
+        yield from agent_steps(cluster.here, machine, options.job_range)
+
+
+def restored_steps(here: Machine) -> Iterator[Step]:
+    """A restore brings the old cluster's flag, and replaces all tokens."""
+    if not (addresses := present_range(here)):
+        return
+    yield client.ready_step(here)
+    if server.is_server(here):
+        yield from server_steps(here, addresses)
+        return
+    for machine in agents_of(Cluster()):
+        yield from agent_steps(here, machine, addresses)
