@@ -57,7 +57,7 @@ class Follower:
                     jobs[sent["job"]] = read_job(sent, addresses)
             self.announced |= {m["name"]: ipv4(m["address"]) for m in page["machines"] if "address" in m}
 
-        # A scheduler that has lost its log knows no jobs, but their tasks go on calling each other until it is restored.
+        # A scheduler that has lost its log knows no jobs, but their tasks call each other until it is restored.
         if addresses and old.jobs and not jobs and old.framework_id not in ("", page["frameworkId"]):
             self.cursor, self.error = "", "the scheduler has a new log without jobs, so the old addresses are kept"
             return

@@ -12,8 +12,8 @@ from .rules import BRIDGES, DOCKER_BRIDGE, Port, Shortcuts, own_address
 LINK = "aurora0"
 TIMEOUT_S = 20
 LOOPBACK_SETTING = Path(f"/proc/sys/net/ipv4/conf/{DOCKER_BRIDGE}/route_localnet")
-MAPPING = re.compile(r"^-A (?:DOCKER|MESOS-PORTS) (?:-d ([\d.]+)/32 )?(! -i docker0 )?-p (tcp|udp) -m \w+ --dport (\d+) "
-                     r".*-j DNAT --to-destination ([\d.]+):(\d+)$", re.M)
+MAPPING = re.compile(r"^-A (?:DOCKER|MESOS-PORTS) (?:-d ([\d.]+)/32 )?(! -i docker0 )?-p (tcp|udp) -m \w+ "
+                     r"--dport (\d+) .*-j DNAT --to-destination ([\d.]+):(\d+)$", re.M)
 
 
 def run(*argv: str, text: str = "") -> str:
@@ -37,7 +37,7 @@ def succeeds(*argv: str) -> bool:
 
 
 def check_range(addresses: IPv4Network) -> None:
-    """The rules would cut the machine off from a network in the range. A wider route, as to 10.0.0.0/8, says nothing."""
+    """The rules would cut the machine off from a network in the range. A wider route says nothing of that."""
     for route in json.loads(run("ip", "-4", "-json", "route", "show", "table", "all")):
         if route["dst"] == "default" or route.get("dev") == LINK:
             continue

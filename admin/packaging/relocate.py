@@ -40,7 +40,8 @@ def write_server_units(prefix: str, settings: str, out: Path) -> None:
     copy_replacing("local/aurora-local.service", out, in_both | script("start"))
     copy_replacing("local/aurora-local-dns.service", out, script("resolver"))
     program = "/bin/aurora-addresses"
-    copy_replacing("local/aurora-local-addresses.service", out, {"/usr/local" + program: systemd_quote(prefix + program)})
+    in_unit = {"/usr/local" + program: systemd_quote(prefix + program)}
+    copy_replacing("local/aurora-local-addresses.service", out, in_unit)
 
 
 def main(prefix: str, settings: str, out: str) -> None:

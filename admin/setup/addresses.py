@@ -5,13 +5,13 @@ from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 
 from . import checks, client, server, services, settings
-from .machine import Failure, Machine
+from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, wait_until
 
 FLAG, AUTOMATIC, OFF = "job_addresses", "auto", "off"
-# The first two are reserved for benchmarks (RFC 2544), so neither a provider's network nor Docker's is likely to use them.
+# The first two are reserved for benchmarks (RFC 2544), so neither providers nor Docker are likely to use them.
 CANDIDATES = "198.19.0.0/16", "198.18.0.0/16", "10.78.0.0/16", "192.168.252.0/22"
 TOKEN = "/etc/aurora-addresses.token"
 NAMES = "/var/lib/aurora-addresses/names"
@@ -69,7 +69,7 @@ def machine_problems(machine: Machine, addresses: str) -> Iterator[str]:
         return
     yield from checks.programs(machine, {"aurora-addresses": "aurora-mesos", "nft": "nftables", "python3": "python3"})
     if route := rival_route(machine, addresses):
-        yield f"it has a route to {route}, which overlaps the addresses of jobs. Choose others: init --job-addresses=RANGE"
+        yield f"its route to {route} overlaps the addresses of jobs. Choose others with `init --job-addresses=RANGE`."
     if machine.attempt("nft", "--check", "-f", "-", input=NAT_CHECK).returncode:
         yield "the addresses of jobs need nftables with NAT. After an upgrade of the kernel, reboot."
 
@@ -116,8 +116,8 @@ def server_problems(machine: Machine, addresses: str) -> Iterator[str]:
     yield from machine_problems(machine, addresses)
     listeners = machine.run("ss", "-Hltn", "sport", "=", ":53").split()
     if addresses and any(address in listeners for address in ("0.0.0.0:53", "*:53")):
-        yield ("the resolver of containers needs port 53 at an address of its own, but another program listens there on "
-               "all addresses. Restrict that one, or give --job-addresses=off.")
+        yield ("the resolver of containers needs port 53 at an address of its own, but another program listens there "
+               "on all addresses. Restrict that one, or give --job-addresses=off.")
 
 
 def settle_for_server(machine: Machine, options: argparse.Namespace) -> None:
@@ -132,23 +132,31 @@ def server_steps(machine: Machine, addresses: str) -> Iterator[Step]:
     if not addresses and not services.is_enabled(machine, SERVER_UNIT):
         return
     yield token_step(machine, machine)
-
-    # Containers keep their resolver, so a change of its address or its end restarts them. Its beginning does not.
-    moves = (machine.read(NAMES) or b"").partition(b"\n")[0] not in (b"", addresses.partition("/")[0].encode())
     yield services.start_step(machine, SERVER_UNIT)
     yield services.start_step(machine, SERVER_RESOLVER)
     yield wait_step(machine, SERVER_UNIT, addresses)
-    if moves:
-        yield Step(machine, "restart all tasks, which have the old resolver",
-                   lambda: machine.run("systemctl", "restart", SERVER_RESOLVER, "aurora-local"))
-    elif addresses:
-        yield Step(machine, "restart aurora-local, which is of an earlier release",
+
+    # The resolver is restarted last, because its old address shows that this is still to be done.
+    move = f"systemctl stop aurora-local; systemctl start aurora-local; systemctl restart {SERVER_RESOLVER}"
+    yield Step(machine, "restart the tasks, if their resolver has moved", lambda: machine.sh(move),
+               lambda: not resolver_has_moved(machine, addresses))
+    if addresses:
+        yield Step(machine, "restart aurora-local, if it is of an earlier release",
                    lambda: services.restart(machine, "aurora-local"), lambda: local_reads_names(machine))
 
 
+def command_lines(machine: Machine, program: str) -> list[str]:
+    return text_of(machine.attempt("ps", "-ww", "-o", "args=", "-C", program).stdout).splitlines()
+
+
+def resolver_has_moved(machine: Machine, addresses: str) -> bool:
+    """A container keeps the resolver that it has started with."""
+    ours = [line for line in command_lines(machine, "dnsmasq") if "--server=/aurora/127.0.0.1#860" in line]
+    return any(not addresses or f"--listen-address={IPv4Network(addresses)[1]} " not in line for line in ours)
+
+
 def local_reads_names(machine: Machine) -> bool:
-    processes = machine.attempt("ps", "-ww", "-o", "args=", "-C", "mesos-local").stdout
-    return not processes or NAMES.encode() in processes
+    return all(NAMES in line for line in command_lines(machine, "mesos-local") if "--server" in line)
 
 
 # ---------------- a cluster on Mesos ----------------

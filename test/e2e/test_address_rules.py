@@ -75,7 +75,8 @@ def setUpModule():
     unittest.addModuleCleanup(engine.stop)
     pids["host"] = os.getpid()
     for name, published in ("db", f"{LOOPBACK}:31001"), ("other", f"{LOOPBACK}:5432"), ("public", "31003"):
-        engine.run("run", "-d", f"--name={name}", f"-p{published}:5432", f"-p{published}:5432/udp", BUSYBOX, "sleep", "999")
+        ports = f"-p{published}:5432", f"-p{published}:5432/udp"
+        engine.run("run", "-d", f"--name={name}", *ports, BUSYBOX, "sleep", "999")
         pids[name] = int(engine.run("inspect", "-f", "{{.State.Pid}}", name))
         serve(name, "0.0.0.0", 5432, name)
 
@@ -84,7 +85,8 @@ def setUpModule():
     unittest.addModuleCleanup(neighbor.communicate)
     neighbor.stdout.readline()
     pids["neighbor"] = neighbor.pid
-    sh(f"ip link add eth0 type veth peer name eth0 netns {neighbor.pid}; ip addr add {HERE}/24 dev eth0; ip link set eth0 up")
+    sh(f"ip link add eth0 type veth peer name eth0 netns {neighbor.pid}")
+    sh(f"ip addr add {HERE}/24 dev eth0; ip link set eth0 up")
     sh(f"ip addr add {THERE}/24 dev eth0; ip link set eth0 up", "neighbor")
     serve("neighbor", THERE, 31004, "remote")
     serve("host", LOOPBACK, 31005, "command")
@@ -232,7 +234,8 @@ class AgentTest(Case):
         self.machine.apply(job("db", DB, *both("here", 5432, 31003)), job("other", OTHER, *both("there", 5432, 31004)),
                            job("web", WEB, *both("here", 80, 31006)),
                            machines=[{"name": "here", "address": HERE}, {"name": "there", "address": THERE}])
-        self.check_calls({(DB, 5432): "public", (OTHER, 5432): "remote", (WEB, 80): "command"}, ("host", "db", "public"))
+        self.check_calls({(DB, 5432): "public", (OTHER, 5432): "remote", (WEB, 80): "command"},
+                         ("host", "db", "public"))
 
 
 if __name__ == "__main__":

@@ -118,7 +118,7 @@ class Scenario:
         """In an instance of `web`, and without the scheduler. Empty while there is none."""
         for agent in self.agents:
             script = f"""for c in $(docker ps -q); do
-                docker inspect -f '{{{{.Config.Cmd}}}} {{{{.Config.Env}}}}' $c | grep -q 'echo {environment} >' || continue
+                docker inspect -f '{{{{.Config}}}}' $c | grep -q 'echo {environment} >' || continue
                 docker exec $c sh -c {shlex.quote(command)}; exit; done"""
             if output := agent.run(script, check=False).stdout:
                 return output
@@ -141,6 +141,9 @@ class Scenario:
             for writers in wait_until(grown, DEADLINE_S, pause=2, what=f"{environment} has new rows"):
                 self.assertEqual({environment}, set(writers))
 
+    def first_task(self, job):
+        return json.loads(self.type(f"aurora job status --json {job}"))[0]["active"][0]["assignedTask"]
+
     def calls(self):
         return self.type("aurora task logs shop/prod/caller/0 2>/dev/null").splitlines()
 
@@ -151,7 +154,7 @@ class Scenario:
     def test_2_another_port_is_refused_and_other_names_are_as_before(self):
         self.assertIn("refused", self.in_container("staging", "wget -O- http://db:6379/ 2>&1"))
         self.assertEqual("prod\n", self.in_container("staging", "wget -qO- http://web.prod.shop.aurora:8080/"))
-        task = json.loads(self.type("aurora job status --json shop/pr-1/web"))[0]["active"][0]["assignedTask"]
+        task = self.first_task("shop/pr-1/web")
         url = f"http://{task['instanceId']}.web.pr-1.shop.aurora:{task['assignedPorts']['http']}/"
         self.assertEqual("pr-1\n", self.in_container("pr-2", f"wget -qO- {url}"))
 
@@ -224,7 +227,7 @@ class MesosTest(Scenario, unittest.TestCase):
 
     def test_4_a_database_moves(self):
         def host():
-            return json.loads(self.type("aurora job status --json shop/prod/db"))[0]["active"][0]["assignedTask"]["slaveHost"]
+            return self.first_task("shop/prod/db")["slaveHost"]
 
         old_host, old_rows = host(), len(self.rows("prod")[0])
         self.type("aurora volume move --yes shop/prod/db/0")

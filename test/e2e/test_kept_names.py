@@ -8,6 +8,7 @@ import struct
 import threading
 import time
 import unittest
+from pathlib import Path
 
 from cluster import Cluster, Process, free_port, wait_until
 from dns_client import ask_quickly, dig, query_bytes, summary
@@ -119,6 +120,41 @@ class KeptNames(unittest.TestCase):
         time.sleep(35)  # any query would refresh the name itself
         self.c.scheduler.stop()
         self.assertEqual(ask_quickly(self.port, DB), ("NOERROR", 0))
+
+
+class JobAddresses(unittest.TestCase):
+    def test_only_a_machine_with_the_file_gets_the_address_of_a_job(self):
+        theirs, port = free_port(), free_port()
+        c = self.enterContext(Cluster(agents=1, simulate=True, master_flags=["--agent-hostname=127.0.0.2"],
+                                      flags=[f"-dns_port={theirs}", "-job_addresses=198.19.0.0/16"]))
+        for name, ports in ("db", ["sql"]), ("worker", []):
+            job = {"job": f"www/prod/{name}", "command": "sleep 600", "ports": ports}
+            self.assertEqual(c.scheduler.request("POST", "/api/v1/applyJob", json.dumps(job))[0], 200)
+        c.wait_statuses(["RUNNING"] * 2)
+
+        names = Path(c.dir, "names")
+        argv = [f"{c.build}/aurora-names", f"--job-addresses={names}", str(port), str(theirs), "127.0.0.1"]
+        keeper = Process("aurora-names", argv, c.dir)
+        keeper.spawn()
+        self.addCleanup(keeper.stop)
+        keeper.wait_ready(lambda: ask_quickly(port, DB) == ("NOERROR", 1))
+        self.assertEqual(dig(port, DB).data, ["127.0.0.2"])
+
+        # A file that lags does not bring the agents back. Its malformed lines are skipped.
+        malformed = b"\nx y\n\0\xff\n198.19.0.99 tcp 1\n" + b"1" * 9999
+        names.write_bytes(b"198.19.0.0\n" + malformed + b"\n198.19.9.9 Unasked.prod.www.aurora")
+        wait_until(lambda: dig(port, DB).data != ["127.0.0.2"], DEADLINE_S)
+        request = {"machine": {"name": "test"}}
+        [db] = succeed(c, "getAddressState", request=request)["result"]["addressState"]["jobs"]
+        self.assertEqual([dig(port, DB, option).data for option in ("+notcp", "+tcp")], [[db["address"]]] * 2)
+        self.assertEqual(dig(theirs, DB).data, ["127.0.0.2"])
+        for name in f"0.{DB}", f"all.{DB}", "worker.prod.www.aurora":
+            self.assertEqual(dig(port, name).data, ["198.19.0.2"], "containers reach 127.0.0.2 there")
+
+        c.scheduler.stop()
+        self.assertEqual(dig(port, "UNASKED.prod.www.aurora").data, ["198.19.9.9"])
+        reply = dig(port, "unasked.prod.www.aurora", "AAAA")
+        self.assertEqual((reply.status, reply.data), ("NOERROR", []))
 
 
 if __name__ == "__main__":

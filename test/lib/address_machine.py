@@ -96,7 +96,7 @@ class AddressMachine:
     def apply(self, *jobs: dict[str, Any], **fields: Any) -> None:
         """The state is stored after the rules are in place."""
         self.feed.set(list(jobs), **fields)
-        wait_until(lambda: self.stored() == list(jobs), 30, pause=0.01, what=f"the rules are applied {self.process.log}")
+        wait_until(lambda: self.stored() == list(jobs), 30, pause=0.01, what="the rules are applied")
 
     def close(self) -> None:
         self.process.stop()
