@@ -20,6 +20,13 @@ def names_text(state: State) -> str:
     return "".join([f"{state.range[0]}\n", *(f"{address} {name}\n" for name, address in named)])
 
 
+def leave_to_relays(state: State, table: rules.Table) -> None:
+    """For the trial, whose range is on the loopback. mesos-local then carries the calls."""
+    lines = (f"{port.address} {port.protocol} {port.number} {to.address} {to.number}\n"
+             for port, targets in table.items() for to in targets)
+    replace_file(NAMES_FILE, names_text(state) + "".join(lines), durable=False)
+
+
 def load(script: str) -> None:
     network.run("nft", "-f", "-", text=script)
 
@@ -78,6 +85,10 @@ class Machine:
     def apply(self, state: State, table: rules.Table) -> None:
         """To be repeated well within rules.SHORTCUT_S."""
         assert state.range
+        if state.range.is_loopback:
+            leave_to_relays(state, table)
+            return
+
         containers, shortcuts = network.find_containers(self.address)
         self.has_stale_flows |= not self.containers.items() <= containers.items()
         if containers != self.containers:

@@ -47,6 +47,7 @@ FIXED_PORTS = "1024-9999"
 EDGE_PORTS = 18080, 18443  # outside FIXED_PORTS, which jobs may need
 EDGE_CALLED = rb"INFO following |WARNING no changes from a scheduler"
 STEADY_S, MAX_EARLY_EXITS = 10, 5  # a program that keeps exiting sooner than that is not started again
+ADDRESSES_PERMISSION = "thrift.AuroraAdmin:getAddressState"
 NAMED_AGENTS = [*shared_flags("mesos-local"), "--agents=2", f"--shared-ports=[{FIXED_PORTS}]"]
 AGENTS = [option.partition(";aurora_dns:")[0] for option in NAMED_AGENTS]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
@@ -287,7 +288,8 @@ class Run:
         make_private_directory(f"{directory}/aurora-storage")
         return [f"-shared_storage={directory}"]
 
-    def start_all(self, more_ports: Sequence[int] = (), has_names: bool = True, has_logins: bool = False) -> None:
+    def start_all(self, more_ports: Sequence[int] = (), has_names: bool = True, has_logins: bool = False,
+                  has_addresses: bool = False) -> None:
         os.makedirs(self.folder, 0o755, exist_ok=True)  # the users of jobs must reach their sandboxes
         if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
             raise SystemExit(f"{self.folder} belongs to another user; choose a directory with --directory")
@@ -301,11 +303,14 @@ class Run:
             raise SystemExit(f"{self.build} has no aurora-scheduler; name its directory with --build")
         ports = ",".join([FIXED_PORTS, *(f"{port}-{port}" for port in more_ports)])
         agents = [*NAMED_AGENTS, f"--dns-port={self.dns}"] if has_names else AGENTS
+        addresses = self.prepare_addresses() if has_addresses else []
+        if addresses:
+            agents = [*agents, f"--job-addresses={self.folder}/addresses/names"]
         environment = self.start_mesos([*agents, f"--shared-ports=[{ports}]"])
         logins = self.prepare_logins() if has_logins else []
         self.start("aurora-scheduler", self.with_user_flags(
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
-                    "-allowed_hosts=localhost", *shared_flags("scheduler"), *logins,
+                    "-allowed_hosts=localhost", *shared_flags("scheduler"), *logins, *addresses,
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
                     f"-native_log_file_path={self.folder}/log", *CONTAINERS, *self.prepare_storage(),
                     "-thermos_executor_path=/dev/null",  # for .aurora files; mesos-local simulates their tasks
@@ -315,14 +320,29 @@ class Run:
                     "-flapping_task_threshold=1secs", "-max_flapping_task_delay=5secs"]),
                    environment)
         self.wait_for("the scheduler is registered", lambda: get(self.http, "/leaderhealth"))
+        if addresses:
+            self.start_addresses()
 
-    def prepare_edge_token(self) -> str:
+    def prepare_addresses(self) -> list[str]:
+        """The flag for a range on the loopback. It follows from the port, so that trials side by side differ."""
+        shutil.rmtree(f"{self.folder}/addresses", ignore_errors=True)  # its tasks have ended
+        return [f"-job_addresses=127.{2 + self.http // 256 % 250}.{self.http % 256}.0/24"]
+
+    def start_addresses(self) -> None:
+        grant = f"--permission={ADDRESSES_PERMISSION}"
+        token = [f"--token-file={self.prepare_token('addresses', grant)}"] if self.login else []
+        self.start("aurora-addresses", [sys.executable, f"{self.build}/aurora-addresses", *token,
+                                        f"--scheduler=http://127.0.0.1:{self.http}",
+                                        f"--directory={self.folder}/addresses"])
+        self.wait_for("jobs have addresses", lambda: os.path.exists(f"{self.folder}/addresses/names"))
+
+    def prepare_token(self, user: str, grant: str) -> str:
         """Returns its file. Each start replaces the token, since the user may have revoked the last one."""
-        path, token = f"{self.folder}/edge.token", [f"{self.build}/aurora", "token"]
+        path, token = f"{self.folder}/{user}.token", [f"{self.build}/aurora", "token"]
         env = {"AURORA_URL": f"http://{self.login}@127.0.0.1:{self.http}", "AURORA_CONFIG_ROOT": os.devnull,
                "HOME": self.folder}
-        subprocess.run([*token, "revoke", "trial-edge"], env=env, capture_output=True, check=False)
-        created = subprocess.run([*token, "create", "--edge", "--expires", "never", "trial-edge"], env=env,
+        subprocess.run([*token, "revoke", f"trial-{user}"], env=env, capture_output=True, check=False)
+        created = subprocess.run([*token, "create", grant, "--expires", "never", f"trial-{user}"], env=env,
                                  capture_output=True, text=True, check=False)
         if created.returncode:
             raise OSError(created.stderr.strip())
@@ -338,7 +358,7 @@ class Run:
         if not shutil.which("haproxy", path=f"{os.environ.get('PATH', os.defpath)}:/usr/local/sbin:/usr/sbin"):
             return "are not served: install haproxy"
         try:
-            token = [f"--token-file={self.prepare_edge_token()}"] if self.login else []
+            token = [f"--token-file={self.prepare_token('edge', '--edge')}"] if self.login else []
         except OSError as e:
             return f"are not served: the edge has no token. {e}"
 
@@ -510,8 +530,11 @@ def main() -> None:
     ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
     ap.add_argument("--ports", type=port_list, default=[], metavar="N,N",
                     help=f"fixed ports that jobs may have besides {FIXED_PORTS}, such as 80,443")
-    ap.add_argument("--no-names", action="store_true",
-                    help="give tasks the host's resolver and no namespaces for names")
+    names = ap.add_mutually_exclusive_group()
+    names.add_argument("--no-names", action="store_true",
+                       help="give tasks the host's resolver and no namespaces for names")
+    names.add_argument("--job-addresses", action="store_true",
+                       help="give each job an address of its own, as aurora-setup does")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     ap.add_argument("--logins", action="store_true", help="require logins, as a locked cluster does")
     words = sys.argv[1:]
@@ -528,7 +551,7 @@ def main() -> None:
     run.is_brief = is_for_people()
     run.use_flags([word for word in words[first_flag:] if word != "--"])
     try:
-        run.start_all(a.ports, has_names=not a.no_names, has_logins=a.logins)
+        run.start_all(a.ports, has_names=not a.no_names, has_logins=a.logins, has_addresses=a.job_addresses)
         if run.submit():
             run.show_output(run.follow())
         routes = "are not served with --once" if a.once else run.start_edge()

@@ -111,6 +111,11 @@ void dns_visit_addresses(uint8_t *response, size_t n, void (*visit)(struct in_ad
     }
 }
 
+void dns_make_failure(uint8_t *response)
+{
+    response[3] = RCODE_SERVFAIL;
+}
+
 /* ---------------- answering from an earlier response ---------------- */
 
 struct str dns_question(struct str message)

@@ -25,6 +25,9 @@ bool dns_is_conclusive(struct str response);
 /* Calls visit() for each A record, and stores what it leaves in *address. Stops where the message is malformed. */
 void dns_visit_addresses(uint8_t *response, size_t n, void (*visit)(struct in_addr *address, void *arg), void *arg);
 
+/* Turns a response in which that has found an address into SERVFAIL. */
+void dns_make_failure(uint8_t *response);
+
 /* The name, type and class. Unset unless the message has exactly one question. */
 struct str dns_question(struct str message);
 /* The functions below take only messages that have passed one of these two. */

@@ -1,5 +1,7 @@
 #include "mesos/names/job_addresses.h"
 
+#include "core/base/text.h"
+
 #include <arpa/inet.h>
 #include <assert.h>
 #include <ctype.h>
@@ -15,6 +17,27 @@ void job_addresses_release(struct job_addresses *all)
     *all = (struct job_addresses){ .path = all->path };
 }
 
+/* 0 unless the word, which may be NULL, is a port. */
+static uint16_t read_port(const char *word)
+{
+    int64_t port;
+    return word && text_parse_i64(str_c(word), &port) && port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
+}
+
+/* `rest` is what follows the protocol. */
+static void read_forward(struct job_addresses *all, struct job_forward f, char *rest)
+{
+    f.port = read_port(strtok_r(NULL, " \n", &rest));
+    const char *agent = strtok_r(NULL, " \n", &rest);
+    f.target.sin_family = AF_INET;
+    f.target.sin_port = htons(read_port(strtok_r(NULL, " \n", &rest)));
+    if (!f.port || !agent || !f.target.sin_port || inet_pton(AF_INET, agent, &f.target.sin_addr) != 1) return;
+
+    f.next = all->forwards;
+    all->forwards = ARENA_NEW(&all->arena, struct job_forward);
+    *all->forwards = f;
+}
+
 static void read_line(struct job_addresses *all, char *line)
 {
     char *rest = NULL, *first = strtok_r(line, " \n", &rest), *name = strtok_r(NULL, " \n", &rest);
@@ -22,6 +45,11 @@ static void read_line(struct job_addresses *all, char *line)
     if (!first || inet_pton(AF_INET, first, &address) != 1) return;
     if (!name) {
         all->base = ntohl(address.s_addr);
+        return;
+    }
+
+    if (strcmp(name, "tcp") == 0 || strcmp(name, "udp") == 0) {
+        read_forward(all, (struct job_forward){ .address = address, .is_udp = name[0] == 'u' }, rest);
         return;
     }
 

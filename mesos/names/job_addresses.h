@@ -16,14 +16,31 @@ struct job_name {
     struct in_addr address;
 };
 
+/* Where a port of a job leads. A range on the loopback has no rules, so its file has a line for each of these:
+ *
+ *     127.78.3.4 tcp 5432 127.0.0.2 31007 */
+struct job_forward {
+    struct in_addr address;
+    uint16_t port;
+    bool is_udp;
+    struct sockaddr_in target;
+    struct job_forward *next;
+};
+
 /* The caller sets `path`, and zeroes the rest. */
 struct job_addresses {
     const char *path; /* borrowed; NULL: there is no file */
     uint32_t base;    /* of the range, in the byte order of the host; 0: the machine has no addresses of jobs */
     struct map names;
+    struct job_forward *forwards;
     struct arena arena;
     struct stat read_at;
 };
+
+static inline bool job_addresses_are_relayed(const struct job_addresses *all)
+{
+    return all->base >> 24 == IN_LOOPBACKNET;
+}
 
 /* Reads the file if it has changed. Lines that are malformed are skipped. */
 void job_addresses_refresh(struct job_addresses *all);

@@ -118,6 +118,27 @@ class Case(TaskClientTest):
             self.assertEqual(RESULTS, self.output(f"from-{name}")[-len(RESULTS):], name)
         self.assertEqual(RESULTS, self.output("from-sidecar", "--sidecar", "s")[-len(RESULTS):])
 
+    def check_addresses(self, launches=("plain", "docker", "image", "cni")):
+        """Production has the fixed port, as before jobs had addresses."""
+        for environment, ports in ("prod", {"host": 6379}), ("test", {}):
+            self.submit(f"{environment}/redis", f"echo {environment} >/tmp/index.html; exec httpd -f -p 6379 -h /tmp",
+                        docker={"image": IMAGE}, ports={"p": {"container": 6379, **ports}},
+                        health={"path": "/", "every": "1s"})
+        self.submit("test/plain", "echo plain >index.html; exec busybox httpd -f -h . -p $AURORA_HOST:7000",
+                    ports={"http": {"host": 7000}}, health={"command": "busybox nc $AURORA_HOST 7000", "every": "1s"})
+        self.submit("prod/web", "exec httpd -f -p 8000 -h /www", docker={"image": IMAGE},
+                    ports={"p": {"container": 8000}})
+        wait_until(lambda: len(self.c.tasks(role=self.ROLE, statuses=["RUNNING"])) >= 5, DEADLINE_S)
+
+        calls = {"redis:6379": "prod", "redis.test.www-data.aurora:6379": "test", "web:8000": "hello",
+                 "plain.test.www-data.aurora:7000": "plain", "web:6379": "refused", "redis:8000": "refused"}
+        command = (f"for name in {' '.join(calls)}; do busybox wget -qO- http://$name/ 2>&1 | busybox sed 's/.* //';"
+                   "done; echo done; exec sleep 999")
+        for name in launches:
+            self.submit(f"prod/from-{name}", command, **LAUNCHES[name])
+        for name in launches:
+            self.assertEqual([*calls.values(), "done"], self.output(f"from-{name}")[-len(calls) - 1:], name)
+
     def check_without_scheduler(self, pid, *, asks_before):
         # Earlier tests have left their containers running.
         for task in self.c.tasks(role=self.ROLE):
@@ -250,6 +271,22 @@ class OtherTrials(Case):
         self.start_trial(user=USER, env={"HOME": "/run/trial"})
         self.check_each_launch()
 
+    def test_addresses_of_jobs_without_root(self):
+        self.start_engine("docker")
+        self.add_user()
+        os.chown("/run/docker.sock", USER, USER)
+        self.start_trial("--job-addresses", user=USER, env={"HOME": "/run/trial"})
+        self.check_addresses()
+
+        # A job's gateway goes with it.
+        def gateways():
+            return sum("gateway" in name for name in self.running_containers())
+
+        before, key = gateways(), f"{self.ROLE}/prod/web"
+        self.aurora("job", "stop", key)
+        wait_until(lambda: self.aurora("job", "forget", key, status=None).returncode == 0, DEADLINE_S, pause=1)
+        wait_until(lambda: gateways() == before - 1, DEADLINE_S, pause=0.5)
+
     def test_without_names_a_command_stays_in_the_namespaces_of_the_trial(self):
         self.start_engine("podman")
         self.add_user()
@@ -257,7 +294,7 @@ class OtherTrials(Case):
         self.submit("prod/plain", "readlink /proc/self/ns/user /proc/self/ns/mnt; echo done; exec sleep 999")
         self.assertEqual([os.readlink(f"/proc/self/ns/{kind}") for kind in ("user", "mnt")], self.output("plain")[:2])
 
-    def test_rootless_podman(self):
+    def start_rootless_podman(self, *options):
         self.start_engine("podman")
         self.add_user()
         for path in ("/etc/subuid", "/etc/subgid"):
@@ -278,8 +315,15 @@ class OtherTrials(Case):
         self.addClassCleanup(podman, "system", "migrate")  # ends the process that holds its user namespace
         files = root_file_system(["sh", "httpd", "sleep", "id"], {})
         podman("import", "--change=ENV PATH=/bin", "-", IMAGE, data=files)
-        self.start_trial(user=USER, env=env)
+        self.start_trial(*options, user=USER, env=env)
+
+    def test_rootless_podman(self):
+        self.start_rootless_podman()
         self.check_each_launch()
+
+    def test_addresses_of_jobs_with_rootless_podman(self):
+        self.start_rootless_podman("--job-addresses")
+        self.check_addresses(("plain", "docker"))
 
 
 @unittest.skipUnless(IS_REAL, "needs a real Mesos")

@@ -23,7 +23,8 @@ class Trial(Process):
         home.chmod(0o755)
         argv = [sys.executable, "-B", f"{ROOT}/docs/examples/run.py", "--build", self.build]
         if user is not None:
-            for path in (f"{self.build}/mesos-local", f"{self.build}/aurora-scheduler", argv[2],
+            for path in (*(f"{self.build}/{name}" for name in ("mesos-local", "aurora-scheduler", "aurora-addresses")),
+                         argv[2],
                          f"{ROOT}/docs/examples/hello.json", *Path(ROOT, "admin/trial").glob("*.flags")):
                 shutil.copy(path, home)
             os.chown(home, user, user)

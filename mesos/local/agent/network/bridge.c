@@ -20,12 +20,14 @@ enum {
     RESTART_MS = 10000, /* between two starts of a gateway that no task has asked for */
 };
 
+/* Or a job, which containers reach in the same way. */
 struct agent {
     struct in_addr address;
     struct gateway *gateway; /* NULL until the bridge is used */
     enum gateway_state state;
     struct relay *resolver;
-    bool was_ready;
+    bool was_ready, is_job;
+    bool is_leaving; /* a job whose gateway is being removed */
     uint64_t started_ms;
     struct agent *next;
 };
@@ -34,7 +36,8 @@ struct port {
     const void *owner;
     struct agent *agent;
     uint16_t number;
-    struct relay *relay; /* NULL while the gateway is not ready */
+    const struct relay_choice *choice; /* NULL: it leads to the same port of the agent */
+    struct relay *relay;               /* NULL while the gateway is not ready */
     struct port *prev, *next;
 };
 
@@ -123,19 +126,33 @@ static struct agent *find_agent(const struct bridge *b, struct in_addr address)
     return agent;
 }
 
+struct replacement {
+    const struct bridge *bridge;
+    bool lacks_gateway; /* of a job, whose address would lead the container to itself */
+};
+
 static void replace_by_gateway(struct in_addr *address, void *arg)
 {
-    const struct agent *agent = find_agent(arg, *address);
-    if (agent && agent->resolver) *address = gateway_address(agent->gateway);
+    struct replacement *r = arg;
+    const struct agent *agent = find_agent(r->bridge, *address);
+    uint32_t number = ntohl(address->s_addr);
+    if (agent && agent->resolver)
+        *address = gateway_address(agent->gateway);
+    else
+        r->lacks_gateway |= number >> 24 == IN_LOOPBACKNET && number >> 16 != INADDR_LOOPBACK >> 16;
 }
 
 static void edit_response(uint8_t *response, size_t n, void *arg)
 {
     struct bridge *b = arg;
-    if (dns_asks_below((struct str){ (char *)response, (uint32_t)n }, str_c(b->domain)))
-        dns_visit_addresses(response, n, replace_by_gateway, b);
-    else
+    if (!dns_asks_below((struct str){ (char *)response, (uint32_t)n }, str_c(b->domain))) {
         b->silent_since_ms = 0;
+        return;
+    }
+
+    struct replacement r = { .bridge = b };
+    dns_visit_addresses(response, n, replace_by_gateway, &r);
+    if (r.lacks_gateway) dns_make_failure(response);
 }
 
 in_addr_t bridge_resolver(const struct bridge *b, struct in_addr address)
@@ -204,7 +221,7 @@ static void start_gateway(struct bridge *b, struct agent *agent)
  * give its address to the new one. */
 static bool is_due_for_restart(const struct bridge *b, const struct agent *agent)
 {
-    if (agent->state != GATEWAY_ENDED || !agent->was_ready || b->is_stopping) return false;
+    if (agent->state != GATEWAY_ENDED || !agent->was_ready || agent->is_leaving || b->is_stopping) return false;
     return !engine_has_leftovers(b->engine) && uv_now(b->engine->loop) >= agent->started_ms + RESTART_MS;
 }
 
@@ -214,6 +231,41 @@ void bridge_add_port(struct bridge *b, const void *owner, struct in_addr agent, 
     *port = (struct port){ .owner = owner, .agent = get_agent(b, agent), .number = number };
     DL_APPEND(b->ports, port);
     if (b->is_used && !port->agent->gateway) start_gateway(b, port->agent);
+}
+
+void bridge_add_job(struct bridge *b, struct in_addr address)
+{
+    struct agent *job = get_agent(b, address);
+    job->is_job = true;
+    job->is_leaving = false;
+    if (b->is_used && !b->is_stopping && !job->gateway) start_gateway(b, job);
+}
+
+void bridge_add_job_port(struct bridge *b, const void *owner, struct in_addr job, uint16_t number,
+                         const struct relay_choice *choice)
+{
+    struct port *port = xmalloc(sizeof(*port));
+    *port = (struct port){ .owner = owner, .agent = get_agent(b, job), .number = number, .choice = choice };
+    DL_APPEND(b->ports, port);
+}
+
+void bridge_keep_jobs(struct bridge *b, bool (*stays)(struct in_addr job, const void *arg), const void *arg)
+{
+    for (struct agent **link = &b->agents; *link;) {
+        struct agent *job = *link;
+        if (job->is_job && !job->is_leaving && !stays(job->address, arg)) {
+            job->is_leaving = true;
+            if (job->gateway) gateway_stop(job->gateway);
+        }
+        if (!job->is_leaving || (job->gateway && job->state != GATEWAY_ENDED)) {
+            link = &job->next;
+            continue;
+        }
+
+        *link = job->next;
+        if (job->gateway) gateway_free(job->gateway);
+        free(job);
+    }
 }
 
 void bridge_remove_ports(struct bridge *b, const void *owner)
@@ -235,7 +287,7 @@ void bridge_use(struct bridge *b, struct in_addr address)
     (void)get_agent(b, address);
     (void)bridge_advance(b);
     for (struct agent *agent = b->agents; agent; agent = agent->next)
-        if (!agent->gateway || agent->state == GATEWAY_ENDED) start_gateway(b, agent);
+        if (!agent->is_leaving && (!agent->gateway || agent->state == GATEWAY_ENDED)) start_gateway(b, agent);
 }
 
 void bridge_keep(struct bridge *b, struct in_addr address)
@@ -252,7 +304,7 @@ static void advance_port(struct port *port)
     }
     if (port->relay) return;
 
-    struct relay_config c = { 0 };
+    struct relay_config c = { .choice = port->choice };
     (void)addr_parse(inet_ntoa(agent->address), port->number, &c.target);
     port->relay = gateway_open_relay(agent->gateway, port->number, c);
 }

@@ -5,6 +5,7 @@
 #define AURORA_MESOS_LOCAL_BRIDGE_H
 
 #include "mesos/local/agent/container/engine.h"
+#include "mesos/local/agent/network/relay.h"
 
 struct bridge;
 
@@ -20,6 +21,13 @@ void bridge_free(struct bridge *b);
 /* A port of a task, which is relayed from bridge_add_port() until bridge_remove_ports(). */
 void bridge_add_port(struct bridge *b, const void *owner, struct in_addr agent, uint16_t port);
 void bridge_remove_ports(struct bridge *b, const void *owner);
+/* A job with an address on the loopback (job_relays.h) gets a gateway as an agent does. It may be added again. */
+void bridge_add_job(struct bridge *b, struct in_addr job);
+/* As bridge_add_port(), for a job that has been added. The choice is borrowed. */
+void bridge_add_job_port(struct bridge *b, const void *owner, struct in_addr job, uint16_t port,
+                         const struct relay_choice *choice);
+/* Removes the other jobs, which must have no ports. */
+void bridge_keep_jobs(struct bridge *b, bool (*stays)(struct in_addr job, const void *arg), const void *arg);
 /* A container of this agent is about to start. From now on, each agent with a port has a gateway. */
 void bridge_use(struct bridge *b, struct in_addr agent);
 /* An adopted container depends on this agent's gateway, which is therefore started until it runs. */

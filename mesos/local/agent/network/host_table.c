@@ -132,12 +132,14 @@ static int short_length(const char *name, const char *domain)
     return n;
 }
 
-void host_table_write(const struct host_table *t, const char *search_domain, struct buf *out)
+void host_table_write(const struct host_table *t, const char *search_domain, const struct job_relays *relays,
+                      struct buf *out)
 {
     for (const struct host *host = t->hosts; host < t->hosts + t->n_hosts; host++) {
         int n = short_length(host->name, search_domain);
         for (uint32_t i = 0; i < host->n_addresses; i++) {
-            buf_addf(out, "%s %s %s.", inet_ntoa(host->addresses[i]), host->name, host->name);
+            struct in_addr address = job_relays_address_on_host(relays, host->addresses[i]);
+            buf_addf(out, "%s %s %s.", inet_ntoa(address), host->name, host->name);
             if (n) buf_addf(out, " %.*s", n, host->name);
             buf_addc(out, '\n');
         }

@@ -4,6 +4,7 @@
 #define AURORA_MESOS_LOCAL_HOST_TABLE_H
 
 #include "core/base/buf.h"
+#include "mesos/local/agent/network/job_relays.h"
 #include "mesos/local/agent/process/words.h"
 
 #include <uv.h>
@@ -18,7 +19,8 @@ void host_table_close(struct host_table *t);
 
 /* Replaces the names, which may repeat, and looks them up. on_done follows, and only then the next call. */
 void host_table_refresh(struct host_table *t, const struct words *names);
-/* Appends a line for each address. Names below the search domain also appear without it. */
-void host_table_write(const struct host_table *t, const char *search_domain, struct buf *out);
+/* Appends a line for each address, as the relays translate it. Names below the search domain also appear without it. */
+void host_table_write(const struct host_table *t, const char *search_domain, const struct job_relays *relays,
+                      struct buf *out);
 
 #endif

@@ -1,6 +1,7 @@
 #include "mesos/local/agent/network/names.h"
 
 #include "core/launch/names.h"
+#include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/network/bridge.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/agent/network/host_table.h"
@@ -52,6 +53,7 @@ struct names {
     const char *domain;
     struct keeper *keeper;
     struct bridge *bridge;
+    struct job_relays *relays;
     struct host_table *table;
     struct named_task *tasks;
     uv_timer_t tick;
@@ -125,6 +127,18 @@ static void add_ports(struct named_task *t)
     }
 }
 
+static bool is_taken_on_host(uint16_t port, void *arg)
+{
+    const struct names *n = arg;
+    for (const struct named_task *t = n->tasks; t; t = t->next) {
+        const Mesos__ContainerInfo__DockerInfo *d = t->c.info->container ? t->c.info->container->docker : NULL;
+        bool is_on_host =
+            !t->c.may_have_own_network || (d && d->network == MESOS__CONTAINER_INFO__DOCKER_INFO__NETWORK__HOST);
+        if (is_on_host && task_info_has_port(t->c.info, port)) return true;
+    }
+    return false;
+}
+
 /* NULL if the task does not say. */
 static const char *instance_of(const Mesos__TaskInfo *info)
 {
@@ -161,7 +175,7 @@ static void add_names_of(const struct named_task *t, struct words *out)
 static void update_hosts_file(struct named_task *t)
 {
     struct buf lines = { 0 };
-    host_table_write(t->names->table, t->search_domain, &lines);
+    host_table_write(t->names->table, t->search_domain, t->names->relays, &lines);
     while (lines.len < t->written.len) buf_addc(&lines, '\n');
 
     int fd = -1;
@@ -295,6 +309,7 @@ static uint64_t idle_tick_ms(const struct names *n)
 static void after_lookups(void *arg)
 {
     struct names *n = arg;
+    job_relays_follow(n->relays);
     bool is_bridge_settled = bridge_advance(n->bridge), is_in_hurry = n->on_closed || !is_bridge_settled;
     n->is_looking_up = false;
 
@@ -312,6 +327,7 @@ static void after_lookups(void *arg)
     }
 
     if (n->on_closed && !n->tasks && bridge_is_idle(n->bridge)) {
+        job_relays_free(n->relays);
         bridge_free(n->bridge);
         host_table_close(n->table);
         keeper_close(n->keeper);
@@ -361,7 +377,7 @@ struct named_task *names_join(struct names *n, const struct named_task_config *c
 
     add_ports(t);
     const struct job_addresses *addresses = keeper_job_addresses(n->keeper);
-    if (addresses->base)
+    if (addresses->base && !job_addresses_are_relayed(addresses))
         t->machine_resolver = job_addresses_resolver(addresses);
     else if (t->wants_names && c->may_have_own_network)
         bridge_use(n->bridge, t->agent);
@@ -424,6 +440,11 @@ struct names *names_new(struct engine *engine, const struct sockaddr_storage *dn
     }
     n->domain = domain;
     n->bridge = bridge_new(engine, keeper_address(keeper), domain);
+    n->relays = job_relays_new(&(struct job_relays_config){ .loop = engine->loop,
+                                                            .bridge = n->bridge,
+                                                            .addresses = keeper_job_addresses(keeper),
+                                                            .is_taken_on_host = is_taken_on_host,
+                                                            .arg = n });
     n->commands_can_have_names = own_hosts_are_possible();
     n->tick.data = n;
     (void)uv_timer_init(engine->loop, &n->tick);

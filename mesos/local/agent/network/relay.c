@@ -110,6 +110,13 @@ static bool is_neighbor(const struct relay *r, struct in_addr client)
     return ((client.s_addr ^ r->c.address.sin_addr.s_addr) & r->c.netmask.s_addr) == 0;
 }
 
+static bool find_target(const struct relay *r, const struct sockaddr_in *client, bool is_udp,
+                        struct sockaddr_storage *ret)
+{
+    *ret = r->c.target;
+    return !r->c.choice || r->c.choice->choose(client, is_udp, ret, r->c.choice->arg);
+}
+
 static void send_without_delay(int fd)
 {
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
@@ -250,7 +257,8 @@ static void on_listener_event(uv_poll_t *poll, int status, int events)
     send_without_delay(fd);
     DL_APPEND(r->connections, c);
     r->n_connections++;
-    if (r->c.dns || connect_server(c, &r->c.target))
+    struct sockaddr_storage target;
+    if (r->c.dns || (find_target(r, &client, false, &target) && connect_server(c, &target)))
         await_events(c);
     else
         close_connection(c);
@@ -327,7 +335,8 @@ static void on_datagram(uv_poll_t *poll, int status, int events)
                          &(socklen_t){ sizeof(client) });
     if (n < 0 || !is_neighbor(r, client.sin_addr)) return;
 
-    struct sockaddr_storage target = r->c.target;
+    struct sockaddr_storage target;
+    if (!find_target(r, &client, true, &target)) return;
     if (r->c.dns) target = r->c.dns->choose_server((struct str){ datagram, (uint32_t)n }, r->c.dns->arg);
     struct flow *f = use_flow(r, &client, &target);
     if (f) (void)sendto(f->socket->fd, datagram, (size_t)n, 0, (struct sockaddr *)&target, sizeof(target));

@@ -16,13 +16,20 @@ struct relay_dns {
     void *arg;
 };
 
+/* Gives a relay a target for each connection and each datagram. False: there is none. */
+struct relay_choice {
+    bool (*choose)(const struct sockaddr_in *client, bool is_udp, struct sockaddr_storage *ret, void *arg);
+    void *arg;
+};
+
 struct relay_config {
     uv_loop_t *loop;
     int tcp_fd, udp_fd; /* new IPv4 sockets, which the relay takes over, also after a failure */
     struct sockaddr_in address;
-    struct in_addr netmask;         /* clients outside the network of `address` are ignored */
-    struct sockaddr_storage target; /* unless it is for DNS */
-    const struct relay_dns *dns;    /* borrowed; NULL: it is not */
+    struct in_addr netmask;            /* clients outside the network of `address` are ignored */
+    struct sockaddr_storage target;    /* unless it has a choice, or is for DNS */
+    const struct relay_choice *choice; /* borrowed; may be NULL */
+    const struct relay_dns *dns;       /* borrowed; NULL: it is not */
 };
 
 /* NULL if the address cannot be bound. */
