@@ -7,7 +7,7 @@ from ipaddress import IPv4Network
 from . import checks, client, server, services, settings
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
-from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .paths import HTTP_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, wait_until
 
 FLAG, AUTOMATIC, OFF = "job_addresses", "auto", "off"
@@ -138,11 +138,23 @@ def server_steps(machine: Machine, addresses: str) -> Iterator[Step]:
 
     # The resolver is restarted last, because its old address shows that this is still to be done.
     move = f"systemctl stop aurora-local; systemctl start aurora-local; systemctl restart {SERVER_RESOLVER}"
-    yield Step(machine, "restart the tasks, if their resolver has moved", lambda: machine.sh(move),
+    yield Step(machine, "restart the tasks, if their resolver has moved", lambda: restart_local(machine, move),
                lambda: not resolver_has_moved(machine, addresses))
     if addresses:
         yield Step(machine, "restart aurora-local, if it is of an earlier release",
-                   lambda: services.restart(machine, "aurora-local"), lambda: local_reads_names(machine))
+                   lambda: restart_local(machine, "systemctl restart aurora-local"), lambda: local_reads_names(machine))
+
+
+def restart_local(machine: Machine, commands: str) -> None:
+    machine.sh(commands)
+    wait_until("the scheduler has reached aurora-local", lambda: is_connected(machine),
+               advice="See `journalctl -u 'aurora-*'`.")
+
+
+def is_connected(machine: Machine) -> bool:
+    """/leaderhealth stays healthy while a leader looks for its master."""
+    metrics = client.run(machine, "curl", "-sfn", "-m", "10", f"http://127.0.0.1:{HTTP_PORT}/vars")
+    return "framework_registered 1" in metrics.splitlines()
 
 
 def command_lines(machine: Machine, program: str) -> list[str]:
@@ -178,7 +190,7 @@ def agents_of(cluster: Cluster) -> list[Machine]:
 
 
 def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
-    """Sets options.job_range and options.agents, and checks them. Without the option, no other machine is contacted."""
+    """Sets options.job_range and options.agents, and checks them. Only the option makes it contact other machines."""
     if not options.job_addresses:
         return
     options.agents = agents_of(cluster) if has_log(cluster.here) and services.is_active(cluster.here, MASTER) else []
