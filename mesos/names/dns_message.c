@@ -180,6 +180,7 @@ void dns_write_address(struct buf *out, struct str query, struct in_addr address
 {
     static const uint8_t record[] = { POINTER, HEADER_BYTES, 0, TYPE_A, 0, CLASS_IN, 0, 0, 0, TTL_SECS, 0, 4 };
     struct str question = dns_question(query);
+    assert(question.p);
     size_t begin = out->len;
     dns_write_empty(out, query, DNS_NO_RECORDS);
     if (memcmp(question.p + question.n - QUESTION_BYTES, record + 2, QUESTION_BYTES) != 0) return;

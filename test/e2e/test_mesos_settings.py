@@ -147,7 +147,7 @@ class FlagsTest(unittest.TestCase):
     def test_the_units_are_sound(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
         units = sorted(self.dir.glob("lib/systemd/system/aurora-mesos-*"))
-        self.assertEqual(len(units), 6)
+        self.assertEqual(len(units), 7)
         for unit in units:
             unit.write_text(unit.read_text().replace("=/opt/", f"={self.dir}/opt/"))
         done = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", *units], capture_output=True,
