@@ -8,7 +8,7 @@ from . import checks, client, server, services, settings
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import HTTP_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
-from .steps import Step, wait_until
+from .steps import Step, say, wait_until
 
 FLAG, AUTOMATIC, OFF = "job_addresses", "auto", "off"
 # The first two are reserved for benchmarks (RFC 2544), so neither providers nor Docker are likely to use them.
@@ -35,7 +35,7 @@ def option_value(text: str) -> str:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--job-addresses", type=option_value, nargs="?", const=AUTOMATIC, metavar="RANGE",
-                        help="give each job an address of its own, from a range that no machine routes; or: off")
+                        help="give each job an address of its own, as new machines do by default; or: off")
 
 
 def present_range(machine: Machine) -> str:
@@ -120,8 +120,21 @@ def server_problems(machine: Machine, addresses: str) -> Iterator[str]:
                "on all addresses. Restrict that one, or give --job-addresses=off.")
 
 
+def wish_for_new_server(machine: Machine) -> str | None:
+    """A machine that cannot have addresses becomes a server without them."""
+    try:
+        obstacle = next(server_problems(machine, choose_range(machine, [machine], AUTOMATIC)), None)
+    except Failure as e:
+        obstacle = str(e)
+    if obstacle:
+        say(f"{machine.name}: jobs get no addresses of their own, because {obstacle}")
+    return None if obstacle else AUTOMATIC
+
+
 def settle_for_server(machine: Machine, options: argparse.Namespace) -> None:
     """Sets options.job_range to the range that the server will have, and checks it."""
+    if not options.job_addresses and not server.is_server(machine):
+        options.job_addresses = wish_for_new_server(machine)
     wish = options.job_addresses
     options.job_range = choose_range(machine, [machine], wish) if wish else present_range(machine)
     checks.require({machine: [server_problems(machine, options.job_range)]})
@@ -191,6 +204,8 @@ def agents_of(cluster: Cluster) -> list[Machine]:
 
 def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
     """Sets options.job_range and options.agents, and checks them. Only the option makes it contact other machines."""
+    if not options.job_addresses and not has_log(cluster.here):
+        options.job_addresses = AUTOMATIC
     if not options.job_addresses:
         return
     options.agents = agents_of(cluster) if has_log(cluster.here) and services.is_active(cluster.here, MASTER) else []

@@ -201,10 +201,24 @@ class OneServerTest(Scenario, unittest.TestCase):
     def set_up_cluster(cls):
         cls.server = cls.add_machine("server", "10.0.0.1")
         cls.agents = [cls.server]
-        cls.type("sudo aurora-setup init --job-addresses")
+        cls.type("sudo aurora-setup init")
 
     def test_4_there_is_no_gateway(self):
         self.assertNotIn("gateway", self.server.run("docker ps --all --no-trunc").stdout)
+
+    def test_8_addresses_are_turned_off_and_on(self):
+        self.type("for job in shop/{pr-1,pr-2,staging}/{web,db,redis}; do aurora job stop $job; done")
+        self.type("sudo aurora-setup init --job-addresses=off")
+        self.assertNotIn("aurora-addresses", self.server.run("nft list tables").stdout)
+        wait_until(lambda: "172.17." in self.in_container("prod", "nslookup -type=a db.prod.shop.aurora | tail -n 2"),
+                   DEADLINE_S, pause=2, what="the name gives the gateway")
+
+        # Containers that have begun with the gateway need no restart.
+        self.type("aurora job killall shop/prod/caller", check=False)
+        containers = set(self.server.run("docker ps -q").stdout.split())
+        self.type("sudo aurora-setup init --job-addresses=10.78.0.0/24")
+        wait_until(lambda: self.rows("prod")[0], DEADLINE_S, pause=2, what="production has its database")
+        self.assertLessEqual(containers, set(self.server.run("docker ps -q").stdout.split()))
 
 
 @unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")
