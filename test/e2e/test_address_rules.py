@@ -12,7 +12,9 @@ from address_machine import RANGE, AddressMachine, in_network_of, job
 from cluster import die_with_parent, wait_until
 from debian_image import BUILD
 from engines import BUSYBOX, Engine
-from tiers import extended
+from tiers import extended, in_ci
+
+TIER = "full"
 
 LOOPBACK, HERE, THERE = "127.0.0.1", "10.0.0.1", "10.0.0.2"
 DB, OTHER, WEB = "198.19.1.1", "198.19.1.2", "198.19.1.3"
@@ -118,6 +120,7 @@ class ServerTest(Case):
             job("web", WEB, *both(LOOPBACK, 80, 31005)))
     CALLS = {(DB, 5432): "db", (OTHER, 5432): "other", (WEB, 80): "command"}
 
+    @in_ci
     def test_an_address_leads_to_its_job_or_nowhere(self):
         self.machine.apply(*self.JOBS)
         self.check_calls(self.CALLS)
@@ -226,6 +229,7 @@ class ServerTest(Case):
         self.assertNotRegex(left, "aurora|198.19|route_localnet")
 
 
+@in_ci
 class AgentTest(Case):
     OPTIONS = "--name=here", f"--ip={HERE}"
 

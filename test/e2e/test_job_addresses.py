@@ -17,6 +17,8 @@ from machines import Machines
 from real_mesos import has_container_exec
 from setup_cluster import WITHOUT_LIMITS, as_ops, install_mesos
 
+TIER = "full"
+
 ENVIRONMENTS = "prod", "staging", "pr-1", "pr-2"
 OUTAGE_S, DEADLINE_S = int(os.environ.get("OUTAGE_S", "20")), 600
 SQL = "psql -h db -U postgres -qAt -c"
