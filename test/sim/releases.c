@@ -650,6 +650,9 @@ static void judge_services(struct team *t, const struct layout *wanted, bool any
         rule = now.jobs[DB].instances ? NULL : "data";
         for (job = DB; wanted && !rule && ++job < JOBS;) {
             struct shape want = is_batch(job) || t->is_zero[job] ? (struct shape){ 0 } : wanted->jobs[job];
+
+            /* A rollback returns a job to one version, even if it had several before. */
+            if (want.version < 0 && now.jobs[job].version > 0) continue;
             if (any_size && t->has_scaled && job != WEB && !now.jobs[job].instances) continue;
             if (now.jobs[job].version != want.version || (!any_size && now.jobs[job].instances != want.instances))
                 rule = "together";
