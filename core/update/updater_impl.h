@@ -107,8 +107,8 @@ struct updater {
     } restore;
     int32_t watch_ms;     /* for the tasks that start from now on: watch_once.c */
     bool has_passed_once; /* the version has passed one whole watch, and needs no other */
-    bool lacks_proof; /* that is why the update fails */
-    int32_t surge;    /* surge_of_update() */
+    bool lacks_proof;     /* that is why the update fails */
+    int32_t surge;        /* surge_of_update() */
     struct {
         bool were_reviewed;
         bool have_changed; /* since the last review */
