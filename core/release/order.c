@@ -39,6 +39,10 @@ struct plan {
 
 static enum progress progress_of(const struct plan *p, const struct api_release_job *j)
 {
+    /* A job that the release is still stopping must wait for its turn to start again. */
+    if (p->is_rollback && j->action == API_RELEASE_ACTION_STOP && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS)
+        return NOT_BEGUN;
+
     if (j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK)
         return UNDER_WAY;
     if (!p->is_rollback) return j->state == API_RELEASE_JOB_STATE_WAITING ? NOT_BEGUN : FINISHED;

@@ -443,7 +443,7 @@ static int cpus_of_services(const struct layout *f)
     return sum;
 }
 
-/* A job whose processes differ has the version -1. */
+/* A job whose processes differ has the version -1, and the size of the largest. */
 static struct layout observe(const struct team *t)
 {
     struct layout seen = { 0 };
@@ -452,7 +452,7 @@ static struct layout observe(const struct team *t)
         if (!model_serves(p)) continue;
         struct shape *job = &seen.jobs[p->job], own = t->launched[p - t->m->processes];
         job->version = job->instances++ && job->version != own.version ? -1 : own.version;
-        job->cpus = own.cpus;
+        if (own.cpus > job->cpus) job->cpus = own.cpus;
     }
     return seen;
 }
