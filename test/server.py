@@ -208,7 +208,8 @@ class BadDaysTest(ServerTest):
     SITE = "http://shop.example.com"
     IDLE = "while :; do sleep 0.2; done"
     JOBS = {
-        "db": {"command": f"trap 'echo db >>/state/notes; exit' INT; echo start >>/state/notes; httpd -p 5432 -h /state; {IDLE}",
+        "db": {"command": "trap 'echo db >>/state/notes; exit' INT; echo start >>/state/notes; "
+                          f"httpd -p 5432 -h /state; {IDLE}",
                "stop_signal": "SIGINT", "data": {"size": "16 MB", "mount": "/state"},
                "ports": {"sql": {"host": 5432, "container": 5432}}},
         "worker": {"command": f"trap 'sleep 3; wget -qO- http://db:5432/notes && echo stored; exit' QUIT; {IDLE}",
@@ -235,7 +236,8 @@ class BadDaysTest(ServerTest):
         self.until("all jobs run", lambda: len(self.running("shop")) == len(self.JOBS) and self.serves())
 
     def set_up_last_release(self) -> None:
-        make("-o", "all", "install", f"DESTDIR={self.dir}/old", "PREFIX=/usr", cwd=Path(build_release(RELEASES[-1])).parent)
+        tree = Path(build_release(RELEASES[-1])).parent
+        make("-o", "all", "install", f"DESTDIR={self.dir}/old", "PREFIX=/usr", cwd=tree)
         with mock.patch("debian_image.staged", return_value=f"{self.dir}/old"):
             install_build(self.server)
         self.type("sudo aurora-setup init")
@@ -281,7 +283,8 @@ class BadDaysTest(ServerTest):
         ends = [t["status"] for job in jobs for t in job["inactive"] if t["assignedTask"]["taskId"] in before]
         self.assertEqual(ends, ["KILLED"] * len(before))
         (worker,) = (task for task in before if "worker" in task)
-        output = self.server.run(f"cat /var/lib/aurora-local/slaves/*/frameworks/*/executors/*{worker}/runs/latest/stdout")
+        executors = "/var/lib/aurora-local/slaves/*/frameworks/*/executors"
+        output = self.server.run(f"cat {executors}/*{worker}/runs/latest/stdout")
         self.assertEqual(output.stdout.split()[-2:], ["start", "stored"])
         notes = self.server.run("cat /var/lib/aurora-local/volumes/1/roles/*/*/notes").stdout
         self.assertEqual(notes.split()[:4], ["start", "db"] * 2)

@@ -51,9 +51,8 @@ static struct str find_no_master(const struct problem_watch *w, struct arena *a)
     const struct app *app = w->app;
     if (driver_connected(app->driver)) return NO_PROBLEM;
     if (app->phase == PHASE_LEADING && (uv_hrtime() - app->elected_ns) / 1000000 < REGISTRATION_MS) return NO_PROBLEM;
-    return arena_strf(a,
-                      "The leader is not connected to a Mesos master. No task can start or stop, and it is "
-                      "unknown which still run.");
+    return arena_strf(a, "The leader is not connected to a Mesos master. No task can start or stop, and it is "
+                         "unknown which still run.");
 }
 
 static struct str find_missing_data_disk(const struct problem_watch *w, struct arena *a)

@@ -76,7 +76,8 @@ class Probes(Launches):
             self.assertEqual(self.verdict(path[1:], path)[0], passes, path)
 
     def test_headers_are_sent_and_then_no_redirect_is_followed(self):
-        is_healthy, log = self.verdict("t", r"/to-busy#aurora-headers=Host\0072\0040shop.test\nX-A\0072\0040\0134n\0303\0251")
+        headers = r"Host\0072\0040shop.test\nX-A\0072\0040\0134n\0303\0251"
+        is_healthy, log = self.verdict("t", f"/to-busy#aurora-headers={headers}")
         self.assertTrue(is_healthy, log)
         self.assertNotIn(" returned: ", log)
         lines = self.server.requests[0].splitlines()

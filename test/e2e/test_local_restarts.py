@@ -15,9 +15,9 @@ from local_server import SupervisedServer
 from task_client import DEADLINE_S, processes_with
 from test_local_containers import page
 from test_local_server import Case
-from tiers import extended
+from tiers import in_ci
 
-TIER = "ci"
+TIER = "full"
 
 ENGINE = Engine("docker")
 DAEMON = "--live-restore", "--storage-driver=overlay2"
@@ -128,7 +128,6 @@ class Detached(Supervised):
         self.assertTrue((self.sandbox(task) / "stdout").read_bytes() == expected)
         self.assertIn("no end", (self.sandbox(task) / "stderr").read_text())
 
-    @extended
     def test_containers_run_through_a_restart_of_docker(self):
         counter = self.start("count", COUNT, docker=DOCKER)
         batch = self.start("batch", f"{AWAIT_GO}; exit 7", docker=DOCKER, service=False)
@@ -140,9 +139,9 @@ class Detached(Supervised):
         self.assert_counts_on(counter)
         self.assertEqual(self.running("count"), {counter})
 
-    @extended
     def test_on_a_full_disk_output_is_dropped(self):
-        chatter = "while :; do head -c 700 /dev/zero | tr '\\0' x; echo $((n += 1)); [ ! -e go ] || echo again; sleep 0.02; done"
+        chatter = "while :; do head -c 700 /dev/zero | tr '\\0' x; echo $((n += 1)); "
+        chatter += "[ ! -e go ] || echo again; sleep 0.02; done"
         task = self.start("web", f'cd "$MESOS_SANDBOX"; httpd -h /www; echo ready; {chatter}', docker=DOCKER, **WEB)
         with full(self.c.work_dir), full("/run"):
             for _ in range(30):
@@ -152,7 +151,6 @@ class Detached(Supervised):
         wait_until(lambda: "again" in self.output(task), DEADLINE_S)
         self.assertEqual(self.running("web"), {task})
 
-    @extended
     def test_a_container_that_fills_its_own_layer_is_named(self):
         def notice():
             return self.aurora("status", status=None).stdout.decode()
@@ -176,7 +174,6 @@ class Stops(Supervised):
             self.assertLess(worker_exit, database_signal)
             self.assertEqual(self.running("db"), set())
 
-    @extended
     def test_the_ends_are_reported_to_a_scheduler_that_was_away(self):
         tasks = [self.start(name, f"trap exit TERM; {IDLE}", stop="1m", **fields)
                  for name, fields in (("command", {}), ("container", {"docker": DOCKER}))]
@@ -216,7 +213,6 @@ class Adoption(Supervised):
         self.inside("web", "rm /www/index.html")
         wait_until(lambda: self.running("web") != {web} or not self.available("web"), DEADLINE_S, pause=0.2)
 
-    @extended
     def test_each_kind_of_container_keeps_its_names_checks_and_data(self):
         serve = 'cd "$MESOS_SANDBOX"; touch up; /bin/busybox httpd -p $PORT_http; ' + IDLE
         check = {"health": {"path": "/up", "every": "0.5s", "timeout": "1m", "failures": "unlimited"}}
@@ -243,7 +239,6 @@ class Adoption(Supervised):
             (self.sandbox(task) / "up").unlink()
             wait_until(lambda name=name: not self.available(name), DEADLINE_S, pause=0.2, what=f"{name} is checked")
 
-    @extended
     def test_a_stop_goes_on_with_one_signal_and_its_own_deadline(self):
         task = self.start("slow", f"trap 'echo signal' TERM; {IDLE}", docker=DOCKER, stop="8s")
         self.c.rpc("killTasks", job=self.key("slow"), instances=[0])
@@ -254,7 +249,6 @@ class Adoption(Supervised):
         self.assertEqual(self.end(task)[0], "KILLED")
         self.assertEqual(self.output(task), "ready\nsignal\n")
 
-    @extended
     def test_a_container_with_a_corrupt_record_is_stopped_before_its_successor_starts(self):
         script = 'cd "$MESOS_SANDBOX/data"; echo start >>log; trap "sleep 1; echo stop >>log; exit" TERM; ' + IDLE
         task = self.start("db", script, docker=DOCKER, data={"size": 10}, stop="30s")
@@ -264,7 +258,6 @@ class Adoption(Supervised):
         self.await_successor("db", task)
         self.assertEqual(self.inside("db", 'cat "$MESOS_SANDBOX/data/log"').split()[:2], ["start", "stop"])
 
-    @extended
     def test_a_container_is_replaced_when_its_port_is_opened_or_closed(self):
         task = self.start("web", f"httpd -h /www; {IDLE}", docker=DOCKER, **WEB)
         other = self.start("other", docker=DOCKER, ports=["http"])
@@ -277,7 +270,6 @@ class Adoption(Supervised):
             self.assertIn(f"{address}:7000->80/tcp", ENGINE.run("ps", "--format={{.Ports}}").split())
         self.assertEqual(self.running("other"), {other})
 
-    @extended
     def test_docker_is_down_at_the_start(self):
         task = self.start("count", COUNT, docker=DOCKER)
         with docker_down():
@@ -288,7 +280,6 @@ class Adoption(Supervised):
         self.assertEqual(self.running("count"), {task})
 
 
-@extended
 class Crashes(Supervised):
     """mesos-local is killed before and after each call that it makes to Docker for a task."""
 
@@ -308,7 +299,8 @@ class Crashes(Supervised):
 
     def test_at_each_step_of_a_batch_job(self):
         first = self.start("first", docker=DOCKER)
-        steps = ("POST .*/create", "POST .*/start", "GET .*/json", "GET .*/logs.*follow=1", "GET .*/logs.*follow=0", "DELETE ")
+        steps = ("POST .*/create", "POST .*/start", "GET .*/json", "GET .*/logs.*follow=1",
+                 "GET .*/logs.*follow=0", "DELETE ")
         for n, (request, is_done) in enumerate(itertools.product(steps, (False, True))):
             with self.subTest(request=request, is_done=is_done):
                 name = f"b{n}"
@@ -327,7 +319,8 @@ class Crashes(Supervised):
         for n, (request, is_done) in enumerate(itertools.product(("POST .*/kill", "DELETE "), (False, True))):
             with self.subTest(request=request, is_done=is_done):
                 task = self.start(f"s{n}", f"trap 'echo saved; exit 5' TERM; {IDLE}", docker=DOCKER, stop="1m")
-                self.crash_at(request, is_done, lambda n=n: self.c.rpc("killTasks", job=self.key(f"s{n}"), instances=[0]))
+                key = self.key(f"s{n}")
+                self.crash_at(request, is_done, lambda key=key: self.c.rpc("killTasks", job=key, instances=[0]))
                 self.assertRegex(" ".join(self.end(task)), "^KILLED .*status 5")
                 self.assertEqual(self.output(task), "ready\nsaved\n")
 
