@@ -82,7 +82,7 @@ def flag_step(machine: Machine, addresses: str) -> Step:
 
 
 def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
-    if options.job_addresses:
+    if options.job_addresses or options.job_range:
         yield flag_step(machine, options.job_range)
 
 
@@ -207,6 +207,7 @@ def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
     if not options.job_addresses and not has_log(cluster.here):
         options.job_addresses = AUTOMATIC
     if not options.job_addresses:
+        options.job_range = present_range(cluster.here)
         return
     options.agents = agents_of(cluster) if has_log(cluster.here) and services.is_active(cluster.here, MASTER) else []
     options.job_range = choose_range(cluster.here, [*cluster.servers(), *options.agents], options.job_addresses)

@@ -193,7 +193,7 @@ class InitTest(ServerTest):
             self.assertIn(line.replace("would ", ""), last)
         self.init(OPTIONS)
         self.run_listener()
-        self.assertEqual(self.type("aurora token list").count(" valid "), 1)
+        self.assertEqual(self.type("aurora token list").count(" valid "), 2, "those of the edge and the addresses")
         self.assertNotIn(".aurora-setup", self.files())
 
     @extended
