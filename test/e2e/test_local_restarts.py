@@ -186,6 +186,7 @@ class Stops(Supervised):
 
 
 class Adoption(Supervised):
+    @in_ci
     def test_containers_run_on_and_the_ends_in_between_are_reported(self):
         self.aurora("secret", "set", f"{self.ROLE}/db", stdin=b"barley-and-oats")
         web = self.start("web", f"httpd -h /www; {COUNT}", docker=DOCKER, secrets={"S": "db"}, **WEB)
