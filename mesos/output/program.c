@@ -40,7 +40,7 @@ static const char usage[] =
 struct program {
     struct output_settings settings;
     char work_dir[PATH_MAX], links_dir[PATH_MAX];
-    const char *notice_files[2]; /* the first that has a notice counts */
+    const char *notice_files[2];    /* the first that has a notice counts */
     const char *file_system_notice; /* or NULL */
     struct volume_meter volumes;
     bool wants_help;

@@ -13,8 +13,8 @@
 /* A task may end while it is measured, so this has only copies. */
 struct measured {
     const char *job;
-    const char *executor; /* its records */
-    const char *volume;   /* the directory of its persistent volume, or NULL */
+    const char *executor;                   /* its records */
+    const char *volume;                     /* the directory of its persistent volume, or NULL */
     pid_t containers[CHECKPOINT_MAX_TASKS]; /* their first processes */
     uint32_t n_containers;
     struct disk_use sandbox_use, volume_use;
