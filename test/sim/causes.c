@@ -98,7 +98,7 @@ static void rare_coincidences_break_no_rule(void **state)
         8410519,  /* a version that fits nowhere is forced, and rolled back */
         8420158,  /* a drain has planned places that need a preemption */
         9301151,  /* an update begins while a stopped instance waits for its room */
-        9200692,  /* a drained instance is adrift on an agent that has rebooted */
+        9200692,  /* a drained instance waits on an agent that has rebooted */
         9200472,  /* a cron run could move into the room of a planned update */
         9200929,  /* the agent of an updated instance returns with lost tasks */
         8430060,  /* an export of a stopped instance fails during an update */
