@@ -12,16 +12,19 @@ from table import median, row
 JOBS, QUERIES, PORT, HOST_PORT, ADDRESS = 1000, 20000, 6379, 31000, "198.19.200.1"
 
 
-def query_us(client_pid: int, address: str) -> float:
-    """The median of Redis's round trips on one connection."""
-    times = []
-    with in_network_of(client_pid, lambda: socket.create_connection((address, PORT), 10)) as s:
-        for _ in range(QUERIES):
+def query_us(client_pid: int, addresses: list[str]) -> list[float]:
+    """The median of Redis's round trips at each address. They take turns, so that all meet the same load and cores."""
+    connections = in_network_of(client_pid, lambda: [socket.create_connection((a, PORT), 10) for a in addresses])
+    times: list[list[float]] = [[] for _ in addresses]
+    for _ in range(QUERIES):
+        for s, own in zip(connections, times, strict=True):
             began = time.perf_counter()
             s.sendall(b"PING\r\n")
             assert s.recv(100) == b"+PONG\r\n"
-            times.append(time.perf_counter() - began)
-    return float(median(times)) * 1e6
+            own.append(time.perf_counter() - began)
+    for s in connections:
+        s.close()
+    return [median(own) * 1e6 for own in times]
 
 
 def change_s(machine: AddressMachine, shift: int) -> float:
@@ -51,7 +54,7 @@ def measure(build: str, rounds: int, engine: Engine) -> list[float]:
     try:
         machine.apply()
         changes = [change_s(machine, shift) for shift in range(rounds + 1)]
-        pairs = [(query_us(client, ADDRESS), query_us(client, direct)) for _ in range(2 * rounds + 1)]
+        pairs = [query_us(client, [ADDRESS, direct]) for _ in range(rounds)]
     finally:
         redis.kill()
         redis.wait()
