@@ -398,7 +398,12 @@ void names_resume(struct named_task *t, const Mesos__Stored__Names *stored)
     if (!stored) return;
     t->is_on_bridge = stored->is_on_bridge;
     t->resolver = stored->resolver;
-    if (t->is_on_bridge) bridge_keep(t->names->bridge, t->agent);
+
+    /* A container from before jobs had addresses still asks its gateway for names. */
+    if (t->is_on_bridge) {
+        bridge_keep(t->names->bridge, t->agent);
+        bridge_use(t->names->bridge, t->agent);
+    }
     if (!stored->hosts_at) return;
 
     struct buf path = { 0 };
