@@ -167,7 +167,7 @@ static void bad_routes_are_rejected_with_their_reason(void **state)
     assert_has(apply(WEB, "routes: a.test\nservice: false", false), "requires a service");
     assert_has(rig_create(&m->rig, "raw", 1, ",\"metadata\":[{\"key\":\"aurora.routes\",\"value\":\"[{}]\"}]"),
                "INVALID_REQUEST");
-    m->rig.s->group_lag = 1;
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_6);
     assert_has(apply(WEB, "routes: a.test", false), "0.7");
 }
 
