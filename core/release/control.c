@@ -64,6 +64,15 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     return NULL;
 }
 
+static struct api_deploy_request request_of_version(const struct api_stored_job_version *v)
+{
+    return (struct api_deploy_request){ .description = v->job,
+                                        .settings = v->settings,
+                                        .has_metadata = true,
+                                        .metadata = v->metadata,
+                                        .n_metadata = v->n_metadata };
+}
+
 /* Appends the jobs, with or without data, that ran beside the target although its file lacked them, and that a later
  * release has stopped. */
 static void add_pruned_jobs(struct command *c, const struct api_stored_application *app, int32_t target, bool with_data,
@@ -84,11 +93,7 @@ static void add_pruned_jobs(struct command *c, const struct api_stored_applicati
                                        STR_ARG(key.name)));
             continue;
         }
-        request->jobs[request->n_jobs++] = (struct api_deploy_request){ .description = v->job,
-                                                                        .settings = v->settings,
-                                                                        .has_metadata = true,
-                                                                        .metadata = v->metadata,
-                                                                        .n_metadata = v->n_metadata };
+        request->jobs[request->n_jobs++] = request_of_version(v);
     }
 }
 
@@ -141,8 +146,19 @@ static bool has_same_program(const struct api_task_config *a, const struct api_t
     return thrift_compare(&api_task_config_desc, &x, &y) == 0;
 }
 
+/* Puts the job's present version into the revert, so that a later revert to this release restores what really ran. */
+static void record_present_version(struct command *c, struct api_release_job *j, struct api_release_request *request)
+{
+    int32_t number = record_load(c->s, j->key, c->a)->release;
+    const struct api_stored_job_version *v = store_job_version(c->s->store, j->key, number);
+    if (!v) return;
+
+    j->version = number;
+    request->jobs[request_job(request, j->key) - request->jobs] = request_of_version(v);
+}
+
 /* Marks the jobs with data that stay, and warns of the others. ret->dataJobs gets those whose program changes. */
-static void review_data_jobs(struct command *c, struct api_release *r, const struct api_release_request *request,
+static void review_data_jobs(struct command *c, struct api_release *r, struct api_release_request *request,
                              struct api_release_result *ret)
 {
     const struct api_revert_application_args *args = c->args;
@@ -156,6 +172,7 @@ static void review_data_jobs(struct command *c, struct api_release *r, const str
             j->state = API_RELEASE_JOB_STATE_KEPT;
             j->remark = STR("stays as it is, because of --keep-data-jobs");
             j->finished_ms = c->s->wall_ms;
+            record_present_version(c, j, request);
             continue;
         }
         command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",

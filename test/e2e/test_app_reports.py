@@ -66,6 +66,12 @@ class AppReportsTest(unittest.TestCase):
         self.assertNotEqual(self.running("web"), web)
         self.assertIn("has left it as it was", self.aurora(f"app status {APP}"))
 
+        # A revert to that release restores the database that ran in it, and not the one that it has declined.
+        kept = self.aurora("job export www/prod/db")
+        self.release([job("db", 3, data={"size": 8}), job("web", 3)])
+        self.aurora(f"app revert {APP}")
+        self.assertEqual(self.aurora("job export www/prod/db"), kept)
+
     @extended
     def test_an_unchanged_file(self):
         flag = f"{self.c.dir}/broken"
