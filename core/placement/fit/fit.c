@@ -377,6 +377,15 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
 
 /* ---------------- the verdict ---------------- */
 
+/* Whether the agent still runs a task of a transfer that has ended. Like a stopping task, it frees its room soon. */
+static bool operation_is_leaving(const struct sched *s, struct str agent_id)
+{
+    for (const struct operation *op = NULL; (op = operation_next(s, op));)
+        for (uint32_t i = 0; i < op->record.n_tasks && !operation_is_active(op); i++)
+            if (str_eq(op->record.tasks[i].agent_id, agent_id)) return true;
+    return false;
+}
+
 static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_question *q, const struct fit_answer *a)
 {
     if (q->horizon != FIT_SETTLED) return FIT_NOT_NOW;
@@ -397,7 +406,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
         milli booked = a->agent.offer ? a->agent.offer->booked[q->request->revocable][k] : 0;
         if (q->request->total[k] > a->size[k] + booked) return FIT_NEVER;
     }
-    return FIT_NOT_NOW;
+    return !q->wait && operation_is_leaving(s, a->agent.id) ? FIT_UNKNOWN : FIT_NOT_NOW;
 }
 
 /* Whether the obstacle ends without an event: settings, storage, or a full agent's quarantine or announced downtime. */
