@@ -11,7 +11,9 @@ enum {
     SWEEP_DELAY_MS = 5 * 1000,
 };
 
-#define CURE "To give each job an address of its own, run: sudo aurora-setup init --job-addresses"
+#define CURE                                                                                                           \
+    "To give each job an address of its own, start a trial with --job-addresses. "                                     \
+    "On a server or a cluster, run: sudo aurora-setup init --job-addresses"
 
 /* A pass through the jobs, some time after one with ports has changed. */
 struct misleading_names {
