@@ -271,7 +271,8 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     queue_review(s->addresses, job);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
-    bool is_listed = status_in(c->task->status, listed) || status_in((enum api_schedule_status)c->from, listed);
+    bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
+    bool is_listed = was_listed || status_in(c->task->status, listed);
     if (is_listed || host_is_loopback(c->task->slave_host)) feed_note_change(s->addresses, &job->subject);
 }
 

@@ -195,7 +195,8 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (!job || !job->routes.n) return;
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
-    bool is_listed = status_in(c->task->status, listed) || status_in((enum api_schedule_status)c->from, listed);
+    bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
+    bool is_listed = was_listed || status_in(c->task->status, listed);
     if (!is_listed && !lacks_instance(store_job(s->store, job->key))) return;
     note_change(s->routes, job);
     if (job->takes_over) queue_review(s->routes, job);
