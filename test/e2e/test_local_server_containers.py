@@ -113,8 +113,12 @@ class Restarts(Case):
     def test_the_gateway_returns_at_the_same_address_or_another(self):
         self.start_both("c")
         gateway = ("ps", "--quiet", "--filter=name=gateway")
+        (directory,) = self.c.work_dir.glob("gateway-*[0-9].private")
+        mounted = os.open(directory, os.O_PATH)
+        self.addCleanup(os.close, mounted)
         ENGINE.run("kill", ENGINE.run(*gateway).strip())
         self.log_after(1)
+        self.assertEqual(os.listdir(f"/proc/self/fd/{mounted}"), [], "an old container could pose as the new gateway")
 
         (web,), pid = self.running("web"), self.c.pid_of("mesos-local")
         os.kill(pid, signal.SIGSTOP)

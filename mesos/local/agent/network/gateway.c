@@ -4,6 +4,7 @@
 #include "mesos/local/agent/container/container_options.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <net/if.h>
@@ -202,7 +203,27 @@ static void on_end(const struct container_end *end, void *arg)
         buf_addf(&g->failure, "it has exited with status %d; see %s/stderr", end->status, g->directory.path);
 }
 
-static void start_container(struct gateway *g, const char *id)
+/* Reads the name of the container that the last mesos-local has left in the directory, if this one may adopt it. */
+static bool find_container(const struct gateway *g, char name[static NAME_MAX])
+{
+    char link[PATH_MAX];
+    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
+    return g->engine->is_adopting && readlink(link, name, NAME_MAX - 1) > 0 && container_name_is_valid(name);
+}
+
+/* Replaces the directory with a new one. An old container may still be running with the old one mounted, and would
+ * otherwise connect first, and give the gateway an address that the engine soon gives to another container. */
+static bool renew_directory(const char *path)
+{
+    DIR *directory = opendir(path);
+    if (!directory) return false;
+    for (const struct dirent *e; (e = readdir(directory));) (void)unlinkat(dirfd(directory), e->d_name, 0);
+    closedir(directory);
+    return rmdir(path) == 0 && mkdir(path, 0700) == 0;
+}
+
+/* `adopted` is the name of a running container, or NULL. */
+static void start_container(struct gateway *g, const char *id, const char *adopted)
 {
     struct container_config config = { .engine = g->engine,
                                        .image = ENGINE_EMPTY_IMAGE,
@@ -211,18 +232,17 @@ static void start_container(struct gateway *g, const char *id)
                                        .on_running = on_running,
                                        .on_end = on_end,
                                        .arg = g };
-    char link[PATH_MAX], name[NAME_MAX] = "";
-    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
-    if (g->engine->is_adopting && readlink(link, name, sizeof(name) - 1) > 0 && container_name_is_valid(name)) {
-        g->container = container_adopt(&config, name, &(struct container_progress){ 0 });
+    if (adopted) {
+        g->container = container_adopt(&config, adopted, &(struct container_progress){ 0 });
         return;
     }
 
     /* Each container gets a new name, since the engine may still have the last one. */
+    char link[PATH_MAX], name[NAME_MAX];
+    (void)snprintf(link, sizeof(link), "%s/" CONTAINER_LINK, g->directory.path);
     (void)snprintf(name, sizeof(name), "%s-%llx", id, (unsigned long long)uv_hrtime());
     config.id = name;
     g->container = container_start(&config);
-    (void)unlink(link);
     (void)!symlink(container_name(g->container), link);
 }
 
@@ -235,7 +255,9 @@ struct gateway *gateway_start(struct engine *engine, const char *id)
     struct buf path = { 0 };
     buf_addf(&path, "%s/%s", engine->work_dir, id);
     g->directory.path = sandbox_private_directory(&(struct sandbox){ .path = (char *)buf_cstr(&path) });
-    if (g->directory.path) g->listener = listen_in(g->directory.path);
+    char name[NAME_MAX] = "";
+    bool adopts = g->directory.path && find_container(g, name);
+    if (adopts || (g->directory.path && renew_directory(g->directory.path))) g->listener = listen_in(g->directory.path);
     buf_release(&path);
     if (g->listener < 0) {
         buf_addf(&g->failure, "cannot create a socket in %s", engine->work_dir);
@@ -243,7 +265,7 @@ struct gateway *gateway_start(struct engine *engine, const char *id)
         return g;
     }
 
-    start_container(g, id);
+    start_container(g, id, adopts ? name : NULL);
     return g;
 }
 
