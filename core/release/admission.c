@@ -177,6 +177,12 @@ static void note_force(struct sched *s, struct admission *m, const struct api_jo
             arena_strf(a, "%s %s. 'aurora job run --force' makes a release anyway.", job_key_text(job->key, a).p, why);
 }
 
+static bool last_outcome_is_unknown(struct sched *s, const struct api_job_key *job)
+{
+    const struct api_stored_run *run = run_last_completed(record_load(s, job, &s->step.scratch));
+    return run && run->outcome == API_JOB_REASON_RUN_UNKNOWN;
+}
+
 static void note_deployment(struct command *c, struct admission *m, struct api_deploy_request *job,
                             const struct deployment *d)
 {
@@ -199,7 +205,10 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
         job_keeps_data(c->s, app, j->key))
         command_warn(c, STR("the job has stayed on a later version because of its data, and this file takes it back"));
 
-    /* A batch job does not count as a change, and takes no quota from later jobs, since it ends before they begin. */
+    /* Repeat a batch job whose outcome is unknown, such as a migration that is newer than the restored data. */
+    if (j->action == API_RELEASE_ACTION_RUN && last_outcome_is_unknown(c->s, j->key)) m->has_changes = true;
+
+    /* No other batch job counts as a change. None takes quota from later jobs, since it ends before they begin. */
     if (j->action == API_RELEASE_ACTION_RUN) return;
     if (j->action != API_RELEASE_ACTION_NONE || job_why_busy(c->s, j->key)) m->has_changes = true;
     usage_add(&m->quota_taken, deployment_quota_change(d, c), 1);

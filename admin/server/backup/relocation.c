@@ -1,6 +1,8 @@
 #include "admin/server/backup/relocation.h"
 
 #include "core/base/uuid.h"
+#include "core/record/record.h"
+#include "core/store/feature_records.h"
 #include "core/store/volume_records.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
@@ -134,8 +136,9 @@ static bool needs_successor(const struct task *t)
     /* These follow the new agents by themselves. */
     if (t->config->is_per_agent) return false;
 
-    /* A one-off command is never repeated, and even a pending one may have run after the backup. */
-    return t->config->api->is_service || !task_is_one_off(t->config->api);
+    /* No run of a batch job, a cron job or a one-off command is repeated: it may have sent its mail already. Even a
+     * pending one may have run after the backup. */
+    return t->config->api->is_service;
 }
 
 static void add_successor(struct store *backup, const struct task *t, int64_t now_ms, struct rng *rng)
@@ -175,6 +178,17 @@ static void replace_tasks(struct store *backup, const struct image *old, int64_t
     }
 }
 
+/* Saves each schedule again. -cron_catch_up would otherwise repeat a run, since the tasks that prove it are gone. */
+static void restart_schedules(struct store *backup, const struct image *old, int64_t now_ms)
+{
+    const struct record_row *row;
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_CRON_JOBS, &at));) {
+        struct api_save_cron_job save = { .job_config = (struct api_job_configuration *)row->value };
+        THRIFT_SET(&save, saved_ms, now_ms);
+        apply(backup, (struct api_op){ .save_cron_job = &save });
+    }
+}
+
 /* Pause each rolling update: it would take the wait for data as a failure of its version. */
 static void pause_updates(struct store *backup, int64_t now_ms)
 {
@@ -195,6 +209,48 @@ static void pause_updates(struct store *backup, int64_t now_ms)
         struct api_save_job_update_event save = { .key = summary->key, .event = &event };
         apply(backup, (struct api_op){ .save_job_update_event = &save });
         d = store_update(backup, save.key);
+    }
+}
+
+/* ---------------- runs ---------------- */
+
+/* Whether the last copy of some volume in the job's environment, as far as the backup knows, is from before then. */
+static bool has_older_copy(const struct store *backup, const struct api_job_key *job, int64_t time_ms)
+{
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(backup, API_RECORD_KIND_OFFSITE, r));) {
+        const struct api_offsite_item *item = r->offsite_item ? r->offsite_item->item : NULL;
+        if (!item || !item->job || item->kind != API_OFFSITE_KIND_VOLUME || item->copied_ms >= time_ms) continue;
+        if (str_eq(item->job->role, job->role) && str_eq(item->job->environment, job->environment)) return true;
+    }
+    return false;
+}
+
+/* Whether it is an application's batch job, and the restored data may lack the work of its last run. */
+static bool is_doubtful_migration(const struct store *backup, const struct api_job_record *r, struct arena *a)
+{
+    if (r->kind != API_JOB_KIND_BATCH || !r->n_runs || r->runs[0].outcome != API_JOB_REASON_RUN_SUCCEEDED) return false;
+    if (!store_record(backup, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(r->key, a))) return false;
+    return has_older_copy(backup, r->key, r->runs[0].finished_ms);
+}
+
+/* Gives two kinds of run an unknown outcome. One in progress is closed, or a new leader would start the cron run that
+ * may have waited for it. After a doubtful migration, the application's file makes a release even without changes. */
+static void doubt_runs(struct store *backup, const struct image *old)
+{
+    const struct record_row *row;
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_JOB_RECORDS, &at));) {
+        struct arena a = { 0 };
+        if (run_in_progress(row->value) || is_doubtful_migration(backup, row->value, &a)) {
+            struct api_job_record *r = thrift_clone(&api_job_record_desc, row->value, &a);
+            struct api_stored_run *run = run_in_progress(r) ? run_in_progress(r) : r->runs;
+            if (run->is_open) run->finished_ms = run->started_ms;
+            run->is_open = run->successor_waits = false;
+            run->outcome = API_JOB_REASON_RUN_UNKNOWN;
+            run->last_exit = NULL;
+            struct api_save_job_record save = { .record = r };
+            apply_carried(backup, (struct api_remove_tasks){ .job_record = &save });
+        }
+        arena_release(&a);
     }
 }
 
@@ -266,7 +322,9 @@ void relocate(struct store *backup, const struct image *present, const struct ap
 
     struct image *old = image_take(backup, 0);
     replace_tasks(backup, old, now_ms, &rng);
+    restart_schedules(backup, old, now_ms);
     pause_updates(backup, now_ms);
+    doubt_runs(backup, old);
     forget_machines(backup, old, now_ms);
     image_unref(old);
     adopt_machines(backup, present);

@@ -29,6 +29,7 @@ static int set_up(void **state)
     rig_defaults(&config);
     config.executors = &executor;
     config.n_executors = 1;
+    config.cron_catch_up = 10 * MINUTE;
     config.has_mesos_role = true;
     config.mesos_role = STR("aurora");
     *state = xcalloc(1, sizeof(struct rig));
@@ -115,6 +116,29 @@ static void a_one_off_command_is_not_repeated(void **state)
     assert_int_equal(r->launched, 0);
 }
 
+static void a_batch_run_is_not_repeated(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", ""), "") "}");
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "new");
+    assert_int_equal(r->launched, 0);
+    const struct api_job_status_result *status = ask(r, "getJobStatus", "{'job':" KEY "}")->job_status_result;
+    assert_int_equal(status->runs[0].reason_code, API_JOB_REASON_RUN_UNKNOWN);
+}
+
+static void a_cron_run_is_not_repeated_but_the_next_one_starts(void **state)
+{
+    struct rig *r = *state;
+    ask(r, "scheduleCronJob", "{'description':" JOB(TASK("v1", ""), ",'cronSchedule':'0 * * * *'") "}");
+    while (!job_of(r)->n_tasks) rig_run(r, MINUTE);
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    rig_run(r, 30 * MINUTE);
+    assert_int_equal(job_of(r)->n_tasks, 0);
+    rig_run(r, 31 * MINUTE);
+    assert_int_equal(job_of(r)->n_tasks, 1);
+}
+
 static void a_killed_job_stays_away_and_is_no_obstacle(void **state)
 {
     struct rig *r = *state;
@@ -193,6 +217,8 @@ int main(void)
         TEST(a_service_starts_on_a_machine_with_the_name_of_a_drained_one),
         TEST(a_job_follows_the_new_agents),
         TEST(a_one_off_command_is_not_repeated),
+        TEST(a_batch_run_is_not_repeated),
+        TEST(a_cron_run_is_not_repeated_but_the_next_one_starts),
         TEST(a_killed_job_stays_away_and_is_no_obstacle),
         TEST(an_update_is_paused_and_keeps_its_instance),
         TEST(cron_runs_wait_for_a_volume_that_only_the_repository_knows),
