@@ -137,6 +137,7 @@ static void start_runner(struct app *a, const struct offsite_work *work)
     r->state = work->task == OFFSITE_COPY_STATE ? RUNNER_NEEDS_BACKUP : RUNNER_READY;
     r->run.work = offsite_work_copy(work, &r->run.arena);
     r->run.flags = a->flags;
+    r->run.lineage = lineage_of(sched_store(a->sched));
     r->run.result.id = work->id;
     r->run.handover = (struct handover){ .transfer_id = r->run.work->transfer_id,
                                          .side = work->task == OFFSITE_RESTORE ? SIDE_SENDER : SIDE_RECEIVER,

@@ -5,7 +5,7 @@
 
 #include "core/sched/command.h"
 
-/* Of the only record of the kind RESTORE. */
+/* Of the record of the last restore. admin/server/backup/lineage.h has the other records of the kind RESTORE. */
 #define RESTORE_KEY "restore"
 
 bool restore_is_rehearsal(const struct store *s);

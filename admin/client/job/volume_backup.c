@@ -248,6 +248,16 @@ static const struct api_offsite_copy *choose_copy(const struct api_offsite_copie
     return NULL;
 }
 
+static void name_passed_over(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen)
+{
+    for (const struct api_offsite_copy *c = all->copies; c < chosen && !o.id; c++) {
+        if (o.before_ms && c->time_ms >= o.before_ms) continue;
+        say("The newer copy %s from %s is passed over: it is of another cluster or generation. --id chooses it.",
+            short_id(c->id), zoned_time_text(c->time_ms));
+        return;
+    }
+}
+
 static enum status check_restore_options(struct transfer_watch *source)
 {
     if (o.id && o.before_ms) return usage_error(&volume_restore, "--id and --at exclude each other");
@@ -277,6 +287,7 @@ static enum status restore(void)
     say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(&source),
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
     if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
+    name_passed_over(&all, copy);
 
     struct api_restore_volume_args args = {
         .job = &o.key.job, .copy_id = copy->id, .source = &o.from.job, .description = job.description

@@ -1,5 +1,6 @@
 #include "admin/server/backup/relocation.h"
 
+#include "admin/server/backup/lineage.h"
 #include "core/base/uuid.h"
 #include "core/record/record.h"
 #include "core/store/feature_records.h"
@@ -307,6 +308,14 @@ static void adopt_machines(struct store *backup, const struct image *present)
     }
 }
 
+static void begin_generation(struct store *backup, struct api_restore *restore, int64_t now_ms)
+{
+    struct arena a = { 0 };
+    save_record(backup, API_RECORD_KIND_RESTORE,
+                (struct api_feature_record){ .key = lineage_next_key(backup, now_ms, &a), .restore = restore });
+    arena_release(&a);
+}
+
 void relocate(struct store *backup, const struct image *present, const struct api_restore *restore)
 {
     int64_t now_ms = present->rest.timestamp;
@@ -319,6 +328,7 @@ void relocate(struct store *backup, const struct image *present, const struct ap
     stored.n_awaited = 0;
     save_record(backup, API_RECORD_KIND_RESTORE,
                 (struct api_feature_record){ .key = STR(RESTORE_KEY), .restore = &stored });
+    if (!restore->rehearsal) begin_generation(backup, &stored, now_ms);
 
     struct image *old = image_take(backup, 0);
     replace_tasks(backup, old, now_ms, &rng);

@@ -42,6 +42,17 @@ const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct a
     return arena_strf(a, "jobs=%u,release=%s%s", n_jobs, BUILD_VERSION, tag("name", cluster_name, a)).p;
 }
 
+const char *layout_lineage_tags(const struct lineage *l, struct arena *a)
+{
+    if (!l->generations[0].number) return "";
+    struct str text = arena_strf(a, ",generation=%lld,ancestors=", (long long)l->generations[0].number);
+    for (uint32_t i = 1; i < l->n; i++) {
+        const struct generation *g = &l->generations[i];
+        text = arena_strf(a, "%s%s%lld:%lld", text.p, i > 1 ? "+" : "", (long long)g->number, (long long)g->until_ms);
+    }
+    return text.p;
+}
+
 /* ---------------- reading ---------------- */
 
 /* Both return "" for what is missing. */
@@ -91,13 +102,22 @@ static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret,
     return read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
 }
 
+/* Gives a copy that is not in the lineage another cluster id, so that no client chooses it as this cluster's. */
+static void mark_if_diverged(const struct node *snapshot, const struct lineage *l, struct api_offsite_copy *copy,
+                             struct arena *a)
+{
+    int64_t generation;
+    if (!text_parse_i64(tag_of(snapshot, "generation", a), &generation)) generation = 0;
+    if (!lineage_has(l, generation, copy->time_ms)) copy->cluster_id = arena_strf(a, "diverged:%s", copy->cluster_id.p);
+}
+
 static int newest_first(const void *x, const void *y)
 {
     const struct api_offsite_copy *a = x, *b = y;
     return (a->time_ms < b->time_ms) - (a->time_ms > b->time_ms);
 }
 
-bool layout_read_copies(struct str json, struct api_offsite_copies *ret, struct arena *a)
+bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret, struct arena *a)
 {
     const char *at, *why;
     struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
@@ -107,7 +127,7 @@ bool layout_read_copies(struct str json, struct api_offsite_copies *ret, struct 
     *ret = (struct api_offsite_copies){ 0 };
     THRIFT_SET(ret, copies, ARENA_ARRAY(a, struct api_offsite_copy, node_count(list) + 1));
     for (const struct node *n = is_list ? list->first : NULL; n; n = n->next)
-        if (read_copy(n, &ret->copies[ret->n_copies], a)) ret->n_copies++;
+        if (read_copy(n, &ret->copies[ret->n_copies], a)) mark_if_diverged(n, l, &ret->copies[ret->n_copies++], a);
     arena_release(&tree);
 
     qsort(ret->copies, ret->n_copies, sizeof(*ret->copies), newest_first);

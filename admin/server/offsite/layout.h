@@ -3,6 +3,7 @@
 #ifndef AURORA_ADMIN_SERVER_OFFSITE_LAYOUT_H
 #define AURORA_ADMIN_SERVER_OFFSITE_LAYOUT_H
 
+#include "admin/server/backup/lineage.h"
 #include "core/offsite/offsite.h"
 
 /* The path of the only file in a copy of the item. */
@@ -11,7 +12,9 @@ const char *layout_path(struct str item, struct arena *a);
 const char *layout_tags(const struct offsite_work *w, struct arena *a);
 /* The further tags of the state. */
 const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a);
+/* The further tags of each new copy, with a comma before each. Generation 0 has none. */
+const char *layout_lineage_tags(const struct lineage *l, struct arena *a);
 /* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
-bool layout_read_copies(struct str json, struct api_offsite_copies *ret, struct arena *a);
+bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret, struct arena *a);
 
 #endif

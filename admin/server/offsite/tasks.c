@@ -63,7 +63,9 @@ static const char *list_copies(struct offsite_run *run, struct restic *r, struct
 {
     const char *tags = layout_tags(run->work, r->arena);
     if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags), out)) return r->error.p;
-    return layout_read_copies(text_of(out), &run->result.list, r->arena) ? NULL : "restic's list is unreadable";
+    if (!layout_read_copies(text_of(out), &run->lineage, &run->result.list, r->arena))
+        return "restic's list is unreadable";
+    return NULL;
 }
 
 static const char *clean_up(struct restic *r, const char *const *args, struct buf *out)
@@ -86,8 +88,10 @@ static const char *forget_copies(const struct offsite_work *w, struct restic *r,
 /* ---------------- writing a copy ---------------- */
 
 /* --force: restic has no use for a parent, and would load all snapshots to find one. */
-static bool start_backup(const struct offsite_work *w, struct restic *r, const char *more_tags)
+static bool start_backup(const struct offsite_run *run, struct restic *r, const char *more_tags)
 {
+    const struct offsite_work *w = run->work;
+    more_tags = arena_strf(r->arena, "%s%s", more_tags, layout_lineage_tags(&run->lineage, r->arena)).p;
     return restic_start(r, CHILD_READS_DATA,
                         RESTIC_ARGS("backup", "--json", "--force", "--host=aurora", "--stdin", "--stdin-filename",
                                     layout_path(w->item, r->arena) + 1, "--tag", layout_tags(w, r->arena), "--tag",
@@ -135,7 +139,7 @@ static void write_state(void *writer)
 /* The writer has a thread of its own, so that this one can end a restic that has stopped reading. */
 static const char *copy_state(struct offsite_run *run, struct restic *r)
 {
-    if (!start_backup(run->work, r, run->state_tags)) return r->error.p;
+    if (!start_backup(run, r, run->state_tags)) return r->error.p;
 
     uv_thread_t thread;
     struct state_writer w = { .run = run, .fd = r->child.data_fd };
@@ -166,7 +170,7 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
     }
     if (status == RELAY_FAILED) return INTERRUPTED;
     long long bytes = status == RELAY_EOF ? (long long)head->len : (long long)h->expected_bytes;
-    if (!start_backup(run->work, r, arena_strf(r->arena, "bytes=%lld", bytes).p)) return r->error.p;
+    if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld", bytes).p)) return r->error.p;
 
     struct archive_sum sum = { 0 };
     bool is_fed = feed(r, head, &sum);

@@ -4,11 +4,13 @@
 
 #include "admin/server/config/flags.h"
 #include "admin/server/offsite/handover.h"
+#include "admin/server/backup/lineage.h"
 #include "core/offsite/offsite.h"
 
 struct offsite_run {
     const struct offsite_work *work;
     const struct flags *flags;
+    struct lineage lineage;
     const char *backup_name, *state_tags; /* for OFFSITE_COPY_STATE */
     struct handover handover;             /* for a transfer */
     atomic_bool is_cancelled;

@@ -27,12 +27,13 @@ static void copies_of_format_1_are_sorted_across_zones(void **state)
     /* clang-format on */
     struct arena a = { 0 };
     struct api_offsite_copies all;
-    assert_true(layout_read_copies(list, &all, &a));
+    const struct lineage first = { .generations = { { 0, INT64_MAX } }, .n = 1 };
+    assert_true(layout_read_copies(list, &first, &all, &a));
     assert_int_equal(all.n_copies, 2);
     assert_true(all.copies[0].time_ms == 2000 && !all.copies[0].has_instance);
     assert_true(all.copies[1].time_ms == 1500 && all.copies[1].instance == 12 && all.copies[1].bytes == 7);
 
-    while (list.n--) assert_false(layout_read_copies(list, &all, &a));
+    while (list.n--) assert_false(layout_read_copies(list, &first, &all, &a));
     arena_release(&a);
 }
 

@@ -1,6 +1,7 @@
 /* A scheduler that begins with a relocated backup, on virtual time. */
 #include "admin/server/backup/relocation.h"
 
+#include "admin/server/backup/lineage.h"
 #include "core/store/volume_records.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
@@ -139,6 +140,23 @@ static void a_cron_run_is_not_repeated_but_the_next_one_starts(void **state)
     assert_int_equal(job_of(r)->n_tasks, 1);
 }
 
+static void each_restore_but_a_rehearsal_begins_a_generation(void **state)
+{
+    struct rig *r = *state;
+    restore_a_year_later(r, (struct api_restore){ .has_until_ms = true, .until_ms = 1000 });
+    restore_a_year_later(r, (struct api_restore){ .has_rehearsal = true, .rehearsal = true });
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    rig_fail_over(r, MINUTE);
+
+    struct lineage l = lineage_of(sched_store(r->s));
+    assert_int_equal(l.n, 3);
+    int64_t own = l.generations[0].number, parent = l.generations[1].number;
+    assert_true(lineage_has(&l, own, own + YEAR));
+    assert_true(lineage_has(&l, parent, own) && !lineage_has(&l, parent, own + 1));
+    assert_true(lineage_has(&l, 0, 1000) && !lineage_has(&l, 0, 1001));
+    assert_false(lineage_has(&l, parent + 1, 0));
+}
+
 static void a_killed_job_stays_away_and_is_no_obstacle(void **state)
 {
     struct rig *r = *state;
@@ -219,6 +237,7 @@ int main(void)
         TEST(a_one_off_command_is_not_repeated),
         TEST(a_batch_run_is_not_repeated),
         TEST(a_cron_run_is_not_repeated_but_the_next_one_starts),
+        TEST(each_restore_but_a_rehearsal_begins_a_generation),
         TEST(a_killed_job_stays_away_and_is_no_obstacle),
         TEST(an_update_is_paused_and_keeps_its_instance),
         TEST(cron_runs_wait_for_a_volume_that_only_the_repository_knows),
