@@ -8,11 +8,12 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
+from . import restore_accounts, restore_plan, restore_settings
 from . import restore_calls as calls
-from . import restore_plan, restore_settings
 from .machine import Failure, Machine
 from .mesos_cluster import Cluster
-from .restore_copies import Repository
+from .restore_accounts import Ids
+from .restore_copies import Copy, Repository, states_like
 from .restore_plan import Plan, title
 from .steps import Step, file_step, perform, say
 
@@ -36,6 +37,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--rehearse", action="store_true",
         help="the old cluster still runs: write no copy, start no cron run, order no certificate, notify nobody")
     add("--at", type=time_ms, metavar="TIME", help="use no copy that is newer than this day or time")
+    add("--state-at", type=time_ms, metavar="TIME", help="the same for the state alone, so that it matches the data")
+    add("--generation", type=int, metavar="NUMBER", help="which one, if not the newest: each restore begins one")
+    add("--wait", type=int, default=300, metavar="SECONDS", help="for the services to become available (default: 300)")
     add("--cluster", default="", metavar="ID", help="which one, if the repository has several")
     add("--yes", action="store_true", help="do not ask for confirmation")
 
@@ -122,6 +126,35 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
     yield Step(local, "restore the state", lambda: calls.commit_state(local, restore))
 
 
+def changed_owners(local: Machine, plan: Plan, repository: Repository, copy: Copy) -> tuple[Ids, Ids] | None:
+    """The ids that the role has in the copy and on this machine, if the files must follow."""
+    # Only on one server are the scheduler's accounts those of the tasks.
+    if is_on_mesos(local):
+        return None
+
+    # The owners of an image's files are the image's. Of data that the state does not know, the kind is unknown.
+    is_for_docker = any(data.get("forDocker") for data in calls.find_data(local, copy.name))
+    if is_for_docker or copy.name not in plan.summary["data"]:
+        return None
+
+    # A copy of an earlier generation has the ids of an earlier machine.
+    earlier = states_like(plan.copies, copy) if copy.generation != plan.copy.generation else []
+    role = copy.name.partition("/")[0]
+    old = restore_accounts.of_state(repository.state(earlier[-1]) if earlier else plan.state).get(role)
+    new = restore_accounts.find(local, role)
+    return (old, new) if old and new and old != new else None
+
+
+def restore_data(local: Machine, plan: Plan, repository: Repository, copy: Copy) -> None:
+    if not calls.prepare_import(local, copy.name):
+        return
+    owners = changed_owners(local, plan, repository, copy)
+    if owners:
+        old, new = owners
+        say(f"  the files of {old.user}:{old.group} go to the role's account here, {new.user}:{new.group}")
+    calls.import_data(local, copy.name, repository.dump_command(copy), owners)
+
+
 def data_steps(schedulers: Sequence[Machine], plan: Plan, repository: Repository) -> Iterator[Step]:
     for machine in schedulers:
         path = backup_path(machine)
@@ -129,7 +162,7 @@ def data_steps(schedulers: Sequence[Machine], plan: Plan, repository: Repository
     for name, copy in plan.data.items():
         if copy:
             yield Step(schedulers[0], f"restore the {title(name)}",
-                       partial(calls.import_data, schedulers[0], name, repository.dump_command(copy)))
+                       partial(restore_data, schedulers[0], plan, repository, copy))
 
 
 def offsite_steps(schedulers: Sequence[Machine], content: bytes) -> Iterator[Step]:
@@ -151,12 +184,16 @@ def user_steps(schedulers: Sequence[Machine], plan: Plan) -> Iterator[Step]:
 
 # ---------------- the whole ----------------
 
-def report(plan: Plan, missing: list[str]) -> None:
+def report(plan: Plan, missing: list[str], unavailable: dict[str, str]) -> None:
     say()
     say("Tokens and logins are as they were in the copy. Revoke again what you have revoked since.")
     say("The tokens of the old edges are revoked. An edge that has survived needs a new one.")
+    if unavailable:
+        lines = [f"  {job}: {why}" for job, why in sorted(unavailable.items())]
+        raise Failure("\n".join(["the state and the data are back, but these services are not available:", *lines,
+                                 "`aurora job status` tells more."]))
     if not missing:
-        say("Everything is restored. `aurora status` shows the jobs as they start.")
+        say("Everything is restored, and the services are available.")
         return
 
     lines = ["this data is not back, and its tasks wait:"]
@@ -192,7 +229,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     checks.require(found)
 
     plan = restore_plan.make(repository, options, status.restore, directory)
-    restore_plan.show(local, plan, options.rehearse)
+    restore_plan.show(local, plan, options.rehearse, is_mesos)
     if not options.dry_run and not options.yes:
         confirm()
 
@@ -208,6 +245,8 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
         if status.restore:
             plan = restore_plan.make(repository, options, status.restore, directory)
 
+    if not is_mesos:
+        perform(restore_accounts.steps(local, plan.roles, restore_accounts.of_state(plan.state)), options.dry_run)
     if not plan.is_resumed:
         perform(state_steps(schedulers, plan, options), options.dry_run)
     perform(addresses.restored_steps(local), options.dry_run)
@@ -215,12 +254,17 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     if not options.rehearse:
         perform(offsite_steps(schedulers, options.offsite), options.dry_run)
 
-    # Keep the login of `operator` for as long as another run may bring more back.
     missing = [] if options.dry_run else calls.awaited(local)
+    unavailable = {}
+    if not options.dry_run and not missing:
+        say(f"Waiting for the services, for up to {options.wait} seconds.")
+        unavailable = calls.await_services(local, plan.summary["services"], options.wait)
+
+    # Keep the login of `operator` for as long as another run may bring more back.
     if not any(plan.data.get(name) for name in missing):
         perform(user_steps(schedulers, plan), options.dry_run)
     if not options.dry_run:
-        report(plan, missing)
+        report(plan, missing, unavailable)
 
 
 def run(options: argparse.Namespace) -> None:

@@ -1,17 +1,23 @@
 """What a restore asks of the leading scheduler. That stores how far the restore has got."""
 import json
 import shlex
+import tempfile
+import time
 from dataclasses import dataclass
+from subprocess import DEVNULL, PIPE, Popen
 from typing import Any
 
-from . import client
+from . import client, restore_owners
 from .machine import Failure, Machine, bash, text_of
 from .paths import HTTP_PORT
+from .restore_accounts import Ids
 from .restore_copies import is_directory
 from .steps import say, wait_until
 
 BACKUP_NAME = "offsite-restore"
 IMPORT_TIMEOUT_S = 14 * 24 * 3600  # the scheduler ends a transfer that stalls
+DELETE_TIMEOUT_S = 120
+STEADY_MS = 3000  # a service without a health check is available until it crashes
 ADVICE = "See `journalctl -u aurora-scheduler`."
 
 
@@ -86,14 +92,102 @@ def volume_arguments(name: str) -> list[str]:
     return ["--shared", name] if is_directory(name) else [name]
 
 
-def import_data(machine: Machine, name: str, dump_command: list[str]) -> None:
-    """A failure is only printed, so that the other data comes back. The name then stays awaited."""
-    # End the import of an interrupted run first. It may have succeeded just before.
+def find_data(machine: Machine, name: str) -> list[dict[str, Any]]:
+    """The records of the instance's volumes, or that of the shared directory."""
+    role, environment, job, *instance = name.split("/")
+    key = {"role": role, "environment": environment, "name": job}
+    result = call(machine, "listVolumes", job=key)["volumesResult"]
+    if is_directory(name):
+        return [directory for directory in result.get("directories", []) if directory["key"] == key]
+    return [volume for volume in result["volumes"] if volume["instance"] == int(instance[0])]
+
+
+def delete_partial_copies(machine: Machine, name: str) -> bool:
+    """An import that a restart has ended leaves one, which takes the room of the next. Returns whether none is left."""
+    parts = find_data(machine, name)
+    if is_directory(name):
+        parts = [copy for directory in parts for copy in directory.get("copies", []) if copy["state"] != "READY"]
+    else:
+        parts = [volume for volume in parts if volume.get("incomplete")]
+
+    for part in parts:
+        if part["state"] != "DELETING":
+            client.aurora(machine, "volume", "delete", "--yes", "--id", part["id"], *volume_arguments(name))
+    return not parts
+
+
+def prepare_import(machine: Machine, name: str) -> bool:
+    """Ends the import of an interrupted run. Returns False if that has succeeded just before."""
     client.attempt(machine, "aurora", "volume", "abort", *volume_arguments(name))
     if name not in awaited(machine):
-        return
+        return False
+    try:
+        wait_until("the incomplete copy is deleted", lambda: delete_partial_copies(machine, name), DELETE_TIMEOUT_S)
+    except Failure as e:  # its agent may be down, and another may have room
+        say(f"  {e}")
+    return True
 
-    script = f'{shlex.join(dump_command)} | aurora volume import --stop --yes "$@" -'
-    p = client.attempt(machine, *bash(script, *volume_arguments(name)), timeout=IMPORT_TIMEOUT_S)
-    for line in text_of(p.stderr).splitlines()[-10:]:
+
+def import_data(machine: Machine, name: str, dump_command: list[str], owners: tuple[Ids, Ids] | None) -> None:
+    """A failure is only printed, so that the other data comes back. The name then stays awaited.
+
+    owners: the ids to change, and their replacements."""
+    arguments = ["aurora", "volume", "import", "--stop", "--yes", *volume_arguments(name), "-"]
+    if owners:
+        errors = import_with_owners(machine, arguments, dump_command, owners)
+    else:
+        script = bash(f'{shlex.join(dump_command)} | "$@"', *arguments)
+        errors = client.attempt(machine, *script, timeout=IMPORT_TIMEOUT_S).stderr
+    for line in text_of(errors).splitlines()[-10:]:
         say(f"  {line}")
+
+
+def import_with_owners(machine: Machine, arguments: list[str], dump_command: list[str],
+                       owners: tuple[Ids, Ids]) -> bytes:
+    """Returns the messages of all stages."""
+    def command(*argv: str) -> list[str]:
+        return machine.command_line(argv)
+
+    failure = ""
+    with tempfile.TemporaryFile() as errors:
+        try:
+            with (Popen(command(*dump_command), stdin=DEVNULL, stdout=PIPE, stderr=errors) as dump,
+                  Popen(command(*bash(client.AS_OPERATOR, *arguments)), stdin=PIPE, stdout=DEVNULL,
+                        stderr=errors) as load):
+                assert dump.stdout
+                assert load.stdin
+                restore_owners.copy(dump.stdout, load.stdin, *owners, command("aurora", "volume", "verify", "-"))
+        except BrokenPipeError:
+            failure = "the import has ended early"
+        except Failure as e:
+            failure = str(e)
+        errors.seek(0)
+        return errors.read() + failure.encode()
+
+
+def why_unavailable(machine: Machine, job: str) -> str:
+    """Empty if all instances have been available for a while, or if the job is meant to have none."""
+    key = dict(zip(("role", "environment", "name"), job.split("/"), strict=True))
+    try:
+        result = call(machine, "getJobStatus", job=key)["jobStatusResult"]
+    except Rejection:  # it has been removed since
+        return ""
+    except Failure as e:
+        return str(e)
+
+    if result["state"] == "STOPPED" or not result["isService"]:
+        return ""
+    if result["state"] == "FAILING" or result["available"] < result["active"]:
+        return str(result["summary"])
+    return "" if not result["active"] or result["steadyMs"] >= STEADY_MS else "It has only just started."
+
+
+def await_services(machine: Machine, jobs: list[str], seconds: float) -> dict[str, str]:
+    """Returns those that are not available in the end, with the reasons."""
+    deadline = time.monotonic() + seconds
+    while True:
+        reasons = {job: why for job in jobs if (why := why_unavailable(machine, job))}
+        if not reasons or time.monotonic() > deadline:
+            return reasons
+        jobs = list(reasons)
+        time.sleep(1)

@@ -3,7 +3,7 @@ import io
 import json
 import re
 import tarfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -28,6 +28,21 @@ class Copy:
     def name(self) -> str:
         """STATE, ROLE/ENV/JOB/INSTANCE or ROLE/ENV/NAME."""
         return self.tags["item"].split("/", 1)[-1]
+
+    @property
+    def time_ms(self) -> int:
+        return int(self.time.timestamp() * 1000)
+
+    @property
+    def generation(self) -> int:
+        """The time of the restore with which its cluster began, or 0. See admin/server/backup/lineage.h."""
+        text = self.tags.get("generation", "")
+        return int(text) if text.isdecimal() else 0
+
+    def descends_from(self, other: "Copy") -> bool:
+        """Whether the other is of the same generation, or one of the copies from which that began."""
+        until_ms = {int(number): int(ms) for number, ms in re.findall(r"(\d+):(\d+)", self.tags.get("ancestors", ""))}
+        return other.generation == self.generation or other.time_ms <= until_ms.get(other.generation, -1)
 
 
 @dataclass(frozen=True)
@@ -90,11 +105,12 @@ class Repository:
 
 
 def choose_state(copies: Sequence[Copy], cluster: str) -> Copy:
-    """The newest that has jobs: a cluster that was set up to take the restore has copied its empty state since."""
-    newest = {copy.cluster: copy for copy in copies
+    """The newest of the newest generation. It must have jobs: a cluster that was set up to take the restore has copied
+    its empty state since."""
+    newest = {copy.cluster: copy for copy in sorted(copies, key=lambda copy: copy.generation)
               if copy.name == STATE and copy.tags.get("jobs") != "0" and copy.cluster.startswith(cluster)}
     if not newest:
-        raise Failure("the repository has no copy of a state with jobs, or --at or --cluster excludes all of them")
+        raise Failure("the repository has no copy of a state with jobs, or the options exclude all of them")
     if len(newest) > 1:
         rows = [f"  {copy.cluster}  {copy.tags.get('name')}, jobs: {copy.tags.get('jobs')}, {copy.time:%F %T %Z}"
                 for copy in newest.values()]
@@ -102,5 +118,20 @@ def choose_state(copies: Sequence[Copy], cluster: str) -> Copy:
     return newest.popitem()[1]
 
 
-def newest_data(copies: Sequence[Copy], cluster: str) -> dict[str, Copy]:
-    return {copy.name: copy for copy in copies if copy.name != STATE and copy.cluster == cluster}
+def newest_data(copies: Sequence[Copy], state: Copy) -> dict[str, Copy]:
+    return {copy.name: copy for copy in sorted(copies, key=lambda copy: copy.generation)
+            if copy.name != STATE and copy.cluster == state.cluster and state.descends_from(copy)}
+
+
+def states_like(copies: Sequence[Copy], other: Copy) -> list[Copy]:
+    """The copies of a state with jobs in the same cluster and generation."""
+    return [copy for copy in copies if copy.name == STATE and copy.tags.get("jobs") != "0"
+            and (copy.cluster, copy.generation) == (other.cluster, other.generation)]
+
+
+def passed_over(copies: Sequence[Copy], state: Copy, data: Mapping[str, Copy | None]) -> list[Copy]:
+    """For each part, the newest copy outside the state's lineage, if that is newer than the chosen one."""
+    chosen = {STATE: state, **data}
+    newest = {copy.name: copy for copy in copies if copy.cluster == state.cluster and not state.descends_from(copy)}
+    return [newest[name] for name, own in chosen.items()
+            if name in newest and (not own or newest[name].time > own.time)]

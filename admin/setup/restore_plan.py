@@ -1,16 +1,14 @@
 """Chooses what a restore brings back, and shows it."""
 import argparse
 import json
-import re
-from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from . import restore_settings
+from . import restore_accounts, restore_copies, restore_settings
 from .machine import Failure, Machine
-from .restore_copies import Copy, Repository, State, choose_state, is_directory, newest_data
+from .restore_copies import STATE, Copy, Repository, State, choose_state, is_directory, newest_data, states_like
 from .steps import say
 
 
@@ -21,6 +19,11 @@ class Plan:
     summary: dict[str, Any]  # from `log verify-backup`
     data: dict[str, Copy | None]  # all that is or will be awaited
     is_resumed: bool  # the state is back already
+    copies: list[Copy]  # all that the options allow
+
+    @property
+    def roles(self) -> set[str]:
+        return {*self.summary["roles"], *(name.partition("/")[0] for name in self.data)}
 
 
 def release_of(text: str) -> list[int]:
@@ -42,6 +45,13 @@ def verify(machine: Machine, state: State, directory: str) -> Any:
     return json.loads(machine.checked("verifying the copy of the state (--at chooses an older one)", report))
 
 
+def choose(copies: list[Copy], options: argparse.Namespace, cluster: str) -> Copy:
+    newest = choose_state([copy for copy in copies if options.generation in (None, copy.generation)], cluster)
+    if not options.state_at:
+        return newest
+    return choose_state([copy for copy in states_like(copies, newest) if copy.time_ms <= options.state_at], cluster)
+
+
 def make(repository: Repository, options: argparse.Namespace, begun: dict[str, Any], directory: str) -> Plan:
     """begun: the struct Restore that the scheduler has, if any."""
     if begun and not begun["cluster"].startswith(options.cluster):
@@ -49,23 +59,23 @@ def make(repository: Repository, options: argparse.Namespace, begun: dict[str, A
 
     everything = repository.copies()
     until_ms = options.at or begun.get("untilMs")
-    copies = [copy for copy in everything if not until_ms or copy.time.timestamp() * 1000 <= until_ms]
+    copies = [copy for copy in everything if not until_ms or copy.time_ms <= until_ms]
     if begun and not any(copy.cluster == begun["cluster"] for copy in everything):
         raise Failure("this cluster has been restored from another repository, and is never overwritten")
 
     # During a rehearsal, the original cluster may remove the copy that it began with.
     chosen = next((copy for copy in everything if copy.id == begun.get("copyId")), None)
-    chosen = chosen or choose_state(copies, begun.get("cluster", options.cluster))
+    chosen = chosen or choose(copies, options, begun.get("cluster", options.cluster))
     check_release(repository.machine, chosen)
     state = repository.state(chosen)
     summary = verify(repository.machine, state, directory)
 
     # Data that the state does not know is awaited too if it is newer than the state. Older data was deleted.
-    newest = newest_data(copies, chosen.cluster)
+    newest = newest_data(copies, chosen)
     names = {*summary["data"], *(name for name, copy in newest.items() if copy.time > chosen.time)}
     if begun:
         names = set(begun["awaited"])
-    return Plan(chosen, state, summary, {name: newest.get(name) for name in sorted(names)}, bool(begun))
+    return Plan(chosen, state, summary, {name: newest.get(name) for name in sorted(names)}, bool(begun), copies)
 
 
 def age(time: datetime) -> str:
@@ -78,27 +88,47 @@ def age(time: datetime) -> str:
 
 
 def title(name: str) -> str:
+    if name == STATE:
+        return name
     return f"shared directory {name}" if is_directory(name) else f"volume {name}"
 
 
-def account_advice(data: Iterable[str], old_passwd: str, new_passwd: str) -> Iterator[str]:
-    """Files keep their numeric owners, so a role with data needs the id that it had."""
-    old, new = (dict(re.findall(r"(?m)^([^:\n]+):[^:\n]*:(\d+):", text)) for text in (old_passwd, new_passwd))
-    for role in sorted({name.partition("/")[0] for name in data} & old.keys()):
-        if new.get(role) == old[role]:
-            continue
-        command = "usermod" if role in new else "useradd -r -s /usr/sbin/nologin"
-        yield (f"WARNING: the files of {role} belong to user id {old[role]}. Where its commands run, type: "
-               f"sudo {command} -u {old[role]} {role}")
+def show_passed_over(plan: Plan) -> None:
+    copies = restore_copies.passed_over(plan.copies, plan.copy, plan.data)
+    if not copies:
+        return
+    say(f"This is generation {plan.copy.generation}: each restore begins one. These newer copies are passed over:")
+    for copy in copies:
+        say(f"  {title(copy.name)}: {copy.id[:8]} of generation {copy.generation}, {copy.time:%F %T %z}")
+    say("A replaced server has made them, or a restore has avoided them. --generation chooses another one.")
 
 
-def show_accounts(machine: Machine, plan: Plan) -> None:
-    old_passwd = restore_settings.old_text(plan.state, "/etc/passwd")
-    for line in account_advice(plan.data, old_passwd, machine.run("getent", "passwd")):
-        say(line)
+def newer_than_data(plan: Plan) -> dict[str, list[dict[str, Any]]]:
+    """For each volume, the changes in its role or environment that the state has and its copy lacks."""
+    found = {name: [change for change in plan.summary["changes"]
+                    if name.startswith(f"{change['scope']}/") and change["ended_ms"] > copy.time_ms]
+             for name, copy in plan.data.items() if copy and not is_directory(name)}
+    return {name: sorted(changes, key=lambda change: change["ended_ms"]) for name, changes in found.items() if changes}
 
 
-def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
+def show_newer_than_data(plan: Plan) -> None:
+    found = newer_than_data(plan)
+    if not found:
+        return
+    for name, changes in found.items():
+        say(f"WARNING: the state is ahead of the {title(name)}. Since that was copied:")
+        for change in changes:
+            say(f"  {datetime.fromtimestamp(change['ended_ms'] / 1000).astimezone():%F %T %z}  {change['what']}")
+    say("`aurora job run` with an application's file repeats its batch jobs. The data may expect the earlier secrets.")
+
+    # --state-at takes whole seconds.
+    first_secs = min(change["began_ms"] for changes in found.values() for change in changes) // 1000
+    earlier = [copy for copy in states_like(plan.copies, plan.copy) if copy.time_ms // 1000 < first_secs]
+    if earlier and not plan.is_resumed:
+        say(f"For the state from before these changes, give --state-at {earlier[-1].time:%FT%T%z}")
+
+
+def show(machine: Machine, plan: Plan, is_rehearsal: bool, is_mesos: bool) -> None:
     parts: dict[str, Copy | None] = {"state (already restored)" if plan.is_resumed else "state and settings": plan.copy}
     parts |= {title(name): copy for name, copy in plan.data.items()}
     width = max(map(len, parts))
@@ -108,7 +138,13 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
         say(f"{part:{width}}  " + (f"{copy.time:%F %T %z}  {age(copy.time)}" if copy else "NO COPY"))
     say()
 
-    show_accounts(machine, plan)
+    show_passed_over(plan)
+    show_newer_than_data(plan)
+    if is_mesos:
+        for line in restore_accounts.advice(machine, plan.roles, restore_accounts.of_state(plan.state)):
+            say(line)
+    if runs := plan.summary["active_runs"]:
+        say(f"These jobs had a run in progress, which is not repeated: {', '.join(sorted(runs))}.")
     if None in plan.data.values():
         say("Tasks whose data has no copy will wait until you import it or give it up.")
     if plan.is_resumed:

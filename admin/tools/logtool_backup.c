@@ -6,7 +6,10 @@
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/json/write.h"
+#include "core/store/feature_records.h"
+#include "core/store/secret_records.h"
 #include "core/store/task_status.h"
+#include "core/thrift/job_key.h"
 #include "core/volumes/restore.h"
 
 #include <time.h>
@@ -38,6 +41,85 @@ static void add_contents(struct buf *out, const struct store *state)
     json_end_array(out);
 }
 
+/* ---------------- for `aurora-setup restore` ---------------- */
+
+static bool add_if_service(const struct job *j, void *out)
+{
+    const struct task *t = store_job_previous(j, NULL);
+    if (t && t->config->api->is_service) json_add_string_element(out, j->text);
+    return true;
+}
+
+static bool add_if_run(const struct job *j, void *out)
+{
+    const struct task *t = store_job_previous(j, NULL);
+    if (t && !t->config->api->is_service) json_add_string_element(out, j->text);
+    return true;
+}
+
+static bool add_role(const struct role *role, void *out)
+{
+    json_add_string_element(out, role->name);
+    return true;
+}
+
+static void add_jobs(struct buf *out, const struct store *state)
+{
+    json_begin_array_field(out, "roles");
+    store_each_role(state, add_role, out);
+    json_end_array(out);
+    json_begin_array_field(out, "services");
+    store_each_job(state, (struct str){ 0 }, add_if_service, out);
+    json_end_array(out);
+    json_begin_array_field(out, "active_runs");
+    store_each_job(state, (struct str){ 0 }, add_if_run, out);
+    json_end_array(out);
+}
+
+/* `scope` is the role or the environment whose data the change may concern. */
+static void add_change(struct buf *out, struct str scope, int64_t began_ms, int64_t ended_ms, struct str what)
+{
+    json_begin_object_element(out);
+    json_add_string_field(out, "scope", scope);
+    json_add_int_field(out, "began_ms", began_ms);
+    json_add_int_field(out, "ended_ms", ended_ms);
+    json_add_string_field(out, "what", what);
+    json_end_object(out);
+}
+
+static void add_migrations(struct buf *out, const struct api_release *r, struct arena *a)
+{
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        if (j->action != API_RELEASE_ACTION_RUN || !j->started_ms || !job_key_valid(j->key)) continue;
+        struct str scope = arena_strf(a, "%.*s/%.*s", STR_ARG(j->key->role), STR_ARG(j->key->environment));
+        add_change(out, scope, r->created_ms, j->finished_ms ? j->finished_ms : j->started_ms,
+                   arena_strf(a, "release %d of %s has run %.*s", r->number, job_key_text(r->application, a).p,
+                              STR_ARG(j->key->name)));
+    }
+}
+
+/* What may have changed data, or what data may depend on: the batch jobs of releases, and secrets. */
+static void add_changes(struct buf *out, const struct store *state)
+{
+    struct arena a = { 0 };
+    json_begin_array_field(out, "changes");
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(state, API_RECORD_KIND_RELEASE, r));) {
+        const struct api_release *release = r->release ? r->release->info : NULL;
+        if (release && job_key_valid(release->application)) add_migrations(out, release, &a);
+    }
+
+    struct stored_secrets secrets = store_secrets(state, (struct str){ 0 });
+    for (uint32_t i = 0; i < secrets.n; i++) {
+        const struct api_stored_secret *s = secrets.v[i];
+        struct str scope = s->role;
+        if (s->environment.n) scope = arena_strf(&a, "%.*s/%.*s", STR_ARG(s->role), STR_ARG(s->environment));
+        add_change(out, scope, s->changed_ms, s->changed_ms,
+                   arena_strf(&a, "the secret %s was set", stored_secret_key(s, &a).p));
+    }
+    json_end_array(out);
+    arena_release(&a);
+}
+
 /* What a restore onto new machines would wait for. It changes the state. */
 static void add_data(struct buf *out, struct store *state)
 {
@@ -67,6 +149,8 @@ enum logtool_status logtool_verify_backup(struct logtool *t)
     json_add_string_field(&t->line, "checksum", str_c(head.is_sealed ? "correct" : "none"));
     add_time(&t->line, head.timestamp_ms);
     add_contents(&t->line, state);
+    add_jobs(&t->line, state);
+    add_changes(&t->line, state);
     add_data(&t->line, state);
     json_end_object(&t->line);
     logtool_print(t);

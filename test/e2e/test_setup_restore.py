@@ -1,20 +1,26 @@
 """docs/recovery.md: after the loss of every machine, `aurora-setup restore` brings everything back."""
+import io
 import json
 import re
+import subprocess
 import sys
+import tarfile
+import tempfile
 import unittest
 from pathlib import Path
 
+import offsite
 from cluster import Cluster
 from plain_server import PlainServer
-from restored_shop import DB, DB_PASSWORD, RESTIC_PASSWORD, UPLOADS, WEB, Shop, eventually, put
+from restored_shop import DB, DB_PASSWORD, RESTIC_PASSWORD, UPLOADS, WEB, Shop, eventually, put, serve_repository
 from secured import job
 from tiers import extended
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import restore_copies, restore_plan, restore_settings
+from setup import restore_copies, restore_owners, restore_settings
 from setup.machine import Failure
+from setup.restore_accounts import Ids
 
 TIER = "ci"
 
@@ -40,6 +46,25 @@ for line in p.stdout:
         open("/srv/seen", "a").write(step)
         sys.exit(99)
 sys.exit(p.wait())
+"""
+# Its volume takes more than half of the disk.
+STORE = """
+- job: shop/prod/db
+  command: exec sleep 9999
+  cpus: 0.1
+  update: {watch: 1s}
+  data: {size: 12 GB, backup: {cron: "0 3 29 2 *", while: running}}
+"""
+IN_STORE = "aurora task exec shop/prod/db/0 -- sh -c"
+OTHERS = """
+- {job: idle/prod/web, command: test ! -e /var/tmp/broken && exec sleep 9999, cpus: 0.1, update: {watch: 1s}}
+- {job: shop/prod/mail, command: exec sleep 9999, cpus: 0.1, cron: "0 3 29 2 *"}
+"""
+MIGRATE = "- {job: shop/prod/migrate, service: false, cpus: 0.1, command: echo %d >>/var/tmp/migrations}\n"
+# Stalls in the middle of a volume, until it is removed.
+STALLING_RESTIC = """#!/bin/bash
+[[ $* == *volume+shop+prod* ]] || exec /usr/bin/restic "$@"
+/usr/bin/restic "$@" | { head -c 10M; touch /srv/stalled; while [ -e /usr/local/bin/restic ]; do sleep 0.2; done; }
 """
 
 
@@ -68,11 +93,39 @@ class RulesTest(unittest.TestCase):
         with self.assertRaisesRegex(Failure, "several clusters"):
             restore_copies.choose_state(copies, "")
 
-    def test_roles_with_data_need_their_old_ids(self) -> None:
-        data = [f"{role}/prod/db/0" for role in ("gone", "moved", "same", "image")]
-        old, new = "gone:x:995:1\nmoved:x:7:1\nsame:x:8:1\nidle:x:9:1", "moved:x:70:1\nsame:x:8:1"
-        self.assertEqual([line.partition("sudo ")[2] for line in restore_plan.account_advice(data, old, new)],
-                         ["useradd -r -s /usr/sbin/nologin -u 995 gone", "usermod -u 7 moved"])
+    def test_copies_come_from_the_newest_generation_and_from_where_it_began(self) -> None:
+        second = ["generation=5000", "ancestors=0:2000"]  # restored with --at
+        rows = [("began", 1, "volume/a/b/c/0", []), ("avoided", 3, "volume/a/b/c/0", []), ("own", 6, "state", second),
+                ("own data", 7, "volume/a/b/c/1", second), ("stale", 8, "state", []),
+                ("stale data", 9, "volume/a/b/c/1", [])]
+        listing = [{"id": name, "time": f"1970-01-01T00:00:0{secs}Z",
+                    "tags": ["aurora=1", f"item={item}", "cluster=a", *tags]} for name, secs, item, tags in rows]
+        copies = restore_copies.parse_copies(json.dumps(listing).encode())
+        state = restore_copies.choose_state(copies, "")
+        data = restore_copies.newest_data(copies, state)
+        self.assertEqual([copy.id for copy in (state, *data.values())], ["own", "began", "own data"])
+        self.assertEqual([copy.id for copy in restore_copies.passed_over(copies, state, data)],
+                         ["stale", "avoided", "stale data"])
+
+    def test_only_the_roles_files_change_their_owner_and_damage_gets_no_end(self) -> None:
+        archive, large = io.BytesIO(), 3_000_000  # only a pax record can have that id
+        with tarfile.open(fileobj=archive, mode="w", format=tarfile.PAX_FORMAT) as tar:
+            for name, user in ("long" * 50, large), ("other", 7):
+                member = tarfile.TarInfo(name)
+                member.uid, member.gid, member.size = user, 5, 700
+                tar.addfile(member, io.BytesIO(b"x" * 700))
+
+        def rewrite(data: bytes, verifier: str, out: io.BytesIO) -> None:
+            restore_owners.copy(io.BytesIO(data), out, Ids(large, 5), Ids(9, large), ["sh", "-c", verifier])
+
+        rewrite(archive.getvalue(), "cat", out := io.BytesIO())
+        with tarfile.open(fileobj=io.BytesIO(out.getvalue())) as tar:
+            self.assertEqual([(m.name, m.uid, m.gid, m.size) for m in tar],
+                             [("long" * 50, 9, large, 700), ("other", 7, large, 700)])
+        for data, verifier in (archive.getvalue()[:2000], "cat"), (archive.getvalue(), "cat; exit 4"):
+            with self.assertRaisesRegex(Failure, "corrupt"):
+                rewrite(data, verifier, out := io.BytesIO())
+            self.assertFalse(out.getvalue().endswith(bytes(1024)))
 
     def test_the_flags_that_come_back(self) -> None:
         own = {"acme_email": "a@b", "reconciliation_initial_delay": "5secs"}
@@ -226,6 +279,99 @@ class RestoreTest(unittest.TestCase):
         eventually(new, f"aurora task logs {NOTES}/0 | grep '2 data/starts'")
         new.run(f"aurora job start {DB}")
         self.shop.compare(new)
+
+
+class RightCopiesTest(unittest.TestCase):
+    """With small jobs in place of the shop."""
+
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        subprocess.run(["tar", "-C", self.directory, "-xf", offsite.FORMAT_1, "config", "keys"], check=True)
+        self.old = self.new_server("old")
+        self.old.run("""set -e
+            useradd -r -s /usr/sbin/nologin -u 871 shop
+            useradd -r -s /usr/sbin/nologin -u 872 idle
+            aurora-setup init --offsite /srv/restic.env""")
+
+    def new_server(self, name: str) -> PlainServer:
+        server = PlainServer(name, self.directory)
+        self.addCleanup(server.close)
+        serve_repository(server)
+        server.run("install /bin/false /usr/local/sbin/docker")  # the probe's container only takes time
+        return server
+
+    def deploy(self, server: PlainServer, text: str) -> str:
+        put(server, "/srv/job.yaml", text)
+        return server.run("aurora job run /srv/job.yaml").stdout
+
+    def rows(self, server: PlainServer) -> list[str]:
+        return eventually(server, f"{IN_STORE} 'cat data/rows'").split()
+
+    @extended
+    def test_accounts_owners_runs_and_a_server_that_comes_back(self) -> None:
+        self.deploy(self.old, STORE.replace("12 GB", "10 MB") + OTHERS)
+        self.old.run(f"""set -e
+            {IN_STORE} 'echo 1 >data/rows; truncate -s 5M data/holes; ln data/holes data/link'
+            aurora cron start shop/prod/mail
+            aurora_admin offsite_backup_now""")
+
+        new = self.new_server("new")
+        output = new.run(f"useradd -r -u 871 monitoring && {RESTORE}").stdout
+        self.assertIn("not repeated: shop/prod/mail.", output)
+        self.assertEqual(statuses(new, "shop/prod/mail"), [])
+        self.assertEqual(new.run("id -u idle").stdout, "872\n")
+        self.assertEqual(new.run(f"{IN_STORE} 'stat -c %U:%G:%h:%s data/link'").stdout, "shop:shop:2:5242880\n")
+        new.run(f"{IN_STORE} 'echo 2 >>data/rows' && aurora_admin offsite_backup_now")
+
+        self.old.run(f"{IN_STORE} 'echo stale >>data/rows' && aurora_admin offsite_backup_now")
+        self.old.close()
+        self.assertIn("is passed over", new.run("aurora volume restore --stop --yes shop/prod/db/0").stdout)
+        self.assertEqual(self.rows(new), ["1", "2"])
+        new.close()
+
+        third = self.new_server("third")
+        self.assertNotIn("passed over", third.run(f"{RESTORE} --dry-run --generation 0").stdout)
+        p = third.run(f"touch /var/tmp/broken && {RESTORE} --wait 5", check=False)
+        self.assertEqual(p.returncode, 1, p.stdout)
+        self.assertRegex(p.stdout, r"(?s)passed over:.*db/0: \w+ of generation 0.*not available:\n  idle/prod/web: ")
+        self.assertNotIn("Everything is restored", p.stdout)
+        self.assertEqual(self.rows(third), ["1", "2"])
+
+    @extended
+    def test_a_migration_that_the_data_lacks_and_a_restart_during_the_import(self) -> None:
+        application = f"application: shop/prod/store\njobs:{STORE}{MIGRATE}"
+        self.deploy(self.old, application % 1)
+        self.old.run(f"{IN_STORE} 'head -c 20M /dev/urandom >data/rows' && aurora_admin offsite_backup_now")
+        second = self.old.run("date +%s").stdout.strip()
+        eventually(self.old, f"(( $(date +%s) > {second} ))")
+        self.deploy(self.old, application % 2)
+
+        # The first copy of another volume is followed by one of the state.
+        self.deploy(self.old, STORE.replace("prod", "test").replace("12 GB", "10 MB"))
+        states = f"{RESTIC} snapshots --no-lock --json --tag item=state | grep -o short_id | wc -l"
+        before = self.old.run(f"aurora secret set shop/key <<<new >/dev/null 2>&1 && {states}").stdout.strip()
+        self.old.run("aurora volume backup shop/test/db/0")
+        eventually(self.old, f"(( $({states}) > {before} ))")
+        self.old.close()
+
+        new = self.new_server("new")
+        preview = new.run(f"{RESTORE} --dry-run").stdout
+        self.assertRegex(preview, r"ahead of the volume shop/prod/db/0.*\n.* release 2 of shop/prod/store has run "
+                                  r"migrate\n.* the secret shop/key was set\n`aurora job run`")
+        offer = re.findall(r"give (--state-at .*)", preview)[0]
+        self.assertNotIn("ahead of", new.run(f"{RESTORE} --dry-run {offer}").stdout)
+
+        put(new, "/usr/local/bin/restic", STALLING_RESTIC)
+        new.run(f"chmod 755 /usr/local/bin/restic; setsid -f sh -c '{RESTORE}; touch /srv/ended' &>/dev/null")
+        eventually(new, "test -e /srv/stalled")
+        new.run("systemctl restart aurora-scheduler; rm /usr/local/bin/restic")
+        eventually(new, "test -e /srv/ended")
+        self.assertIn("incomplete", eventually(new, "aurora volume list"))
+        new.run(RESTORE)
+
+        for _ in range(2):
+            self.deploy(new, application % 2)
+            self.assertEqual(new.run("cat /var/tmp/migrations").stdout, "2\n")
 
 
 if __name__ == "__main__":
