@@ -116,6 +116,7 @@ static void advance(struct offsite_runner *r)
     LL_DELETE(a->offsite_runners, r);
     uv_timer_stop(&r->tick);
     uv_close((uv_handle_t *)&r->wake, close_tick);
+    if (r->run.has_traits) offsite_set_traits(a->sched, r->run.traits);
     if (steps_run(a))
         pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_OFFSITE, .offsite = &r->run.result });
 }
@@ -193,5 +194,6 @@ int offsite_runner_open(struct app *a, struct buf *err_text)
     if (problem) return ERR_INVALID;
 
     offsite_configure(a->sched, is_read_only ? OFFSITE_READ_ONLY : OFFSITE_ON);
+    offsite_set_traits(a->sched, file.traits);
     return 0;
 }

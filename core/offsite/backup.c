@@ -190,6 +190,7 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     struct api_stored_offsite_item *r = &it->stored;
     bool begins_series = !str_eq(r->series, lane->work->series);
     if (begins_series && it->api->job) copy_state_soon(s);
+    if (!begins_series && it->api->job) offsite_compare_sizes(s, it, result->bytes);
 
     r->is_running = false;
     r->failures = 0;
@@ -224,6 +225,7 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
          * one outage. */
         it.stored.served_ms = t && t->has_stopped ? s->wall_ms : lane->served_before_ms;
         note_failure(s, &it, result->error);
+        if (lane->has_timed_out && it.api->job) offsite_keep_uploads(s, &it);
     } else {
         if (t) it.api->warning = t->warning;
         note_success(s, &it, lane, result);

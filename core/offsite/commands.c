@@ -90,6 +90,13 @@ void cmd_backup_volume(struct command *c)
     if (args->live) mode = API_BACKUP_MODE_RUNNING;
     if (!could_export(c, &it, mode) || command_is_dry(c, "copy the data off-site.")) return;
 
+    const struct api_offsite_item *large = offsite_before_shrinkage(c->s, &it, c->a);
+    if (large) {
+        command_warn(
+            c, arena_strf(c->a, "this confirms that the data has shrunk since the copy %.*s", STR_ARG(large->copy_id)));
+        offsite_forget_shrinkage(c->s, &it);
+    }
+
     offsite_request(c->s, &it, mode);
     offsite_save_item(c->s, &it);
     offsite_sweep_soon(c->s);

@@ -91,6 +91,10 @@ static void examine_volume(struct sched *s, struct item *it)
 
     const struct api_task_config *task = transfer_next_config(s, it->api->job, it->instance);
     const struct api_backup_policy *policy = task_backup_policy(task, a);
+    it->is_in_use = task != NULL;
+
+    /* Record when backups begin or end. Only a copy from after their end confirms that. */
+    if (it->api->scheduled != (policy != NULL)) THRIFT_SET(&it->stored, scheduled_since_ms, s->wall_ms);
     it->api->scheduled = policy != NULL;
     if (!policy) return;
 

@@ -35,6 +35,7 @@ static void on_deadline(struct sched *s, struct sched_timer *t)
 {
     struct lane *lane = container_of(t, struct lane, deadline);
     long long secs = lane->limit_ms / 1000;
+    lane->has_timed_out = true;
     lane_cancel(s, lane, arena_strf(&s->step.scratch, "it has reached its time limit of %lld seconds", secs).p);
 }
 
@@ -46,6 +47,7 @@ void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, in
     lane->on_result = on_result;
     lane->limit_ms = limit_ms;
     lane->why_cancelled = (struct str){ 0 };
+    lane->has_timed_out = false;
     if (limit_ms) sched_timer_set(s, &lane->deadline, TIMER_NEEDS_NOTHING, limit_ms, on_deadline);
     add_effect(s, &work);
 }

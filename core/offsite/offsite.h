@@ -11,6 +11,15 @@ enum offsite_mode { OFFSITE_OFF, OFFSITE_READ_ONLY, OFFSITE_ON };
 /* Sets the mode. Must be called before EV_LEADING. */
 void offsite_configure(struct sched *s, enum offsite_mode mode);
 
+/* What the core must know of -offsite_file. */
+struct offsite_traits {
+    bool has_doubtful_password; /* a shell may read it differently */
+    bool is_append_only;
+};
+
+/* The server calls this between steps, whenever it has read the file. */
+void offsite_set_traits(struct sched *s, struct offsite_traits traits);
+
 enum offsite_task {
     OFFSITE_OPEN, /* proves that the repository can be written, and creates it at a new location */
     OFFSITE_COPY_STATE,
@@ -20,7 +29,8 @@ enum offsite_task {
     OFFSITE_LIST,
     OFFSITE_FORGET,
     OFFSITE_PRUNE,
-    OFFSITE_CANCEL, /* ends the work with this id early. It has no result of its own. */
+    OFFSITE_REINDEX, /* makes the uploads of an interrupted backup usable for the next one */
+    OFFSITE_CANCEL,  /* ends the work with this id early. It has no result of its own. */
 };
 
 /* What an EFFECT_OFFSITE asks the server to do. */

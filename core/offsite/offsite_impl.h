@@ -29,6 +29,7 @@ struct lane {
     struct sched_timer deadline;
     int64_t limit_ms;
     struct str why_cancelled;
+    bool has_timed_out;
 
     /* These fields are set only while the lane runs a backup. */
     enum api_backup_mode mode;
@@ -64,6 +65,8 @@ enum sweep_stage { SWEEP_RESTS, SWEEP_VOLUMES, SWEEP_DIRECTORIES, SWEEP_ITEMS, S
 struct offsite {
     bool is_configured;
     enum offsite_mode mode;
+    struct offsite_traits traits;
+    bool needs_index; /* a backup has reached its time limit, and restic does not know of its uploads */
     struct lane lanes[LANES];
     uint64_t last_work_id;
     struct listing listings[LIMIT_OFFSITE_LISTINGS]; /* the first one has LANE_LIST */
@@ -93,6 +96,7 @@ struct item {
     int32_t instance;             /* or SHARED_DIRECTORY */
     struct str series;            /* of a copy that is made now; unset: there is no such data */
     bool is_lost;                 /* the data awaits its restore */
+    bool is_in_use;               /* of a volume: its job has such an instance */
     struct api_backup_policy policy;
     struct schedule schedule; /* with policy.cron */
     const struct zone *zone;
@@ -148,10 +152,23 @@ bool offsite_needs_retention(const struct item *it);
 /* Starts a verification or a cleanup if one is due. No backup may be running. */
 void offsite_start_upkeep(struct sched *s);
 
+/* Keeps what a backup has uploaded before its time limit, for the item's next attempt. */
+void offsite_keep_uploads(struct sched *s, const struct item *it);
+
+/* ---- shrinkage.c ---- */
+
+/* Called before the item records a new copy of this size in the same series. */
+void offsite_compare_sizes(struct sched *s, const struct item *it, int64_t bytes);
+/* The item as it was before its copies lost most of their size, or NULL if they have not. */
+const struct api_offsite_item *offsite_before_shrinkage(const struct sched *s, const struct item *it, struct arena *a);
+void offsite_forget_shrinkage(struct sched *s, const struct item *it);
+/* Whether the record with this key belongs to a shrinkage that still applies. */
+bool offsite_is_shrinkage(struct sched *s, struct str key);
+
 /* ---- problem.c ---- */
 
 void offsite_note_problems(struct sched *s, const struct item *it);
-void offsite_note_cleanup_problem(struct sched *s);
+void offsite_note_repository_problems(struct sched *s);
 /* Ends one problem that this sweep has not found again. Returns false if none is left. */
 bool offsite_end_next_problem(struct sched *s);
 void offsite_release_problems(struct offsite *all);

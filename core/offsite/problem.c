@@ -79,6 +79,42 @@ static struct str why_overdue(const struct sched *s, const struct item *it, stru
     return arena_strf(a, "The newest off-site copy of %s is %lld h old.", name_of(it, a), hours);
 }
 
+/* The words by which `aurora volume backup` names the item. */
+static const char *argument_for(const struct item *it, struct arena *a)
+{
+    const char *job = job_key_text(it->api->job, a).p;
+    if (it->instance == SHARED_DIRECTORY) return arena_strf(a, "--shared %s", job).p;
+    return arena_strf(a, "%s/%d", job, it->instance).p;
+}
+
+/* Reports a volume that is in use, has lost its schedule, and has had no copy since. */
+static void note_end(struct sched *s, const struct item *it, struct str subject)
+{
+    bool had_copies = it->stored.repository_id.p != NULL;
+    if (it->api->scheduled || !it->is_in_use || !had_copies) return;
+    if (it->api->copied_ms >= it->stored.scheduled_since_ms) return;
+
+    struct arena *a = &s->step.scratch;
+    report(s, PROBLEM_VOLUME_BACKUP_ENDED, subject, it->stored.scheduled_since_ms,
+           arena_strf(a,
+                      "The backups of %s have ended, because the job has no data.backup. Add it again, or confirm the "
+                      "end with a last copy: 'aurora volume backup %s', with --stop or --live.",
+                      name_of(it, a), argument_for(it, a)));
+}
+
+static void note_shrinkage(struct sched *s, const struct item *it, enum problem_kind kind, struct str subject)
+{
+    struct arena *a = &s->step.scratch;
+    const struct api_offsite_item *large = offsite_before_shrinkage(s, it, a);
+    if (!large) return;
+    report(s, kind, subject, it->api->copied_ms,
+           arena_strf(a,
+                      "The copy of %s has shrunk from %lld MB to %lld MB. If data is lost, restore the copy %.*s. "
+                      "Otherwise confirm it: 'aurora volume backup %s'.",
+                      name_of(it, a), (long long)large->bytes >> 20, (long long)it->api->bytes >> 20,
+                      STR_ARG(large->copy_id), argument_for(it, a)));
+}
+
 void offsite_note_problems(struct sched *s, const struct item *it)
 {
     struct arena *a = &s->step.scratch;
@@ -106,10 +142,19 @@ void offsite_note_problems(struct sched *s, const struct item *it)
         report(s, failing, subject, it->stored.verify_attempt_ms,
                arena_strf(a, "The copy of %s cannot be read back: %s.", name_of(it, a), it->api->verify_error.p));
     if (since_ms <= s->wall_ms) report(s, overdue, subject, since_ms, why_overdue(s, it, a));
+    if (is_volume) note_end(s, it, subject);
+    note_shrinkage(s, it, is_volume ? PROBLEM_VOLUME_BACKUP_SHRUNK : PROBLEM_OFFSITE_SHRUNK, subject);
 }
 
-void offsite_note_cleanup_problem(struct sched *s)
+void offsite_note_repository_problems(struct sched *s)
 {
+    if (s->offsite->traits.has_doubtful_password)
+        report(s, PROBLEM_OFFSITE_PASSWORD, STR(""), s->wall_ms,
+               STR("A shell may read RESTIC_PASSWORD of -offsite_file differently. If it is a command, that text is "
+                   "the password: change it with 'aurora-scheduler restic FILE key passwd'. Then write the password "
+                   "in single quotes, also in your copy of the file."));
+
+    if (s->offsite->traits.is_append_only) return;
     const struct api_stored_repository *r = offsite_repository(s);
     if (!r->cleanup_error.p || r->cleanup_failed_ms - r->cleanup_failing_since_ms < CLEANUP_PATIENCE_MS) return;
     report(s, PROBLEM_OFFSITE_CLEANUP_FAILING, STR(""), r->cleanup_failing_since_ms,

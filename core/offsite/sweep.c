@@ -115,7 +115,9 @@ static bool visit_next_item(struct sched *s)
     struct str key = arena_str(&s->step.scratch, r->key);
     bool is_item = offsite_find_item(s, key, &it);
     if (str_eq(key, REPOSITORY_KEY)) {
-        if (offsite_mode(s) == OFFSITE_ON) offsite_note_cleanup_problem(s);
+        if (offsite_mode(s) == OFFSITE_ON) offsite_note_repository_problems(s);
+    } else if (offsite_is_shrinkage(s, key)) {
+        /* The record stays, and its item reports it. */
     } else if (is_item && it.is_lost && it.api->copy_id.p && !it.api->verify_error.p) {
         suspend_item(s, &it);
     } else if (is_item && it.series.p) {
@@ -290,6 +292,11 @@ void offsite_configure(struct sched *s, enum offsite_mode mode)
     all->failures = stats_int(s->stats, "offsite_backup_failed");
     all->copied_bytes = stats_int(s->stats, "offsite_backup_bytes");
     stats_gauge(s->stats, "offsite_state_copied_secs", state_copied_secs, s);
+}
+
+void offsite_set_traits(struct sched *s, struct offsite_traits traits)
+{
+    s->offsite->traits = traits;
 }
 
 static void init(struct sched *s)

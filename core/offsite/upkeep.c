@@ -10,6 +10,7 @@
 #define VERIFY_RETRY_MS (6 * HOUR_MS)
 #define VERIFY_LIMIT_MS DAY_MS
 #define PRUNE_EVERY_MS DAY_MS
+#define KEEP_UPLOADS_MS (14 * DAY_MS)
 #define CLEANUP_LIMIT_MS HOUR_MS
 #define CLEANUP_RETRY_MS (35 * MINUTE_MS) /* restic calls a lock stale after 30 */
 
@@ -109,6 +110,27 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
         end_retention(s, &it);
 }
 
+/* ---------------- unfinished uploads ---------------- */
+
+void offsite_keep_uploads(struct sched *s, const struct item *it)
+{
+    s->offsite->needs_index = true;
+
+    /* Postpone the daily prune beyond the next night's attempt. That ends after KEEP_UPLOADS_MS, so that a backup that
+     * never succeeds cannot fill the repository. */
+    if (s->wall_ms - it->stored.failing_since_ms > KEEP_UPLOADS_MS) return;
+    struct api_stored_repository *r = offsite_repository(s);
+    THRIFT_SET(r, pruned_ms, s->wall_ms);
+    offsite_save_repository(s, r);
+}
+
+/* Only logs a failure, which costs no more than a repeated upload. */
+static void on_reindexed(struct sched *s, struct lane *lane, const struct offsite_result *result)
+{
+    (void)s, (void)lane;
+    if (result->error.p) logline(LOG_WARN, "offsite-reindex-failed", "why=%s", log_value(result->error).text);
+}
+
 /* ---------------- choosing ---------------- */
 
 /* Whether the time lies within the last span_ms. A time in the future comes from a wrong clock, and does not. */
@@ -119,6 +141,8 @@ static bool is_within(const struct sched *s, int64_t time_ms, int64_t span_ms)
 
 static bool may_clean_up(const struct sched *s, const struct api_stored_repository *r)
 {
+    if (s->offsite->traits.is_append_only) return false;
+
     /* Start no cleanup during a restore, which takes no lock that would protect the data that it reads. */
     for (int i = LANE_RESTORE; i < LANES; i++)
         if (s->offsite->lanes[i].work) return false;
@@ -141,6 +165,12 @@ void offsite_start_upkeep(struct sched *s)
 
     const struct api_stored_repository *r = offsite_repository(s);
     if (!may_clean_up(s, r)) return;
+
+    if (all->needs_index) {
+        all->needs_index = false;
+        lane_start(s, lane, (struct offsite_work){ .task = OFFSITE_REINDEX }, CLEANUP_LIMIT_MS, on_reindexed);
+        return;
+    }
 
     /* Prune even while backups fail: it removes no copy, and the remains of failed backups may have filled the
      * repository. */

@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: "All instances of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} run on one agent or in one rack."
       - alert: AuroraVolumeBackup
-        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"volume_backup_failing|volume_backup_overdue"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"volume_backup_failing|volume_backup_overdue|volume_backup_ended|volume_backup_shrunk"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -178,7 +178,7 @@ groups:
         annotations:
           summary: "The scheduler {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
       - alert: AuroraClusterProblem
-        expr: max without (instance) (max_over_time(aurora_problems{kind=~"data_disk_missing|data_awaited|scheduler_missing|backup_failing|backup_overdue|backup_corrupt|offsite_failing|offsite_overdue|offsite_cleanup_failing|snapshot_failing|log_nearly_full|edge_behind|addresses_behind|addresses_missing|name_misleads|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_problems{kind=~"data_disk_missing|data_awaited|scheduler_missing|backup_failing|backup_overdue|backup_corrupt|offsite_failing|offsite_overdue|offsite_shrunk|offsite_password|offsite_cleanup_failing|snapshot_failing|log_nearly_full|edge_behind|addresses_behind|addresses_missing|name_misleads|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import tarfile
+import time
 import unittest
 from pathlib import Path
 
@@ -231,6 +232,74 @@ class FaultsTest(OffsiteCase):
             holder.kill()
         self.assertEqual(self.running("db"), task)
         self.aurora("volume backup @db/0")
+
+    def test_a_short_lock_after_the_stop_costs_no_copy(self):
+        self.start()
+        stopping, go = Path(self.c.dir, "stopping"), Path(self.c.dir, "go")
+        os.chmod(self.c.dir, 0o777)
+        command = f"trap 'touch {stopping}; until [ -e {go} ]; do sleep 0.1; done; exit' TERM; sleep 9999 & wait"
+        self.aurora("job run @db", service(command=command, stop="60s",
+                                           data={"size": 100, "backup": {"while": "stopped"}}))
+        client = self.spawn("volume backup @db/0")
+        self.wait(stopping.exists, "the instance is stopping")
+        with subprocess.Popen(["restic", "--no-cache", "key", "passwd"], stdin=subprocess.PIPE,
+                              env=os.environ | self.repository.variables) as holder:
+            self.wait(lambda: list((self.repository.files / "locks").iterdir()), "the lock")
+            go.touch()
+            self.wait(self.children, "restic starts")
+            self.wait(lambda: not self.children(), "restic ends")
+            holder.send_signal(signal.SIGINT)
+            holder.wait()
+        self.assertEqual((client.wait(DEADLINE_S), len(self.repository.copies(ITEM))), (0, 1))
+
+    def test_an_upload_continues_after_its_time_limit(self):
+        def size():
+            return sum(path.stat().st_size for path in self.repository.files.glob("data/*/*"))
+
+        def hold(request):
+            if self.holds and request["action"] == "put" and int(request["offset"]) > 70 << 20:
+                request["action"] = "ping"
+
+        self.holds = True
+        TaskProxy(self, self.c.scheduler).edit = hold
+        self.start()
+        self.deploy(time_limit="30s")
+        (self.files("db") / "rows").write_bytes(os.urandom(80 << 20))
+        self.assertIn("time limit", self.aurora("volume backup @db/0", status=4))
+        self.assertGreater(size(), 30 << 20)
+        self.holds = False
+        self.aurora("volume backup @db/0")
+        self.assertLess(size(), 85 << 20)
+
+    def test_a_doubtful_password_opens_a_repository_but_creates_none(self):
+        def problems():
+            return str(self.c.rpc("getClusterStatus"))
+
+        self.repository.file.write_text(self.repository.file.read_text().replace(f"'{PASSWORD}'", "pa$$$$ word#1"))
+        self.start()
+        self.wait(lambda: "offsite_password" in problems(), "the problem")
+        self.repository.write_file()
+        self.shell("aurora_admin offsite_backup_now")
+        self.wait(lambda: "offsite_password" not in problems(), "its end")
+
+        new = Path(self.c.dir, "new")
+        self.repository.file.write_text(f'RESTIC_REPOSITORY={new}\nRESTIC_PASSWORD="$(cat /root/password)"\n')
+        self.assertIn("single quotes", self.shell("aurora_admin offsite_backup_now", status=1).stderr)
+        self.assertFalse(new.exists())
+
+    def test_an_append_only_repository_is_not_cleaned(self):
+        self.repository.kill9()
+        self.repository.argv.append("--append-only")
+        self.repository.start()
+        self.repository.write_file(AURORA_APPEND_ONLY="true")
+        self.start()
+        self.c.scheduler.stop()
+        self.c.scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": "+8d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                                 "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.c.scheduler.start()
+        self.wait(lambda: self.item("STATE")["verifiedMs"] > (time.time() + 86400) * 1000, "the next verification")
+        self.shell("aurora_admin offsite_backup_now")
+        self.assertNotRegex(self.c.scheduler.log, "offsite-(pruned|cleanup-failed)")
 
     def test_a_repository_is_created_only_once(self):
         shutil.rmtree(self.repository.files)

@@ -3,6 +3,7 @@
 #include "admin/server/config/settings.h"
 #include "core/base/endian.h"
 #include "core/base/err.h"
+#include "core/base/textfile.h"
 
 #include <openssl/sha.h>
 
@@ -33,7 +34,44 @@ static const char *check_variables(const struct offsite_file *f, struct arena *a
     bool has_keys = offsite_file_value(f, "AWS_ACCESS_KEY_ID").n && offsite_file_value(f, "AWS_SECRET_ACCESS_KEY").n;
     if (str_has_prefix(repository, "s3:") && !has_keys)
         return "with s3:, it must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+
+    struct str appends = offsite_file_value(f, "AURORA_APPEND_ONLY");
+    if (appends.n && !str_eq(appends, STR("true")) && !str_eq(appends, STR("false")))
+        return "AURORA_APPEND_ONLY must be true or false";
     return NULL;
+}
+
+static bool means_something_to_a_shell(struct str value)
+{
+    for (uint32_t i = 0; i < value.n; i++)
+        if ((uint8_t)value.p[i] <= ' ' || strchr("$`\\\"';&|<>()", value.p[i])) return true;
+    return str_has_prefix(value, "~");
+}
+
+/* Whether the file's text has the value in quotes that protect it from a shell. */
+static bool is_quoted_for_a_shell(struct str value, const char *text, struct arena *a)
+{
+    if (!memchr(value.p, '\'', value.n) && strstr(text, arena_strf(a, "='%.*s'", STR_ARG(value)).p)) return true;
+
+    struct buf quoted = { 0 };
+    buf_adds(&quoted, "=\"");
+    for (uint32_t i = 0; i < value.n; i++) {
+        if (strchr("$`\\\"", value.p[i])) buf_addc(&quoted, '\\');
+        buf_addc(&quoted, value.p[i]);
+    }
+    buf_addc(&quoted, '"');
+    bool is_found = strstr(text, buf_cstr(&quoted)) != NULL;
+    buf_release(&quoted);
+    return is_found;
+}
+
+/* Files for restic are often written for a shell, which would run "$(cat FILE)" where this program takes the text. */
+static bool has_doubtful_password(const struct offsite_file *f, struct buf *text, struct arena *a)
+{
+    uint32_t line;
+    struct str password = offsite_file_value(f, "RESTIC_PASSWORD");
+    if (!means_something_to_a_shell(password) || textfile_decode(text, &line)) return false;
+    return !is_quoted_for_a_shell(password, buf_cstr(text), a);
 }
 
 /* Neither a new login nor a final slash makes another location. */
@@ -58,6 +96,8 @@ const char *offsite_file_read(const char *path, struct offsite_file *ret, struct
     *ret = (struct offsite_file){ 0 };
     int err = settings_read_file(path, &text, NULL);
     if (!err) ret->variables = env_file_parse((struct str){ buf_cstr(&text), (uint32_t)text.len }, NULL, a);
+    ret->traits.has_doubtful_password = has_doubtful_password(ret, &text, a);
+    ret->traits.is_append_only = str_eq(offsite_file_value(ret, "AURORA_APPEND_ONLY"), STR("true"));
     buf_release(&text);
     if (err == ERR_NOT_FOUND) return "it does not exist";
     if (err == ERR_TOO_BIG) return "it is too large";

@@ -3,11 +3,16 @@
 #define AURORA_ADMIN_SERVER_CONFIG_OFFSITE_FILE_H
 
 #include "core/base/env_file.h"
+#include "core/offsite/offsite.h"
+
+#define OFFSITE_DOUBTFUL_PASSWORD                                                                                      \
+    "a shell may read RESTIC_PASSWORD differently, and no command in it is run; write the password in single quotes"
 
 struct offsite_file {
     struct env_file variables;
     struct str location; /* a digest of RESTIC_REPOSITORY without its login */
     struct str login;    /* that part of it; may be empty */
+    struct offsite_traits traits;
 };
 
 /* Blocks. Returns NULL, or what is wrong with the file, without any of its values. */

@@ -3,12 +3,15 @@
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 
+#include <linux/sockios.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/wait.h>
+#include <uv.h>
 
 #define LOCKED "already locked"
 
-enum { READ_BYTES = 65536 };
+enum { READ_BYTES = 65536, POLL_MS = 20, RESTART_PAUSE_MS = 5000, RESTART_PATIENCE_SECS = 120 };
 
 char **restic_environment(const struct offsite_file *f, struct arena *a)
 {
@@ -23,6 +26,16 @@ char **restic_environment(const struct offsite_file *f, struct arena *a)
     return child_environment(own, RESTIC_ARGS("PATH=", "HOME=", "TMPDIR="), a);
 }
 
+static bool start_child(struct restic *r, enum child_data data)
+{
+    r->child = (struct child){ .data = data, .is_cancelled = r->is_cancelled };
+    r->messages = STR("");
+    r->error = (struct str){ 0 };
+    int error = child_start(&r->child, r->argv, restic_environment(&r->file, r->arena));
+    if (error) r->error = arena_strf(r->arena, "cannot run restic, which every scheduler needs: %s", strerror(error));
+    return !error;
+}
+
 bool restic_start(struct restic *r, enum child_data data, const char *const *args)
 {
     size_t n = 0;
@@ -33,12 +46,8 @@ bool restic_start(struct restic *r, enum child_data data, const char *const *arg
     if (!getenv("CACHE_DIRECTORY") && !offsite_file_value(&r->file, "RESTIC_CACHE_DIR").n) *next++ = "--no-cache";
     while (*args) *next++ = *args++;
 
-    r->child = (struct child){ .data = data, .is_cancelled = r->is_cancelled };
-    r->messages = STR("");
-    r->error = (struct str){ 0 };
-    int error = child_start(&r->child, argv, restic_environment(&r->file, r->arena));
-    if (error) r->error = arena_strf(r->arena, "cannot run restic, which every scheduler needs: %s", strerror(error));
-    return !error;
+    r->argv = argv;
+    return start_child(r, data);
 }
 
 /* ---------------- errors ---------------- */
@@ -90,6 +99,37 @@ bool restic_finish(struct restic *r)
     buf_release(&r->child.messages);
     if (!ok) r->error = explain(r);
     return ok;
+}
+
+/* ---------------- the first input ---------------- */
+
+/* Whether restic reads this byte, which it does once it has opened and locked the repository. */
+static bool takes_byte(struct restic *r, const uint8_t *byte)
+{
+    if (!child_write(&r->child, byte, 1)) return false;
+    for (int unread; child_goes_on(&r->child); uv_sleep(POLL_MS))
+        if (ioctl(r->child.data_fd, SIOCOUTQ, &unread) != 0 || !unread) return true;
+    return false;
+}
+
+/* Returns false, with r->error. */
+static bool give_up(struct restic *r)
+{
+    child_stop(&r->child);
+    if (restic_finish(r)) r->error = STR("restic has not read its input");
+    return false;
+}
+
+bool restic_begin_input(struct restic *r, const struct buf *bytes)
+{
+    if (!bytes->len) return true;
+    uint64_t end_ns = uv_hrtime() + RESTART_PATIENCE_SECS * UINT64_C(1000000000);
+    while (!takes_byte(r, bytes->data)) {
+        (void)give_up(r);
+        for (int ms = 0; ms < RESTART_PAUSE_MS && !*r->is_cancelled; ms += POLL_MS) uv_sleep(POLL_MS);
+        if (*r->is_cancelled || uv_hrtime() > end_ns || !start_child(r, CHILD_READS_DATA)) return false;
+    }
+    return child_write(&r->child, bytes->data + 1, bytes->len - 1) || give_up(r);
 }
 
 /* ---------------- whole commands ---------------- */

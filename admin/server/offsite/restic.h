@@ -11,6 +11,7 @@ struct restic {
     const atomic_bool *is_cancelled;
     struct arena *arena;
 
+    const char *const *argv; /* of the last start */
     struct child child;
     struct str messages; /* of the last command that has ended */
     struct str error;    /* if that has failed: one line without secrets, or "" if it was stopped and gave no reason */
@@ -23,6 +24,9 @@ char **restic_environment(const struct offsite_file *f, struct arena *a);
 /* Each returns false with r->error. restic_finish() follows a successful start. */
 bool restic_start(struct restic *r, enum child_data data, const char *const *args);
 bool restic_finish(struct restic *r);
+/* Writes the first input after a start. If restic ends without reading any, as on a locked repository, this starts it
+ * again for two minutes: an instance may have stopped for this copy. After a failure, restic is finished. */
+bool restic_begin_input(struct restic *r, const struct buf *bytes);
 /* Both, with the standard output in `out`. If the repository is locked, it removes stale locks and tries again. */
 bool restic_run(struct restic *r, const char *const *args, struct buf *out);
 

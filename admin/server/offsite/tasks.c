@@ -49,6 +49,7 @@ static const char *open_repository(struct offsite_run *run, struct restic *r, st
             return arena_strf(r->arena, "the repository is unreachable or gone, and is not created again (%s)",
                               r->error.p)
                 .p;
+        if (r->file.traits.has_doubtful_password) return "no repository is created: " OFFSITE_DOUBTFUL_PASSWORD;
         if (!restic_run(r, RESTIC_ARGS("init"), out) || !restic_run(r, read_config, out)) return r->error.p;
     }
 
@@ -173,7 +174,9 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
     if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld", bytes).p)) return r->error.p;
 
     struct archive_sum sum = { 0 };
-    bool is_fed = feed(r, head, &sum);
+    archive_sum_add(&sum, head->data, head->len);
+    if (!restic_begin_input(r, head)) return r->error.p;
+    bool is_fed = true;
     while (is_fed && (status = handover_ask(h, HANDOVER_GET, &r->child)) == RELAY_OK) is_fed = feed(r, &h->piece, &sum);
     if (!is_fed || status != RELAY_EOF) return abandon(r, INTERRUPTED);
 
@@ -223,6 +226,8 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
     /* The file is read each time, so new keys need no reload. */
     const char *problem = offsite_file_read(flag_text(run->flags, FLAG_offsite_file), &r->file, r->arena);
     if (problem) return arena_strf(r->arena, "-offsite_file: %s", problem).p;
+    run->has_traits = true;
+    run->traits = r->file.traits;
 
     enum offsite_task task = run->work->task;
     if (task == OFFSITE_OPEN) return open_repository(run, r, scratch);
@@ -230,6 +235,8 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
     if (task == OFFSITE_COPY_DATA) return copy_data(run, r, scratch);
     if (task == OFFSITE_LIST) return list_copies(run, r, scratch);
     if (task == OFFSITE_FORGET) return forget_copies(run->work, r, scratch);
+
+    if (task == OFFSITE_REINDEX) return clean_up(r, RESTIC_ARGS("rebuild-index"), scratch);
 
     /* Backups wait meanwhile, so one run repacks only so much. */
     if (task == OFFSITE_PRUNE) return clean_up(r, RESTIC_ARGS("prune", "--max-repack-size=5G"), scratch);

@@ -14,6 +14,8 @@ struct offsite_run {
     const char *backup_name, *state_tags; /* for OFFSITE_COPY_STATE */
     struct handover handover;             /* for a transfer */
     atomic_bool is_cancelled;
+    bool has_traits; /* the file could be read */
+    struct offsite_traits traits;
     struct offsite_result result;
     struct arena arena;
 };

@@ -154,7 +154,7 @@ static void run_process(struct process *p)
 
 static bool is_exclusive(enum offsite_task task)
 {
-    return task == OFFSITE_FORGET || task == OFFSITE_PRUNE;
+    return task == OFFSITE_FORGET || task == OFFSITE_PRUNE || task == OFFSITE_REINDEX;
 }
 
 static void take_work(const struct offsite_work *work)
@@ -206,6 +206,7 @@ static void perform(const struct offsite_work *work, struct offsite_result *resu
         add_copy(work->cluster, work->series, wall_ms());
         result->copy_id = w.copies[w.n_copies - 1].id;
     }
+    result->bytes = w.bytes;
     result->list.copies = ARENA_ARRAY(&w.arena, struct api_offsite_copy, w.n_copies);
     for (uint32_t i = w.n_copies; i--;) result->list.copies[result->list.n_copies++] = w.copies[i];
 
@@ -675,7 +676,108 @@ static void without_the_flag_or_read_only(void **state)
     assert_no_problem();
 }
 
+/* ---------------- silent ends ---------------- */
+
+static void a_doubtful_password_is_a_problem_and_still_used(void **state)
+{
+    (void)state;
+    offsite_set_traits(w.rig.s, (struct offsite_traits){ .has_doubtful_password = true });
+    deploy(RUNNING, "");
+    nights(1);
+    assert_int_equal(w.n_copies, 1);
+    assert_says(problem(PROBLEM_OFFSITE_PASSWORD), "key passwd");
+    offsite_set_traits(w.rig.s, (struct offsite_traits){ 0 });
+    pass(2 * MINUTE);
+    assert_no_problem();
+}
+
+static void ended_backups_are_a_problem_until_a_last_copy(void **state)
+{
+    (void)state;
+    deploy("false", "");
+    call("backupVolume", "{" DB ",'instance':0,'live':true}");
+    nights(1);
+    assert_no_problem();
+
+    deploy(RUNNING, "");
+    nights(1);
+    deploy("false", "");
+    fail_over();
+    nights(2);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_ENDED), "'aurora volume backup role/prod/db/0'");
+    deploy(RUNNING, "");
+    assert_no_problem();
+
+    deploy("false", "");
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_ENDED), "have ended");
+    call("backupVolume", "{" DB ",'instance':0,'live':true}");
+    nights(2);
+    assert_no_problem();
+}
+
+static void ended_copies_after_runs_are_a_problem(void **state)
+{
+    (void)state;
+    deploy("true", ",'cron':'0 3 * * *'");
+    nights(1);
+    end_process(instance(), RIG_FINISHED);
+    pass(2 * MINUTE);
+    deploy("false", ",'cron':'0 3 * * *'");
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_ENDED), "have ended");
+}
+
+static void a_shrunk_copy_is_a_problem_until_it_grows_or_is_confirmed(void **state)
+{
+    (void)state;
+    deploy(RUNNING, "");
+    for (w.bytes = 100 << 20; w.bytes > 30 << 20; w.bytes -= 20 << 20) nights(1);
+    assert_no_problem();
+
+    const char *large = w.copies[w.n_copies - 1].id.p;
+    w.bytes = 3 << 20;
+    nights(1);
+    fail_over();
+    call("backupOffsite", "{}");
+    nights(3);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_SHRUNK),
+                TEXT("40 MB to 3 MB. If data is lost, restore the copy %s", large));
+    w.bytes = 30 << 20;
+    nights(1);
+    assert_no_problem();
+
+    w.bytes = 0;
+    nights(1);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_SHRUNK), "30 MB to 0 MB");
+    assert_says(call("backupVolume", "{" DB ",'instance':0}"), "this confirms");
+    nights(2);
+    assert_no_problem();
+}
+
 /* ---------------- retention ---------------- */
+
+static void uploads_before_a_time_limit_are_kept_for_two_weeks(void **state)
+{
+    (void)state;
+    deploy("{'while':'stopped','time_limit':'1m'}", "");
+    w.behavior[OFFSITE_COPY_DATA] = HANGS;
+    nights(10);
+    assert_int_equal(w.started[OFFSITE_REINDEX], 10);
+    assert_int_equal(w.started[OFFSITE_PRUNE], 0);
+    nights(8);
+    assert_true(w.started[OFFSITE_PRUNE] > 0);
+}
+
+static void nothing_is_removed_from_an_append_only_repository(void **state)
+{
+    (void)state;
+    offsite_set_traits(w.rig.s, (struct offsite_traits){ .is_append_only = true });
+    w.behavior[OFFSITE_FORGET] = w.behavior[OFFSITE_PRUNE] = FAILS;
+    deploy("{'while':'running','keep':{'days':1}}", "");
+    nights(4);
+    assert_int_equal(w.n_copies, 4);
+    assert_int_equal(w.started[OFFSITE_FORGET] + w.started[OFFSITE_PRUNE], 0);
+    assert_no_problem();
+}
 
 static void nothing_goes_without_a_readable_success(void **state)
 {
@@ -839,6 +941,12 @@ int main(void)
         TEST(restored_data_still_has_its_copy),
         TEST(copies_in_another_repository_do_not_count),
         TEST(without_the_flag_or_read_only),
+        TEST(a_doubtful_password_is_a_problem_and_still_used),
+        TEST(ended_backups_are_a_problem_until_a_last_copy),
+        TEST(ended_copies_after_runs_are_a_problem),
+        TEST(a_shrunk_copy_is_a_problem_until_it_grows_or_is_confirmed),
+        TEST(uploads_before_a_time_limit_are_kept_for_two_weeks),
+        TEST(nothing_is_removed_from_an_append_only_repository),
         TEST(nothing_goes_without_a_readable_success),
         TEST(an_empty_instance_or_cluster_pushes_nothing_out),
         TEST(shorter_retention_gets_a_warning),
