@@ -66,6 +66,8 @@ class OffsiteCase(TransferCase):
 class CopiesTest(OffsiteCase):
     def test_a_backup_and_its_restore(self):
         self.start()
+        self.aurora("job run @plain", service(data={"size": 100}))
+        self.assertRegex(self.aurora("status"), r'Without "data.backup", there is no backup of \S+/prod/plain/0\.\n')
         self.deploy()
         before, task = tree(self.files("db")), self.running("db")
         self.assertIn("Copied 5.0 MB", self.aurora("volume backup @db/0"))

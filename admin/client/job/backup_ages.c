@@ -30,28 +30,60 @@ static const char *describe_item(const struct cluster *c, const struct api_offsi
     return arena_strf(&client.arena, "%s was backed up %s ago%s.", name, age_text(item->copied_ms), remark).p;
 }
 
+/* A list of data, of which the first few are named. */
+struct names {
+    struct buf text;
+    uint32_t n;
+    bool wants_only_production;
+};
+
+static void add_name(struct names *names, const struct cluster *c, const struct api_job_key *job, int32_t instance)
+{
+    if (names->wants_only_production && !str_has_prefix(job->environment, "prod")) return;
+    if (names->n++ < MOST_NAMED) buf_addf(&names->text, ", %s", data_name(c, job, instance));
+}
+
+static void add_all_data(struct names *names, const struct cluster *c, const struct api_volumes_result *r)
+{
+    for (const struct api_persistent_volume *v = r->volumes; v < r->volumes + r->n_volumes; v++)
+        if (!v->spare && !v->lost && v->state == API_VOLUME_STATE_READY) add_name(names, c, v->job, v->instance);
+    for (const struct api_shared_directory *d = r->directories; d < r->directories + r->n_directories; d++)
+        if (!d->lost && !d->absent) add_name(names, c, d->key, SHARED_DIRECTORY);
+}
+
+/* Releases the names. Returns NULL if there are none. */
+static const char *sentence_of(struct names *names, const char *beginning)
+{
+    if (!names->n) return NULL;
+    if (names->n > MOST_NAMED) buf_addf(&names->text, " and %u more", names->n - MOST_NAMED);
+    struct str text = arena_strf(&client.arena, "%s, there is no backup of %s.", beginning, buf_cstr(&names->text) + 2);
+    buf_release(&names->text);
+    return text.p;
+}
+
 /* NULL if there is no data. */
 static const char *describe_unprotected(const struct cluster *c, const struct api_volumes_result *r)
 {
-    struct buf names = { 0 };
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < r->n_volumes; i++) {
-        const struct api_persistent_volume *v = &r->volumes[i];
-        if (v->spare || v->lost || v->state != API_VOLUME_STATE_READY) continue;
-        if (n++ < MOST_NAMED) buf_addf(&names, ", %s", data_name(c, v->job, v->instance));
-    }
-    for (uint32_t i = 0; i < r->n_directories; i++) {
-        const struct api_shared_directory *d = &r->directories[i];
-        if (d->lost || d->absent) continue;
-        if (n++ < MOST_NAMED) buf_addf(&names, ", %s", data_name(c, d->key, SHARED_DIRECTORY));
-    }
-    if (!n) return NULL;
+    struct names names = { 0 };
+    add_all_data(&names, c, r);
+    return sentence_of(&names, "Without -offsite_file");
+}
 
-    if (n > MOST_NAMED) buf_addf(&names, " and %u more", n - MOST_NAMED);
-    struct str text =
-        arena_strf(&client.arena, "Without -offsite_file, there is no backup of %s.", buf_cstr(&names) + 2);
-    buf_release(&names);
-    return text.p;
+const char *backup_lacking_in_production(const struct cluster *c, const struct api_volumes_result *r)
+{
+    struct names names = { .wants_only_production = true };
+    if (!r->offsite) {
+        add_all_data(&names, c, r);
+        return sentence_of(&names, "Without -offsite_file");
+    }
+
+    /* A cluster that only reads copies keeps no records of them. */
+    if (r->offsite->read_only) return NULL;
+
+    /* Data with a schedule is left out, because it becomes a problem if its first copy is overdue. */
+    for (const struct api_offsite_item *it = r->offsite->items; it < r->offsite->items + r->offsite->n_items; it++)
+        if (it->job && !it->scheduled && !it->has_copied_ms) add_name(&names, c, it->job, it->instance);
+    return sentence_of(&names, "Without \"data.backup\"");
 }
 
 struct texts backup_ages(const struct cluster *c, const struct api_volumes_result *r)

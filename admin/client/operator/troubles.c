@@ -1,5 +1,6 @@
 #include "admin/client/operator/troubles.h"
 
+#include "admin/client/job/backup_ages.h"
 #include "admin/client/job/release.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
@@ -214,15 +215,28 @@ static void print_list(const struct report *o)
     if (o->status->n_attention) printf("\n'aurora job status KEY' shows the cause and what to do.\n");
 }
 
+/* This is no problem, since some data needs no backup. A user who may not list all volumes is told nothing. */
+static void print_data_without_backup(struct cluster *c)
+{
+    struct api_response *r;
+    struct api_list_volumes_args all = { 0 };
+    if (rpc_call(c, API_METHOD_LIST_VOLUMES, &all, RPC_ONCE, &client.arena, &r)) return;
+    if (!r->result || !r->result->volumes_result) return;
+
+    const char *sentence = backup_lacking_in_production(c, r->result->volumes_result);
+    if (sentence) printf("\n%s\n", sentence);
+}
+
 void troubles_print(struct cluster *c, const struct api_cluster_status_result *status)
 {
     struct report report = { .cluster = c, .status = status };
     fetch_failed_releases(&report);
     if (output_is_for_people()) {
         print_list(&report);
-        return;
+    } else {
+        print_problems(&report);
+        print_attention(&report);
+        print_notices(&report);
     }
-    print_problems(&report);
-    print_attention(&report);
-    print_notices(&report);
+    print_data_without_backup(c);
 }
