@@ -5,25 +5,14 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from . import checks, client, credentials, proxies, receivers, restore_calls, settings
-from .machine import Failure, Home, Machine, bash, text_of
+from . import checks, client, credentials, offsite, proxies, receivers, restore_calls, settings
+from .machine import Failure, Home, Machine
 from .paths import HTTP_PORT, HTTPS_PORT, NOTIFY_FILE, OFFSITE_FILE, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
-from .steps import Step, file_step, say
+from .steps import Step, say
 
 MAX_OFFSITE_BYTES = 64 << 10
 BACKUP_TIMEOUT_S = 7 * 86400
 SCHEDULER_READS = [SCHEDULER_SETTINGS, SCHEDULER_BUNDLE, OFFSITE_FILE, NOTIFY_FILE]
-
-# Opens the repository of the file on the input, as the scheduler will. It writes nothing there.
-OPEN_REPOSITORY = """
-file=$(mktemp /run/aurora-setup.XXXXXX)
-trap 'rm -f "$file"' EXIT
-cat >"$file"
-chown aurora "$file"
-timeout 60 runuser -u aurora -- aurora-scheduler restic "$file" --no-lock --no-cache cat config 2>&1 >/dev/null |
-  sed "s|$file|the file|"
-"""
-NO_REPOSITORY_YET = re.compile(r"open config file.*(not exist|n't exist|no such file|not ?found|\b404\b)", re.I)
 
 
 def matching(pattern: str, example: str) -> Callable[[str], str]:
@@ -54,20 +43,12 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         help="order them from this CA instead")
     add("--offsite", type=offsite_content, metavar="FILE",
         help="keep backups in the restic repository that the variables in this file describe")
+    add("--allow-local-offsite", action="store_true",
+        help="accept a directory as that repository, because it is mounted from another machine")
     receivers.add_options(parser)
     add("--host", type=matching(r"[A-Za-z0-9][A-Za-z0-9.-]{0,252}", "aurora.example.com"), metavar="NAME",
         help="the name or IPv4 address by which users reach this machine, for the scheduler's certificate")
     proxies.add_options(parser)
-
-
-def offsite_problems(machine: Machine, content: bytes) -> Iterator[str]:
-    """A wrong file must not replace one that works, or keep the scheduler from starting."""
-    p = machine.attempt(*bash(OPEN_REPOSITORY), input=content)
-    error = text_of(p.stdout + p.stderr)
-    if p.returncode == 0 or NO_REPOSITORY_YET.search(error):
-        return
-    without_login = re.sub(r"//\S*@", "//", error.partition("\n")[0])
-    yield f"correct the file of --offsite: {without_login or 'its repository does not respond'}"
 
 
 def is_rehearsal(machine: Machine) -> bool:
@@ -89,7 +70,7 @@ def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
         yield "--acme-directory has no effect without --email. Give both."
     if options.offsite is not None:
         yield from checks.programs(machine, {"restic": "restic"})
-        yield from offsite_problems(machine, options.offsite)
+        yield from offsite.problems(machine, options)
 
 
 def name_step(machine: Machine) -> Step:
@@ -107,7 +88,7 @@ def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
 
     flags = {"acme_email": options.email, "acme_directory": options.acme_directory}
     if options.offsite is not None:
-        yield file_step(machine, OFFSITE_FILE, options.offsite, owner="aurora")
+        yield from offsite.write_steps(machine, options.offsite)
         flags["offsite_file"] = OFFSITE_FILE
     if receivers.are_given(options):
         yield receivers.write_step(machine, options)
@@ -141,6 +122,7 @@ def print_summary(machine: Machine, address: str = "") -> None:
         say("Browsers will not trust the certificates of routes. To change that, run this again with --email.")
     if "offsite_file" in flags:
         say("Keep a copy of the file of --offsite elsewhere. No backup can be read without it.")
+        offsite.print_other_needs(machine, flags["offsite_file"])
     else:
         say("No backup leaves this machine. To change that, run this again with --offsite.")
     receivers.print_warnings(machine)

@@ -33,11 +33,23 @@ static void print_masked(const struct offsite_file *file, int fd)
     (void)fclose(errors);
 }
 
+/* Prints what aurora-setup judges a new file by: the repository if it is a directory, or else only its kind, which has
+ * no login; and on a second line what is wrong with the password, if anything. */
+static int describe(const struct offsite_file *file)
+{
+    struct str rest = offsite_file_value(file, "RESTIC_REPOSITORY");
+    struct str kind = str_has_prefix(rest, "/") ? STR("local") : str_cut(&rest, ':');
+    printf("%.*s:%.*s\n", STR_ARG(kind), str_eq(kind, STR("local")) ? (int)rest.n : 0, rest.p ? rest.p : "");
+    if (file->traits.has_doubtful_password) puts(OFFSITE_DOUBTFUL_PASSWORD);
+    return 0;
+}
+
 static int run(char **args, struct arena *a)
 {
     struct offsite_file file;
     const char *problem = offsite_file_read(args[0], &file, a);
     if (problem) return complain("the file for restic", problem);
+    if (strcmp(args[1], "--describe") == 0) return describe(&file);
 
     int errors[2];
     if (pipe2(errors, O_CLOEXEC) != 0) return complain("cannot run restic", strerror(errno));

@@ -1,6 +1,7 @@
 """`aurora-setup init` for one server, under systemd and without Docker. test/server.py tries it in a new Debian."""
 import argparse
 import json
+import os
 import re
 import shlex
 import sys
@@ -247,6 +248,38 @@ class InitTest(ServerTest):
         self.assertIn("sudo", self.type("/usr/sbin/aurora-setup init", status=1))
 
     @extended
+    def test_only_a_file_that_protects_the_data_replaces_the_one_of_offsite(self) -> None:
+        def give(text: str, status: int, options: str = "") -> str:
+            self.save("restic.env", text)
+            return self.init(f"--offsite ~ops/restic.env {options}", status)
+
+        def local(path: str) -> str:
+            return f"RESTIC_REPOSITORY={path}\nRESTIC_PASSWORD=oats\n"
+
+        self.serve_restic()
+        give(RESTIC_ENV, 0)
+        confirmed = "--allow-local-offsite"
+        self.server.run("install -d -o aurora /srv/mounted")
+        self.assertIn("single quotes", give(RESTIC_ENV.replace(RESTIC_PASSWORD, '"$(cat /root/pw)"'), 1))
+        self.assertIn(confirmed, give(local("/var/lib/aurora/restic"), 1))
+        self.assertIn("would be deleted", give(local("local:/var/tmp/restic"), 1, confirmed))
+        self.assertIn("read-only file system", give(local("/srv/mounted/restic"), 1, confirmed))
+        self.assertEqual(self.server.run("cat /var/lib/aurora/offsite.env*").stdout, RESTIC_ENV)
+
+        self.server.run("""mkdir -p /etc/systemd/system/aurora-scheduler.service.d && cd $_
+            printf '[Service]\\nReadWritePaths=/srv/mounted\\n' >mounted.conf; systemctl daemon-reload""")
+        give(local("/srv/mounted/restic"), 0, confirmed)
+        self.assertEqual(self.server.run("cat /var/lib/aurora/offsite.env.old").stdout, RESTIC_ENV)
+        self.assertNotIn("aurora-setup", self.server.run("aurora-scheduler restic ~ops/restic.env snapshots "
+                                                         "--no-lock --no-cache").stdout)
+
+        # A server from before these checks has such a file.
+        doubtful = local("/srv/mounted/restic").replace("oats", "oats&barley")
+        self.save("restic.env", doubtful)
+        self.server.run("cat ~ops/restic.env >/var/lib/aurora/offsite.env")
+        give(doubtful, 0, "--dry-run")
+
+    @extended
     def test_new_credentials_and_a_new_name(self) -> None:
         self.init()
         old = self.type(f"head -1 {PASSWORDS}")
@@ -309,6 +342,16 @@ class FilesTest(unittest.TestCase):
         for text in "example.com", "ftp://a", "https://", "https://a b", "https://a:0", "https://a:65536", "http://ä", "http://[:":
             with self.assertRaises(argparse.ArgumentTypeError, msg=text):
                 receivers.url(text)
+
+    def test_passwords_that_a_shell_would_read_differently(self) -> None:
+        same = ["a#b*=", "'$(a) `b` \\n'", '"a b\'c"', '"a\\$b"', "$SAFE", "a # b c"]
+        different = ['"$(cat a)"', "$(a)", "`a`", '"`a`"', "a b", "a;b", "a$$b", '"a\\nb"', "'a\\'b'", "~/a", "a\\b",
+                     "$COMMAND"]
+        for password in same + different:
+            self.path.write_text(f'SAFE=a\nCOMMAND="$(a)"\nRESTIC_REPOSITORY=sftp:a:b\nRESTIC_PASSWORD={password}\n')
+            said = self.machine.run(os.path.abspath(f"{os.environ['BUILD']}/aurora-scheduler"), "restic",
+                                    str(self.path), "--describe").splitlines()
+            self.assertEqual((said[0], len(said)), ("sftp:", 1 if password in same else 2), password)
 
     def test_other_logins_stay(self) -> None:
         old = b"default login me password x\nmachine a login operator password old"
