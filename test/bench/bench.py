@@ -8,7 +8,7 @@ import sys
 import time
 import traceback
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path[:0] = [os.path.join(os.path.dirname(__file__), "..", name) for name in ("lib", "e2e")]
 import baseline  # noqa: E402
 import failover_faults  # noqa: E402
 import group_addresses  # noqa: E402
