@@ -55,15 +55,26 @@ class Adopted:
         return Path(f"/proc/{self.pid}/cmdline").read_bytes().split(b"\0")[0] == os.fsencode(program)
 
 
+def runs_here(process: Path) -> bool:
+    """Whether this entry of /proc is a HAProxy of the edge's directory."""
+    try:
+        words = (process / "cmdline").read_bytes().split(b"\0")
+        return f"unix@{MASTER_SOCKET}".encode() in words and (process / "cwd").samefile(".")
+    except OSError:
+        return False
+
+
 def find_master() -> Adopted | None:
-    """Waits for a master that is in the middle of a reload, and so closes the connection."""
+    """Waits for a master that is in the middle of a reload, and so closes the connection. Also waits for one that does
+    not listen yet: a second one would share its ports, and nothing would ever stop the first."""
     deadline = time.monotonic() + COMMAND_S
     while time.monotonic() < deadline:
         try:
             if master := re.search(r"^(\d+) +master ", exchange(MASTER_SOCKET, "show proc"), re.M):
                 return Adopted(int(master[1]))
         except (FileNotFoundError, ConnectionRefusedError, ProcessLookupError):
-            return None
+            if not any(map(runs_here, Path("/proc").glob("[0-9]*"))):
+                return None
         except OSError:
             pass
         time.sleep(0.02)

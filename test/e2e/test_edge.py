@@ -247,6 +247,21 @@ class EdgeTest(Case):
         self.assertRaises(ConnectionRefusedError, edge.connect, "a.test")
 
     @extended
+    def test_a_crash_while_haproxy_starts_leaves_no_second_one(self):
+        slow = Path(self.dir, "slow-haproxy")
+        slow.write_text(f'#!/bin/sh\ntest "$1" != -W || {{ touch {self.dir}/begun; sleep 2; }}\nexec haproxy "$@"\n')
+        slow.chmod(0o755)
+        edge = self.start("--keep-haproxy", f"--haproxy={slow}")
+        Path(self.dir, "begun").unlink()
+        self.kill_worker(edge)
+        wait_until(Path(self.dir, "begun").exists)
+        edge.kill9()
+        edge.start()
+        wait_until(lambda: edge.log.count("INFO following") == 2)
+        self.assertEqual(0, edge.stop())
+        self.assertRaises(ConnectionRefusedError, edge.connect, "a.test")
+
+    @extended
     def test_a_restart_applies_new_addresses(self):
         edge = self.start("--keep-haproxy")
         self.publish(web=job([route("a.test")], self.a))
