@@ -93,6 +93,9 @@ static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct 
     struct fit_question q = fit_question_for(s, h->config, h->instance);
     struct aggregate siblings = { 0 };
     q.may_preempt = false;
+
+    /* Only tasks can take a mere place, so skip the other holds, which are costly to judge. */
+    if (h->state == HOLD_PLACE) q.force = TAKES_ALL;
     if (h->task)
         q.siblings = group_aggregate(s, h->task->group);
     else
@@ -515,7 +518,7 @@ void hold_check(struct sched *s, struct hold *h)
 
     /* A place that running tasks have taken no longer goes before the promises on its agent. */
     if (h->state == HOLD_PLACE) {
-        if (fit_is_shortage(&a) && !fit_is_withheld(&a) && !fit_is_silence(s, &a) && !hold_host_has_returned(s, h))
+        if (fit_is_shortage(&a) && !fit_is_silence(s, &a) && !hold_host_has_returned(s, h))
             set_state(s, h, HOLD_LAPSED);
         return;
     }
