@@ -106,17 +106,17 @@ static struct api_release_job *find_blocker_of(struct sched *s, const struct con
     bool has_home = fit_home(s, config, instance, &home);
     struct api_release_job *found = NULL;
     for (uint32_t k = 0; k < leavers.n; k++) {
-        const struct job *j = store_job(s->store, leavers.v[k]->key);
+        struct api_release_job *leaver = leavers.v[k];
+        const struct job *j = store_job(s->store, leaver->key);
         const struct task *t = NULL;
-        for (int i = 0; j && i<EXAMINED_TASKS && * budget> 0 && (t = store_job_previous(j, t)); i++) {
+        for (int i = 0; j && i < EXAMINED_TASKS && *budget && (t = store_job_previous(j, t)); i++) {
             if (!t->slave_id.p || (has_home && !str_eq(t->slave_id, home.id))) continue;
             (*budget)--;
 
             struct fit_agent agent = fit_agent_of_task(s, t);
             if (fit_without(s, config, instance, agent, (struct leavers){ 0 }) <= FIT_UNKNOWN) continue;
-            if (fit_without(s, config, instance, agent, (struct leavers){ &leavers.v[k], 1 }) == FIT_YES)
-                return leavers.v[k];
-            if (!found && fit_without(s, config, instance, agent, leavers) == FIT_YES) found = leavers.v[k];
+            if (fit_without(s, config, instance, agent, (struct leavers){ &leavers.v[k], 1 }) == FIT_YES) return leaver;
+            if (!found && fit_without(s, config, instance, agent, leavers) == FIT_YES) found = leaver;
         }
     }
     return found;

@@ -70,7 +70,7 @@ static bool has_doubtful_password(const struct offsite_file *f, struct buf *text
 {
     uint32_t line;
     struct str password = offsite_file_value(f, "RESTIC_PASSWORD");
-    if (!means_something_to_a_shell(password) || textfile_decode(text, &line)) return false;
+    if (!password.p || !means_something_to_a_shell(password) || textfile_decode(text, &line)) return false;
     return !is_quoted_for_a_shell(password, buf_cstr(text), a);
 }
 
