@@ -68,7 +68,8 @@ struct channel {
     bool has_ended;
 };
 
-/* Starts to connect, also to a Unix socket. If it fails at once, on_connected is not called; channel_close() is due all the same. */
+/* Starts to connect, also to a Unix socket. If it fails at once, on_connected is not called; channel_close() is due all
+ * the same. */
 int channel_connect(struct channel *ch, uv_loop_t *loop, const struct sockaddr_storage *peer,
                     const struct channel_handlers *handlers);
 

@@ -74,8 +74,9 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     return false;
 }
 
-/* The newest version that became available, whose update and release did not fail, and that would change the job. A cron or batch
- * job has no healthy instance to lose, so failing that, it may return to a version that has never been tried. */
+/* The newest version that became available, whose update and release did not fail, and that would change the job. A
+ * cron or batch job has no healthy instance to lose, so failing that, it may return to a version that has never been
+ * tried. */
 static const struct api_stored_job_version *previous_version(struct sched *s, const struct api_job_record *r,
                                                              const struct job_versions *all)
 {

@@ -113,7 +113,8 @@ void job_resume(struct command *c, const struct api_job_record *r, int32_t insta
         return;
     }
 
-    /* Skip the version of a failed release. A user who kills a job after a failed update does not want that back either. */
+    /* Skip the version of a failed release. A user who kills a job after a failed update does not want that back
+     * either. */
     if (release_has_failed || (r->goal == API_JOB_GOAL_ENDED && version && version->info->has_failure)) {
         struct job_versions all = store_job_versions(c->s->store, r->key);
         version = last_good_version(r, &all);

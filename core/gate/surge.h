@@ -48,8 +48,8 @@ int64_t surge_startup_ms(const struct config *config);
 enum gate_verdict surge_ask(struct sched *s, const struct wish *w, const struct surge_terms *terms);
 /* Whether an extra cannot start, or cannot be freed because the instance that it stands in for cannot. */
 bool surge_is_blocked(struct sched *s, const struct job *j);
-/* Whether the stop may go without its extra: not even preemption would help one that is blocked, or it keeps failing and
- * the user has consented. */
+/* Whether the stop may go without its extra: not even preemption would help one that is blocked, or it keeps failing
+ * and the user has consented. */
 bool surge_is_hopeless(struct sched *s, const struct wish *w);
 /* Whether the job's own rules, a fixed port or a limit, may leave no place beside an extra however much is free. */
 bool surge_may_never_end(const struct config *config);

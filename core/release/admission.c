@@ -225,7 +225,8 @@ static void try_job(struct command *c, struct admission *m, uint32_t at)
     if (m->request->keep_instances) request_keep_size(c->s, job);
     if (!fits_release(c, m, at) || !deployment_init(&d, c, job, (struct change_terms){ 0 })) return;
 
-    /* Check only the settings of a job that is busy or must be stopped first. The release makes the other checks then. */
+    /* Check only the settings of a job that is busy or must be stopped first. The release makes the other checks
+     * then. */
     if (!job_why_busy(c->s, d.job->key) && !job_changes_kind(c->s, d.job))
         (void)deployment_execute(&d, c);
     else if (d.job->task_config->is_service)

@@ -108,8 +108,8 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
                   "stays on this release, because its previous version has not started on its data");
 }
 
-/* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for one that
- * the rollback has started. */
+/* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for one
+ * that the rollback has started. */
 static enum api_job_update_status wanted_outcome(const struct sched *s, const struct api_release_job *j)
 {
     const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);

@@ -97,7 +97,8 @@ static void add_pruned_jobs(struct command *c, const struct api_stored_applicati
     }
 }
 
-/* Copies the request of the target release, without options such as --prune, which its author gave for that release only. */
+/* Copies the request of the target release, without options such as --prune, which its author gave for that release
+ * only. */
 static struct api_release_request revert_request(struct command *c, const struct api_stored_application *app,
                                                  int32_t target)
 {

@@ -162,7 +162,8 @@ static bool has_failed_rollback(const struct api_release *r)
     return false;
 }
 
-/* Records the outcome with the versions that the release has made, so that `job revert` and `job start` avoid bad ones. */
+/* Records the outcome with the versions that the release has made, so that `job revert` and `job start` avoid bad
+ * ones. */
 static void mark_versions(struct sched *s, const struct api_release *r)
 {
     /* The versions of a revert are those of a release that has succeeded. */
@@ -263,7 +264,8 @@ void execution_overtake(struct sched *s, struct execution *x, struct str reason,
     operation_wake(s, &x->op);
 }
 
-/* The rollback of a release that a revert has overtaken. It takes back only the jobs with data that were being changed. */
+/* The rollback of a release that a revert has overtaken. It takes back only the jobs with data that were being
+ * changed. */
 static bool settle_data_jobs(struct sched *s, struct execution *x)
 {
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)

@@ -174,7 +174,8 @@ static bool has_starting_clients(const struct plan *p, uint32_t at)
     return false;
 }
 
-/* Whether a job with data may go back now. If it lacks room that later jobs may free, *ret_yields lets those go first. */
+/* Whether a job with data may go back now. If it lacks room that later jobs may free, *ret_yields lets those go
+ * first. */
 static bool data_job_may_begin(const struct plan *p, uint32_t at, bool *ret_yields)
 {
     const struct api_release_job *j = p->deployed[at];

@@ -102,7 +102,8 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
 /* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
  * progress. */
 void execution_fail(struct execution *x, struct api_release_failure failure);
-/* Ends the release for a revert that is queued. Unless `is_urgent`, a job with data that is being changed returns first. */
+/* Ends the release for a revert that is queued. Unless `is_urgent`, a job with data that is being changed returns
+ * first. */
 void execution_overtake(struct sched *s, struct execution *x, struct str reason, bool is_urgent);
 /* Ends the release now, without a rollback. Its batch job is stopped. */
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
@@ -132,10 +133,11 @@ static inline bool execution_goes_back(const struct execution *x)
 /* ---------------- order.c ---------------- */
 
 enum order_scope {
-    ORDER_DEPLOYMENTS, /* a job that is to be stopped goes only if its room is needed */
+    ORDER_DEPLOYMENTS, /* a job that will be stopped goes only if its room is needed */
     ORDER_EVERYTHING,
 };
-/* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are finished. */
+/* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are
+ * finished. */
 bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
 /* For a job whose deployment was rejected. Returns true if it gets another attempt, after all other jobs. */
 bool order_postpone(struct execution *x, const struct api_release_job *j, const struct api_task_config *task);

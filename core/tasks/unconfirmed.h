@@ -1,5 +1,5 @@
-/* Tasks on the leader's own machine, while it has no Mesos master. There they often end with the master, as at a reboot,
- * so no status counts them as available. Routes and names keep them, since they may just as well be running. */
+/* Tasks on the leader's own machine, while it has no Mesos master. There they often end with the master, as at a
+ * reboot, so no status counts them as available. Routes and names keep them, since they may just as well be running. */
 #ifndef AURORA_CORE_TASKS_UNCONFIRMED_H
 #define AURORA_CORE_TASKS_UNCONFIRMED_H
 

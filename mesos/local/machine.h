@@ -11,8 +11,8 @@ struct machine {
 
 /* False, with errno, if that fails. */
 bool machine_measure(const char *work_dir, struct machine *ret);
-/* Appends the resources of one of `agents`: those that are given, and otherwise UNLIMITED_CPUS and an equal share of the
- * memory and the disk. */
+/* Appends the resources of one of `agents`: those that are given, and otherwise UNLIMITED_CPUS and an equal share of
+ * the memory and the disk. */
 void machine_write_resources(const struct machine *m, uint32_t agents, const char *given, struct buf *out);
 
 #endif

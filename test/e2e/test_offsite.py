@@ -285,7 +285,7 @@ class FaultsTest(OffsiteCase):
         self.wait(lambda: "offsite_password" not in problems(), "its end")
 
         new = Path(self.c.dir, "new")
-        self.repository.file.write_text(f'RESTIC_REPOSITORY={new}\nRESTIC_PASSWORD="$(cat /root/password)"\n')
+        self.repository.file.write_text(f'RESTIC_REPOSITORY={new}\nRESTIC_PASSWORD="$(cat /etc/password)"\n')
         self.assertIn("single quotes", self.shell("aurora_admin offsite_backup_now", status=1).stderr)
         self.assertFalse(new.exists())
 

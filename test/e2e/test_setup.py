@@ -260,7 +260,7 @@ class InitTest(ServerTest):
         give(RESTIC_ENV, 0)
         confirmed = "--allow-local-offsite"
         self.server.run("install -d -o aurora /srv/mounted")
-        self.assertIn("single quotes", give(RESTIC_ENV.replace(RESTIC_PASSWORD, '"$(cat /root/pw)"'), 1))
+        self.assertIn("single quotes", give(RESTIC_ENV.replace(RESTIC_PASSWORD, '"$(cat /etc/pw)"'), 1))
         self.assertIn(confirmed, give(local("/var/lib/aurora/restic"), 1))
         self.assertIn("would be deleted", give(local("local:/var/tmp/restic"), 1, confirmed))
         self.assertIn("read-only file system", give(local("/srv/mounted/restic"), 1, confirmed))

@@ -708,8 +708,8 @@ static void play_team_round(struct team *t)
     bool has_succeeded = info->state == API_RELEASE_STATE_SUCCEEDED;
     f->has_succeeded |= has_succeeded;
     if (info->state < API_RELEASE_STATE_SUCCEEDED) {
-        /* A rollback lacks room only if a job keeps a larger version: the database, or a service whose rollback has failed
-         * because a user had stopped the database. */
+        /* A rollback lacks room only if a job keeps a larger version: the database, or a service whose rollback has
+         * failed because a user had stopped the database. */
         struct layout restored = before;
         restored.jobs[DB] = observe(t).jobs[DB];
         for (uint32_t i = 0; i < info->n_jobs && t->is_disturbed; i++) {

@@ -210,7 +210,8 @@ static void judge_job(const struct rollout *r, struct arena *a, struct outcome *
                          s->steady_ms >= watch_ms;
     if (s->state == API_JOB_STATE_RUNNING && (!s->is_service || s->steady_ms < watch_ms)) return;
 
-    /* A scaling does not fail for an earlier crash. Wait until the instances that stay have recovered, or crash again. */
+    /* A scaling does not fail for an earlier crash. Wait until the instances that stay have recovered, or crash
+     * again. */
     bool is_recovering =
         s->state == API_JOB_STATE_FAILING && s->available && s->available + count_stopping(s) == s->active;
     if (r->is_scaling && is_recovering && !has_stayed_up) return;

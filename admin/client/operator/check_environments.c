@@ -1,4 +1,5 @@
-/* aurora_admin check: where one environment reaches into another. These are notes, since an operator may intend each. */
+/* aurora_admin check: where one environment reaches into another. These are notes, since an operator may intend
+ * each. */
 #include "admin/client/operator/check.h"
 
 #include "core/thrift/job_key.h"

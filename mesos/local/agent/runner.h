@@ -44,8 +44,8 @@ struct runner_config {
 
 /* ERR_IO if the work folder cannot be created. */
 int runner_new(const struct runner_config *c, struct runner **ret);
-/* Gives the tasks that an earlier mesos-local has stored to the master, and adopts their containers. Only from now on does
- * the runner change anything that the earlier one has left, so call it when nothing can make the start fail. */
+/* Gives the tasks that an earlier mesos-local has stored to the master, and adopts their containers. Only from now on
+ * does the runner change anything that the earlier one has left, so call it when nothing can make the start fail. */
 void runner_start(struct runner *r, struct master *m);
 /* The functions of struct master_io. on_event is called later, from the loop. */
 void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
@@ -60,7 +60,8 @@ enum stop_scope {
     STOP_FOR_RESTART, /* spares the containers that the next mesos-local can adopt; exit without runner_close() */
 };
 /* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later
- * (stop_order.h). cb is called from the loop when none is left, unless runner_close() comes first. Another call replaces this one. */
+ * (stop_order.h). cb is called from the loop when none is left, unless runner_close() comes first. Another call
+ * replaces this one. */
 void runner_stop_tasks(struct runner *r, enum stop_scope scope, void (*cb)(void *arg), void *arg);
 bool runner_is_stopping(const struct runner *r);
 /* Kills all commands, and calls cb when all handles are closed. No event follows. */

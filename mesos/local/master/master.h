@@ -174,9 +174,9 @@ struct task_identity {
 void task_identify(const struct task *t, struct task_identity *ret);
 /* Whether the task's agent still has its resources. */
 bool master_has_room_for(struct master *m, const Mesos__Stored__Launch *launch);
-/* Adds a stored task, before any scheduler has come. `run` is its handle, as from master_io.run. An adopted one gets its
- * resources, for which there must be room; of another, only the end is still to be reported. NULL if its agent no longer
- * exists. */
+/* Adds a stored task, before any scheduler has come. `run` is its handle, as from master_io.run. An adopted one gets
+ * its resources, for which there must be room; of another, only the end is still to be reported. NULL if its agent no
+ * longer exists. */
 struct task *master_recover_task(struct master *m, const Mesos__Stored__Launch *launch,
                                  const Mesos__Stored__Progress *progress, bool is_adopted, void *run);
 

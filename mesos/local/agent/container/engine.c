@@ -18,8 +18,8 @@
 /* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
 
-/* Arguments: the label, the prefix of our own containers, the adopted ones, and the candidates. Prints the program, its kind, its
- * mode and its address. A client without a daemon does not count. */
+/* Arguments: the label, the prefix of our own containers, the adopted ones, and the candidates. Prints the program, its
+ * kind, its mode and its address. A client without a daemon does not count. */
 static const char search_script[] = SCRIPT_LEFTOVERS
     "label=$1 prefix=$2 adopted=$3 left=; shift 3\n"
     "for program; do\n"

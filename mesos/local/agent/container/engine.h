@@ -2,8 +2,8 @@
  * first task needs it, so mesos-local starts without one.
  *
  * On a server, Docker's containers outlast mesos-local, and the next one adopts them. Elsewhere a janitor process waits
- * for the end of mesos-local, and removes them. One that is neither adopted nor removed is a *leftover*, which may still
- * write to its volumes. The link `engine` in the work directory tells the next mesos-local to look for those. */
+ * for the end of mesos-local, and removes them. One that is neither adopted nor removed is a *leftover*, which may
+ * still write to its volumes. The link `engine` in the work directory tells the next mesos-local to look for those. */
 #ifndef AURORA_MESOS_LOCAL_ENGINE_H
 #define AURORA_MESOS_LOCAL_ENGINE_H
 
