@@ -1,7 +1,6 @@
 #include "mesos/transfer/files.h"
 
 #include "mesos/transfer/acl.h"
-#include "mesos/transfer/backlog.h"
 #include "mesos/transfer/hard_links.h"
 #include "mesos/transfer/writer.h"
 
@@ -22,21 +21,12 @@ enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, OPEN_DIRECTORIES = 3
 
 static uint8_t zeros[1 << 20];
 
-enum walk {
-    WALK_PLAINLY,   /* packs each entry */
-    WALK_DEFERRING, /* leaves regular files in the backlog */
-    WALK_AGAIN,     /* packs what the backlog lacks */
-};
-
 struct packer {
     struct archive *disk;
     struct writer *writer; /* NULL if nothing is written */
     struct buf path;
     struct archive_entry *entry; /* of that path */
     struct hard_links links;
-    struct backlog backlog;
-    enum walk walk;
-    bool has_missed; /* an entry has vanished */
     const struct copy_options *options;
     struct copy_result *result;
 };
@@ -116,8 +106,6 @@ static bool fail_to_read(struct packer *p)
                          log_value(str_c(buf_cstr(&p->path))).text);
     if (p->path.len == strlen(".") || !has_vanished(p, err)) return entry_fail(p->result, "read", p->entry, p->disk);
 
-    p->has_missed = true;
-
     /* Some errors are final for a reader. */
     archive_read_free(p->disk);
     p->disk = open_disk();
@@ -190,26 +178,11 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
 /* ---------------- the tree ---------------- */
 
 static bool pack_path(struct packer *p);
-static bool pack_directory(struct packer *p);
 
 static bool fail_to_list(struct packer *p)
 {
     return has_vanished(p, errno) ||
            copy_fail(p->result, "cannot list %s: %s", log_value(str_c(buf_cstr(&p->path))).text, strerror(errno));
-}
-
-/* Handles the present path, which is this child of the directory. */
-static bool pack_child(struct packer *p, DIR *directory, const char *name)
-{
-    if (p->walk == WALK_AGAIN) {
-        enum backlog_kind kind = backlog_find(&p->backlog, buf_cstr(&p->path));
-        if (kind == BACKLOG_DIRECTORY) return pack_directory(p);
-        return kind != BACKLOG_ABSENT || pack_path(p);
-    }
-
-    struct stat st;
-    if (p->walk == WALK_PLAINLY || fstatat(dirfd(directory), name, &st, AT_SYMLINK_NOFOLLOW) != 0) return pack_path(p);
-    return backlog_add(&p->backlog, buf_cstr(&p->path), &st) == BACKLOG_FILE || pack_path(p);
 }
 
 /* libarchive's own walk returns through "..", and so loses its way if a task renames a directory. PATH_MAX bounds the
@@ -229,7 +202,7 @@ static bool pack_directory(struct packer *p)
         }
         if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0) continue;
         buf_addf(&p->path, "/%s", child->d_name);
-        ok = pack_child(p, directory, child->d_name);
+        ok = pack_path(p);
     }
     closedir(directory);
     return ok;
@@ -246,42 +219,12 @@ static bool pack_path(struct packer *p)
     return ok && (!descends || pack_directory(p));
 }
 
-static void go_to(struct packer *p, const char *path)
-{
-    buf_reset(&p->path);
-    buf_adds(&p->path, path);
-}
-
-static bool pack_backlog(struct packer *p)
-{
-    p->walk = WALK_PLAINLY;
-    backlog_sort_by_time(&p->backlog);
-    size_t position = 0;
-    for (const char *path; (path = backlog_next_file(&p->backlog, &position));) {
-        go_to(p, path);
-        if (!pack_path(p)) return false;
-    }
-    go_to(p, ".");
-    return true;
-}
-
-/* A file that has vanished may have been renamed while it waited in the backlog, so this packs all new names. A full
- * backlog cannot tell which are new. */
-static bool pack_renamed(struct packer *p)
-{
-    if (!p->has_missed || p->backlog.is_full) return true;
-    p->walk = WALK_AGAIN;
-    backlog_sort_by_path(&p->backlog);
-    return pack_directory(p);
-}
-
 bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
 {
     struct packer p = { .disk = open_disk(),
                         .writer = fd < 0 ? NULL : writer_new(fd),
                         .entry = archive_entry_new(),
                         .links.scratch_fd = o->scratch_fd,
-                        .walk = fd < 0 ? WALK_PLAINLY : WALK_DEFERRING,
                         .options = o,
                         .result = r };
     if (!p.entry) abort();
@@ -289,13 +232,12 @@ bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
     buf_adds(&p.path, ".");
 
     /* The top directory comes last, because its header takes the checksum. */
-    bool ok = pack_directory(&p) && pack_backlog(&p) && pack_renamed(&p) && pack_path(&p);
+    bool ok = pack_directory(&p) && pack_path(&p);
     if (ok && p.writer && !writer_finish(p.writer)) ok = entry_fail_errno(r, "pack", NULL);
 
     buf_release(&p.path);
     archive_entry_free(p.entry);
     hard_links_release(&p.links);
-    backlog_release(&p.backlog);
     writer_free(p.writer);
     archive_read_free(p.disk);
     return ok;

@@ -73,26 +73,6 @@ class ArchivesTest(ArchiveCase):
         fill(self.source)
         self.assert_moves(self.source, self.copy)
 
-    def test_files_come_last_in_the_order_of_their_times(self):
-        shell("mkdir a b; touch -d @3 a/new; touch -d @1 b/old; touch -d @2 b/same a/same", self.source)
-        with tarfile.open(fileobj=io.BytesIO(PROGRAM.pack(self.source)[0])) as tar:
-            self.assertEqual(tar.getnames()[2:], ["./b/old", "./a/same", "./b/same", "./a/new", "."])
-
-    def test_a_live_export_has_what_is_renamed_before_its_turn(self):
-        shell("head -c 30M /dev/urandom >first; touch -d @1 first; mkdir a b; echo 1 >a/x; echo 2 >b/y", self.source)
-        source = self.source
-
-        class Renamer(io.BytesIO):
-            def write(self, data):
-                if not self.tell():
-                    shell("mv a c; mv b/y b/z", source)
-                return super().write(data)
-
-        data = Renamer()
-        self.assertEqual(VolumeProgram(switches=("LIVE",)).run(source, data).error, "")
-        self.assertEqual(self.load(data.getvalue()).error, "")
-        self.assertEqual([(self.copy / name).read_text() for name in ("c/x", "b/z")], ["1\n", "2\n"])
-
     def test_a_damaged_export_is_rejected(self):
         for directory in (self.source, self.source / ("d" * 200)):
             directory.mkdir(exist_ok=True)
