@@ -42,6 +42,11 @@ echo up
 read -r
 """
 
+# Runs a command as the scheduler's user, but without its sandbox.
+SYSTEMD_RUN = r"""#!/bin/bash
+while [[ $1 == --* ]]; do shift; done
+exec runuser -u aurora -- "${@//\$\$/\$}"
+"""
 # Runs a unit's ExecStart as its user, and again whenever it exits.
 SYSTEMCTL = r"""#!/bin/bash
 unit=${!#} state=/run/units/${!#}
@@ -91,6 +96,7 @@ class PlainServer:
         assert self.popen.stdout.readline() == b"up\n", f"{name} does not start"
         self.pid = Path(f"/proc/{self.popen.pid}/task/{self.popen.pid}/children").read_text(encoding="ascii").strip()
         self.run(f"install /dev/stdin /usr/local/sbin/systemctl <<<{shlex.quote(SYSTEMCTL)}")
+        self.run(f"install /dev/stdin /usr/local/sbin/systemd-run <<<{shlex.quote(SYSTEMD_RUN)}")
 
     def run(self, command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
         """As Machine.run()."""
