@@ -1,4 +1,4 @@
-# A web service with PostgreSQL, explained in docs/reference/example-stack.md.
+# A web service with PostgreSQL, explained in docs/reference/load-balancing.md.
 
 - job: www-data/prod/db
   command: |

@@ -29,7 +29,7 @@ WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
-                                         "routes", "placement", "shared-storage", "https")]
+                                         "routes", "placement", "reference/load-balancing")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
 GUIDES += ["docs/offsite.md"]  # test_offsite types it, with a repository
@@ -46,7 +46,6 @@ LOG_LINES = 50  # of each scheduler, shown when a command fails
 # Each key below is a pattern for the beginning of commands.
 # What is not run here: the test that runs it, or the reason.
 NOT_RUN = {
-    r".*(stack\.yaml|change-me|www-data\.aurora)": "test_stack; it needs a forwarded domain",
     r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
     r".*(cache\.yaml|prod/cache)": "test_guides; it needs a container engine",
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
@@ -57,7 +56,7 @@ NOT_RUN = {
     r"sudo aurora-setup init --email": "test/server.py",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"make test$": ".ci/run",
-    r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",
+    r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/log.md does the same for a group",
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
 # Here mesos-local stands in for the masters and agents. test_first_cluster types these too, on a real Mesos.

@@ -91,7 +91,7 @@ class GuidesTest(unittest.TestCase):
         self.assertIn("authentication failed", self.shell("PGPASSWORD=$(cat password) psql $DB -c ''").stdout)
 
     def test_https(self):
-        self.follow("https")
+        self.follow("reference/load-balancing")
 
     def test_routes(self):
         self.follow("routes")
@@ -105,9 +105,6 @@ class GuidesTest(unittest.TestCase):
 
     def test_data(self):
         self.follow("data")
-
-    def test_shared_storage(self):
-        self.follow("shared-storage")
 
     def test_containers(self):
         add_redis(self.engine, "redis:7")
