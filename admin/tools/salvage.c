@@ -137,7 +137,7 @@ static int check_kept_part(const struct surveyor *v, struct buf *why)
         buf_adds(why, "it does not have the first entry of the log");
     else
         return 0;
-    buf_adds(why, "; use another replica, or restore a backup (docs/backups.md)");
+    buf_adds(why, "; use another replica, or restore a backup (docs/log.md)");
     return ERR_INVALID;
 }
 

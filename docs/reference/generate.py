@@ -240,7 +240,7 @@ STORED_LIMITS = {
                     "A call that would add to them is rejected."),
     "VOLUMES": ("[persistent volumes](../data.md), including those deleted in the last day",
                 "An instance that needs another one stays PENDING."),
-    "SHARED_DIRECTORIES": ("[shared directories](../shared-storage.md) on record",
+    "SHARED_DIRECTORIES": ("[shared directories](../data.md#shared-directories) on record",
                            "A further one works, but is neither listed nor backed up. The plan warns."),
     "DIRECTORY_COPIES": ("spares of a shared directory", "An import is rejected."),
     "JOB_VERSIONS": ("versions of a job", "The oldest is dropped."),

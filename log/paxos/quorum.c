@@ -489,7 +489,7 @@ void quorum_explain_fetch(unsigned quorum, unsigned holders, struct buf *why)
 {
     buf_addf(why,
              "the log exists, but fetching it takes %u replicas that hold it, and %u are here; start the others, or "
-             "create a new log (see docs/backups.md)",
+             "create a new log (see docs/log.md)",
              quorum, holders);
 }
 

@@ -1,4 +1,4 @@
-"""What docs/backups.md promises: a backup that was reported is whole, damage is noticed, a restore can be undone."""
+"""What docs/log.md promises: a backup that was reported is whole, damage is noticed, a restore can be undone."""
 import base64
 import contextlib
 import http.client

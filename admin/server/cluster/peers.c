@@ -188,7 +188,7 @@ static void look_for_existing_log(struct peers *p)
     if (p->logged_uninitialized || !log_is_uninitialized(p->c.log)) return;
     p->logged_uninitialized = true;
     logline(LOG_WARN, "log-uninitialized", "reason=\"all replicas are empty%s\"",
-            exists ? ", but the log exists: start the replicas that hold it, or create a new log (see docs/backups.md)"
+            exists ? ", but the log exists: start the replicas that hold it, or create a new log (see docs/log.md)"
                    : "; run `aurora-scheduler log initialize` on each");
 }
 
