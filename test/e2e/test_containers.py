@@ -219,7 +219,7 @@ class Containers(OnCluster):
         traffic = threading.Thread(target=send_requests, daemon=True)
         traffic.start()
         self.addCleanup(done.set)
-        self.type("sed -i s/Hello/Hi/ front.conf && aurora job run front.json")
+        self.type("sed -i s/Hello/Hi/ front.conf && aurora job run front.yaml")
         updated = {(200, "Hi from instance 0\n"), (200, "Hi from instance 1\n")}
         wait_until(lambda: set(results[-20:]) == updated, DEADLINE_S, what="both instances are updated")
         done.set()
@@ -228,7 +228,7 @@ class Containers(OnCluster):
         print(f"{job}: 0 of {len(results)} requests failed", flush=True)
 
     def test_the_guide(self):
-        (self.dir / "front.json").write_text(guide_blocks("json")[0])
+        (self.dir / "front.yaml").write_text(guide_blocks("yaml")[1])
         (self.dir / "front.conf").write_text(guide_blocks("nginx")[0])
         for command, shown in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", guide_blocks("console")[0], re.M):
             shape = ".*".join(map(re.escape, shown.strip().split("...")))
@@ -238,15 +238,15 @@ class Containers(OnCluster):
 
     @unittest.skipUnless(IS_REAL, "mesos-local runs both kinds in the same engine")
     def test_the_guide_with_docker(self):
-        job = json.loads(guide_blocks("json")[0]) | {"job": "www-data/prod/docked", "docker": {"image": NGINX}}
-        del job["image"], job["sidecars"]
+        job = "www-data/prod/docked"
+        shared_fields = re.sub(r"(?m)^(job|image|sidecars):.*\n", "", guide_blocks("yaml")[1])
         (self.secrets / "token").write_text("front-door")
-        (self.dir / "front.json").write_text(json.dumps(job))
+        (self.dir / "front.yaml").write_text(f'job: {job}\ndocker: {{image: "{NGINX}"}}\n{shared_fields}')
         (self.dir / "front.conf").write_text(guide_blocks("nginx")[0].replace("shared/", ""))
-        self.type("aurora job run front.json")
-        address = self.type(f"aurora job endpoints {job['job']}").split()[0]
+        self.type("aurora job run front.yaml")
+        address = self.type(f"aurora job endpoints {job}").split()[0]
         self.assertEqual(get(address, "/front-door"), (200, "Welcome\n"))
-        self.update_behind_nginx(job["job"])
+        self.update_behind_nginx(job)
 
     def test_arguments_and_udp_without_a_shell(self):
         for kind in KINDS:

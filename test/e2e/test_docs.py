@@ -46,7 +46,7 @@ LOG_LINES = 50  # of each scheduler, shown when a command fails
 # Each key below is a pattern for the beginning of commands.
 # What is not run here: the test that runs it, or the reason.
 NOT_RUN = {
-    r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
+    r".*(front\.yaml|prod/front|front-door)": "test_containers; it needs a container engine",
     r".*(cache\.yaml|prod/cache)": "test_guides; it needs a container engine",
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
@@ -78,10 +78,7 @@ NO_MASTER = r"""cd /usr/local/sbin
 BEFORE = {
     r".*>/var/lib/aurora/secrets\.key": "rm -f /var/lib/aurora/secrets.key",
     r"curl .*/explain": """echo '{"cpus": 8, "command": "true"}' >web.json; aurora job create www-data/prod/web web.json""",
-    r"aurora job status www-data/test/big": """echo '{"cpus": 64, "command": "true"}' >big.json; aurora job create www-data/test/big big.json""",
     r"curl .*key.id=ID": """echo '{"command": "date", "update": {"watch": "1s"}}' >new.json; aurora update start www-data/test/new new.json""",
-    r"curl .*/output.task=TASK": """echo '{"command": "echo hello world; sleep 999"}' >said.json;
-        aurora job create --wait-until=RUNNING www-data/test/said said.json""",
     # The job of the first cluster is the only one, and runs on node1.
     r"aurora agent drain --dry-run node1": """aurora job list | grep -v /prod/hello$ | xargs -rn1 aurora job killall
         aurora agent drain --yes node2; aurora agent activate node2""",
@@ -89,16 +86,13 @@ BEFORE = {
     r"sudo -u aurora aurora-scheduler log import": r"""backups=9000/var/lib/aurora/scheduler/backups/
         for m in aurora1 aurora2 aurora3; do curl $m:$backups | sed -n "s|.*>\(scheduler-backup[0-9-]*\)<.*|\1 $m:$backups\1|p"; done |
         sort | tail -1 | cut -d' ' -f2 | xargs curl -o /tmp/backup""",
-    r"aurora-scheduler @": "mkdir -p /etc/aurora; cp /usr/share/doc/aurora-scheduler/examples/scheduler.flags /etc/aurora",
 }
 # Words that stand for something else, and a command that prints it.
 PLACEHOLDERS = {
     "key.job=www-data/prod/hello&key.id=ID": "echo key.job=www-data/test/new\\&key.id=$(aurora update list www-data/test/new --json | jq -r '.[0].id')",
     "scheduler-backup-2026-01-31-12-00": "cd /var/lib/aurora/scheduler/backups; ls | tail -1",
-    "TASK": "aurora job status www-data/test/said --json | jq -r '.[0].active[0].assignedTask.taskId'",
     # A follower, as in make run-ha.
     "'http://127.0.0.1:8082": r"echo --cacert /etc/aurora-bundles/ca.pem \'https://$(hostname | tr 123 231):8443",
-    "http://aurora3:8083": "echo -K /run/aurora-scheduler/curlrc https://aurora3:8083",  # as the page says for a locked scheduler
 }
 # What goes on until somebody presses Ctrl-C. Programs get a network of their own, since their ports are in use here.
 PROGRAM = r"(build/)?(aurora-scheduler|mesos-local) [-@]"

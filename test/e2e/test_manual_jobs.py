@@ -42,6 +42,12 @@ def json_objects(text):
                 yield value
 
 
+def yaml_jobs(text):
+    """The YAML blocks with one job of www-data that needs neither an image nor an off-site repository."""
+    return [block for block in re.findall(r"```yaml\n(job: www-data/.*?)```", text, re.S)
+            if "\ncommand:" in block and not re.search("image:|backup:", block)]
+
+
 def as_job_file(value):
     """None unless the value is a job file, the request for an update, or the data of CommandExecutor."""
     if "healthCheck" in value:
@@ -70,8 +76,9 @@ class ManualJobs(unittest.TestCase):
         self.remove({"role": "www-data", "environment": "prod", "name": "hello"})
 
     def call(self, method, body):
+        text = body if isinstance(body, str) else json.dumps(body)
         try:
-            with urllib.request.urlopen(f"{self.url}/api/v1/{method}", json.dumps(body).encode(), timeout=60) as r:
+            with urllib.request.urlopen(f"{self.url}/api/v1/{method}", text.encode(), timeout=60) as r:
                 return json.load(r)
         except urllib.error.HTTPError as e:
             self.fail(e.read())
@@ -103,9 +110,7 @@ class ManualJobs(unittest.TestCase):
         tried = []
         for page, original in pages():
             text = original.replace("/tmp/", f"{self.directory}/")
-            for command in re.findall(r"^tar -c.*", text, re.M):
-                subprocess.run(command, shell=True, cwd=ROOT, check=True)
-            for file in filter(None, map(as_job_file, json_objects(text))):
+            for file in [*filter(None, map(as_job_file, json_objects(text))), *yaml_jobs(text)]:
                 if file not in tried:
                     tried.append(file)
                     with self.subTest(page=page, job=file):
