@@ -43,9 +43,9 @@ def json_objects(text):
 
 
 def yaml_jobs(text):
-    """The YAML blocks with one job of www-data that needs neither an image nor an off-site repository."""
+    """The YAML blocks with one job of www-data that needs no image, edge or off-site repository."""
     return [block for block in re.findall(r"```yaml\n(job: www-data/.*?)```", text, re.S)
-            if "\ncommand:" in block and not re.search("image:|backup:", block)]
+            if "\ncommand:" in block and not re.search("image:|routes:|backup:", block)]
 
 
 def as_job_file(value):
