@@ -388,7 +388,7 @@ class CommandsTest(Reader):
         for m in self.machines.values():
             # The next restart returns to the users of the bundle, whose passwords a rotation replaces.
             self.addCleanup(m.run, "sed -i /-shiro_ini_path=/d /etc/default/aurora-scheduler")
-        set_up, (_, additions), copy, reload, log_in, _ = steps(USERS)
+        set_up, (_, additions), copy, reload, log_in = steps(USERS)
         first = self.machines["aurora1"]
 
         self.follow(USERS, [set_up])
