@@ -54,6 +54,7 @@ NOT_RUN = {
     r"sudo aurora-setup restore": "test_setup_restore",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"sudo aurora-setup init --email": "test/server.py",
+    r".*(init --job-addresses|AuroraAdmin:getAddressState)": "test_job_addresses; this cluster has no real agents",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"make test$": ".ci/run",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/log.md does the same for a group",
