@@ -2,12 +2,13 @@
 import argparse
 import json
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from ipaddress import IPv4Network
 
 from . import checks, client, server, services, settings
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
-from .paths import HTTP_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .paths import HTTP_PORT, MESOS_SETTINGS
 from .steps import Step, say, wait_until
 
 FLAG, AUTOMATIC, OFF = "job_addresses", "auto", "off"
@@ -76,9 +77,7 @@ def machine_problems(machine: Machine, addresses: str) -> Iterator[str]:
 
 def flag_step(machine: Machine, addresses: str) -> Step:
     """Without a range, a flag that is missing stays so, and earlier releases can still start."""
-    return Step(machine, f"set -{FLAG} in {SCHEDULER_SETTINGS}",
-                lambda: settings.update_flags(machine, {FLAG: addresses}), lambda: present_range(machine) == addresses,
-                writes=[SCHEDULER_SETTINGS])
+    return replace(settings.flags_step(machine, {FLAG: addresses}), is_done=lambda: present_range(machine) == addresses)
 
 
 def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:

@@ -21,6 +21,11 @@ def problems(machine: Machine) -> Iterator[str]:
         yield from checks.free_ports(machine, {80: UNIT, 443: UNIT})
 
 
+def package_problems(machine: Machine) -> Iterator[str]:
+    if settings.own_path(EDGE_SETTINGS).encode() not in machine.attempt("systemctl", "cat", UNIT).stdout:
+        yield f"its {UNIT} is missing, or of an earlier version. Install the same packages on all machines."
+
+
 def has_valid_token(machine: Machine, path: str) -> bool:
     token = machine.read(path)
     if not token or not client.is_ready(machine):
@@ -41,8 +46,19 @@ def steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:
     path = settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE") or EDGE_TOKEN
     yield Step(machine, f"create the edge's token in {path}", lambda: create_token(machine, path),
                lambda: has_valid_token(machine, path))
-    yield settings.step(machine, EDGE_SETTINGS, {"SCHEDULERS": ",".join(scheduler_urls), "TOKEN_FILE": path})
-    yield services.start_step(machine, UNIT)
+    if not settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE"):
+        yield settings.step(machine, EDGE_SETTINGS, {"TOKEN_FILE": path})
+    yield from follow_steps(machine, scheduler_urls)
+
+
+def follow_steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:
+    yield settings.step(machine, EDGE_SETTINGS, {"SCHEDULERS": ",".join(scheduler_urls)})
+    yield from restart_steps(machine, [settings.own_path(EDGE_SETTINGS)])
+
+
+def restart_steps(machine: Machine, reads: Sequence[str]) -> Iterator[Step]:
+    """HAProxy keeps serving meanwhile."""
+    yield services.start_step(machine, UNIT, reads)
 
     def is_healthy() -> bool:
         return machine.succeeds("curl", "-sf", "--max-time", "10", "http://127.0.0.1/.aurora/health")

@@ -58,12 +58,23 @@ def is_rehearsal(machine: Machine) -> bool:
         return False  # a new machine has no scheduler to ask
 
 
+def flags_of(options: argparse.Namespace) -> dict[str, str]:
+    flags = {"acme_email": options.email, "acme_directory": options.acme_directory}
+    if options.offsite is not None:
+        flags["offsite_file"] = OFFSITE_FILE
+    if receivers.are_given(options):
+        flags["notify_config"] = NOTIFY_FILE
+    return {name: value for name, value in flags.items() if value}
+
+
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     if (options.email or options.offsite is not None) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --email nor --offsite. Restore onto a new machine."
     if receivers.are_given(options) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --notify nor --heartbeat. Restore onto a new machine."
     yield from receivers.problems(machine, options)
+    yield from proxies.problems(machine, options.trusted_proxies)
+    settings.updated_flag_lines(machine, flags_of(options))  # fails if one cannot be set
     if options.email:
         yield from checks.programs(machine, {"lego": "lego"})
     elif options.acme_directory and "acme_email" not in settings.flags(machine):
@@ -86,15 +97,12 @@ def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
         yield settings.step(machine, SCHEDULER_SETTINGS, {"PUBLIC_NAME": options.host})
     yield from proxies.steps(machine, options.trusted_proxies)
 
-    flags = {"acme_email": options.email, "acme_directory": options.acme_directory}
     if options.offsite is not None:
         yield from offsite.write_steps(machine, options.offsite)
-        flags["offsite_file"] = OFFSITE_FILE
     if receivers.are_given(options):
         yield receivers.write_step(machine, options)
-        flags["notify_config"] = NOTIFY_FILE
-    if given := {name: value for name, value in flags.items() if value}:
-        yield settings.flags_step(machine, given)
+    if flags := flags_of(options):
+        yield settings.flags_step(machine, flags)
 
 
 def has_backup(machine: Machine) -> bool:

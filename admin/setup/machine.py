@@ -14,9 +14,9 @@ from pathlib import Path
 TIMEOUT_S = 600
 SSH_FAILED, NO_SUCH_FILE = 255, 44
 
+SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # Commands get none of the caller's variables, such as a proxy or the address of another cluster.
-CLEAN = ["env", "-i", "-C", "/", "HOME=/root", "LC_ALL=C.UTF-8",
-         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
+CLEAN = ["env", "-i", "-C", "/", "HOME=/root", "LC_ALL=C.UTF-8", f"PATH={SEARCH_PATH}"]
 SSH_OPTIONS = ["BatchMode=yes", "ConnectTimeout=15", "ServerAliveInterval=15", "ControlMaster=auto",
                "ControlPersist=20"]
 # Separates a command's output from whatever the login's own scripts print.
@@ -94,6 +94,7 @@ class Machine:
             raise Failure(f"a machine must be given as HOST or USER@HOST (got {ssh!r})")
         self.ssh = ssh
         self.name = ssh.rpartition("@")[2] if ssh else socket.gethostname()
+        self.kept: set[str] = set()
 
     def command_line(self, argv: tuple[str, ...]) -> list[str]:
         if not self.ssh:
@@ -147,8 +148,15 @@ class Machine:
         script = bash(WRITE, path, f"{mode:o}", owner if ":" in owner else f"{owner}:", str(len(data)))
         self.checked(f"writing {path}", self.attempt(*script, input=data))
 
+    def keep(self, path: str) -> None:
+        """Before the first change of a file in this run, copies it to PATH.old, which only root can read."""
+        if path not in self.kept and (content := self.read(path)) is not None:
+            self.write(f"{path}.old", content)
+        self.kept.add(path)
+
     def rewrite(self, path: str, data: bytes) -> None:
-        """Like write() for a file that exists. Its mode, its owner and a symbolic link to it stay."""
+        """Like write() for a file that exists, which it keeps. Its mode, its owner and a symbolic link stay."""
+        self.keep(path)
         mode, owner, target = self.sh('stat -c "%a %u:%g %n" "$(realpath "$1")"', path).split(" ", 2)
         self.write(target, data, int(mode, 8), owner)
 

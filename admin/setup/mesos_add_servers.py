@@ -125,7 +125,7 @@ def check(cluster: Cluster, growth: Growth) -> None:
     for machine in map(cluster.machine, growth.agents):
         found[machine].append(agent_problems(cluster, machine))
     for machine in map(cluster.machine, growth.edges):
-        found[machine] += [member_problems(machine), checks.programs(machine, {"aurora-edge": "aurora-edge"})]
+        found[machine] += [member_problems(machine), edge.package_problems(machine)]
     checks.require(found)
 
     servers, agents = ({name: cluster.address_of(cluster.machine(name)) for name in names}
@@ -172,7 +172,7 @@ def scheduler_steps(cluster: Cluster, others: list[Machine], growth: Growth) -> 
     for machine in map(cluster.machine, growth.agents):
         yield services.start_step(machine, RESOLVER, [paths.MESOS_SETTINGS])
     for machine in map(cluster.machine, growth.edges):
-        yield settings.step(machine, paths.EDGE_SETTINGS, {"SCHEDULERS": ",".join(urls_of(growth.servers))})
+        yield from edge.follow_steps(machine, urls_of(growth.servers))
 
     for machine in [*others, here]:
         yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"QUORUM_SIZE": growth.quorum})

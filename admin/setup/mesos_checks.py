@@ -1,13 +1,15 @@
 """Whether a machine is fit to be a Mesos agent or a server. Like those of checks.py, each yields what is wrong."""
 import re
+import shlex
 from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Interface, IPv4Network
 
 from . import checks, server, services, settings
+from .assignments import COMPUTED
 from .machine import Failure, Machine, bash, text_of
 from .mesos_cluster import (AGENT, AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, SCRIPTS, Cluster, in_bundle,
                             resolve)
-from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
+from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS, OWN_SETTINGS
 
 PROGRAMS = {f"{SCRIPTS}/start": "aurora-mesos", "openssl": "openssl", "ss": "iproute2", "curl": "curl"}
 NAMES_PORT, DEFAULT_SUBNET = 860, "10.77.0.0/24"  # as in that script
@@ -58,7 +60,12 @@ def same_cluster(cluster: Cluster, machine: Machine) -> Iterator[str]:
 
 def command_of(machine: Machine, part: str) -> list[str]:
     """The words with which its unit would start the master or the agent. The addresses are placeholders."""
-    text = f"{settings.load(machine, MESOS_SETTINGS)}MASTER=master:{MASTER_PORT} IP=192.0.2.1\n"
+    values = settings.read(machine, MESOS_SETTINGS).raw | {"MASTER": f"master:{MASTER_PORT}", "IP": "192.0.2.1"}
+    if not machine.succeeds("grep", "-qF", OWN_SETTINGS, f"{SCRIPTS}/start"):
+        raise Failure("its aurora-mesos is missing, or of an earlier version. Install the same one on all machines.")
+
+    # The script gets only literal values, so that it runs nothing of the operator's file.
+    text = "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items() if COMPUTED not in value)
     p = machine.attempt(*bash(f'cat | {SCRIPTS}/start --print "$1" /dev/stdin', part), input=settings.encode(text))
     if p.returncode:
         error = text_of(p.stderr).rpartition("aurora-mesos: ")[2]

@@ -4,9 +4,10 @@ import shlex
 from collections.abc import Iterator
 
 from . import checks, client, credentials, services, settings
+from .assignments import COMPUTED
 from .machine import Machine
 from .mesos_cluster import SCHEDULER, Cluster, has_log
-from .paths import SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
+from .paths import OWN_FLAGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step
 
 # The flags that name a file or directory which the scheduler reads. A new one may also belong in file_flags of
@@ -32,18 +33,13 @@ def offsite_variables(machine: Machine) -> dict[str, str]:
     return {name: value.strip().strip("\"'") for name, value in lines}
 
 
-def arguments(machine: Machine) -> list[str]:
-    own = settings.read(machine, SCHEDULER_SETTINGS)
-    return f"{own.get('AURORA_FLAGS', '')} {own.get(settings.FLAGS, '')}".split()
-
-
 def flag_files(machine: Machine) -> list[str]:
-    return [word[1:] for word in arguments(machine) if word.startswith("@")]
+    return [word[1:] for word in settings.arguments(machine) if word.startswith("@") and COMPUTED not in word]
 
 
 def included_files(machine: Machine) -> list[str]:
     """Those of -offsite_include, which may be repeated. A leader that lacks one makes no copy of its state."""
-    lines = [*arguments(machine), *(settings.decode(machine.read(path) or b"") for path in flag_files(machine))]
+    lines = [*settings.arguments(machine), *(settings.load_if_present(machine, path) for path in flag_files(machine))]
     lists = [value for name, value in settings.FLAG.findall("\n".join(lines)) if name == "offsite_include"]
     return [path.strip("\"' ") for value in lists for path in value.split(",")]
 
@@ -112,7 +108,10 @@ def copy(here: Machine, machine: Machine, path: str) -> None:
 
 def copy_settings(cluster: Cluster, machine: Machine) -> None:
     here, ip = cluster.here, cluster.address_of(machine)
-    copy(here, machine, SCHEDULER_SETTINGS)
+    for path in OWN_FLAGS, SCHEDULER_SETTINGS, settings.own_path(SCHEDULER_SETTINGS):
+        if machine.read(path) != here.read(path):
+            machine.keep(path)
+            copy(here, machine, path)
 
     flags = settings.flags(here)
     if "hostname" in flags:
@@ -129,7 +128,8 @@ def copy_settings(cluster: Cluster, machine: Machine) -> None:
 
 def has_settings(cluster: Cluster, machine: Machine) -> bool:
     """Whether its scheduler has run with settings of its own, which are then the operator's to change."""
-    return has_log(machine) and settings.read(machine, SCHEDULER_SETTINGS).get("LIBPROCESS_IP") != cluster.ip
+    ip = settings.read(machine, SCHEDULER_SETTINGS).raw.get("LIBPROCESS_IP", "")
+    return has_log(machine) and ip not in ("", cluster.ip)
 
 
 def copy_step(here: Machine, machine: Machine, path: str) -> Step:

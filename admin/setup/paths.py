@@ -17,6 +17,8 @@ SCHEDULER_SETTINGS = "/etc/default/aurora-scheduler"
 MESOS_SETTINGS = "/etc/default/aurora-mesos"
 LOCAL_SETTINGS = "/etc/default/aurora-local"
 EDGE_SETTINGS = "/etc/default/aurora-edge"
+OWN_SETTINGS = "/etc/aurora-setup"
+OWN_FLAGS = f"{OWN_SETTINGS}/scheduler.flags"
 EDGE_TOKEN = "/etc/aurora-edge.token"
 
 SECRETS_KEY = "/var/lib/aurora/secrets.key"

@@ -1,6 +1,5 @@
 """`init --trusted-proxies`, which becomes one of the edge's flags."""
 import argparse
-import re
 from collections.abc import Iterator
 from ipaddress import ip_network
 
@@ -9,7 +8,7 @@ from .machine import Machine
 from .paths import EDGE_SETTINGS
 from .steps import Step
 
-FLAG = re.compile(r"""\s*--trusted-proxies[=\s]+("[^"]*"|'[^']*'|\S+)""")
+FLAG = "--trusted-proxies"
 
 
 def networks(text: str) -> list[str]:
@@ -28,20 +27,20 @@ def add_options(parser: argparse.ArgumentParser) -> None:
                         help="believe the forwarding headers of a CDN or balancer in these networks, or of none")
 
 
-def edge_flags(machine: Machine) -> str:
-    return settings.read(machine, EDGE_SETTINGS).get("EDGE_FLAGS", "")
-
-
 def trusted_by(machine: Machine) -> list[str] | None:
-    found = FLAG.findall(edge_flags(machine))
-    return found[-1].strip("\"'").replace(",", " ").split() if found else None
+    flag = settings.read(machine, EDGE_SETTINGS).get("SETUP_FLAGS")
+    return flag.removeprefix(f"{FLAG}=").split(",") if flag else None
+
+
+def problems(machine: Machine, trusted: list[str] | None) -> Iterator[str]:
+    if trusted is not None and FLAG in settings.read(machine, EDGE_SETTINGS).get("EDGE_FLAGS", ""):
+        yield f"the {FLAG} in its {EDGE_SETTINGS} would win. Remove that one."
 
 
 def steps(machine: Machine, trusted: list[str] | None) -> Iterator[Step]:
-    """None keeps the present setting. The operator's other flags stay in any case."""
+    """None keeps the present setting."""
     if trusted is None:
         return
-    flag = f" --trusted-proxies={','.join(trusted)}" if trusted else ""
-    yield settings.step(machine, EDGE_SETTINGS, {"EDGE_FLAGS": (FLAG.sub("", edge_flags(machine)) + flag).strip()})
+    yield settings.step(machine, EDGE_SETTINGS, {"SETUP_FLAGS": f"{FLAG}={','.join(trusted)}" if trusted else ""})
     if services.is_active(machine, edge.UNIT):
         yield services.start_step(machine, edge.UNIT, [EDGE_SETTINGS])

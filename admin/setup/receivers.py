@@ -3,6 +3,7 @@ import argparse
 import json
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from . import client, settings
@@ -99,8 +100,15 @@ def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
 
 
 def write_step(machine: Machine, options: argparse.Namespace) -> Step:
-    content = json.dumps(wanted(machine, options), indent=2) + "\n"
-    return file_step(machine, NOTIFY_FILE, content.encode(), owner="aurora")
+    """Each server gets the receivers of the one on which the command runs."""
+    content = json.dumps(wanted(Machine(), options), indent=2) + "\n"
+    step = file_step(machine, NOTIFY_FILE, content.encode(), owner="aurora")
+
+    def write() -> None:
+        machine.keep(NOTIFY_FILE)
+        step.do()
+
+    return replace(step, do=write)
 
 
 def test_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:

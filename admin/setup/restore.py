@@ -62,7 +62,7 @@ def problems(status: calls.Status, is_rehearsal: bool) -> Iterator[str]:
 
 def rehearsal_problems(machine: Machine) -> Iterator[str]:
     for name in sorted(settings.flags(machine).keys() & restore_settings.OUTWARD):
-        yield f"a rehearsal must not have -{name}. Remove it from {paths.SCHEDULER_SETTINGS}."
+        yield f"a rehearsal must not have -{name}. Remove it from {paths.OWN_FLAGS} or {paths.SCHEDULER_SETTINGS}."
 
 
 def confirm() -> None:

@@ -8,7 +8,6 @@ from .restore_copies import State
 from .steps import Step, file_step
 
 RESTORED = "/var/lib/aurora/restored"
-FLAGS_FILE = f"{RESTORED}/scheduler.flags"
 UNPACKED_BUNDLE = "/run/aurora-scheduler"
 OLD_BUNDLE = f"files{UNPACKED_BUNDLE}/scheduler"
 
@@ -41,7 +40,9 @@ def old_text(state: State, path: str) -> str:
 def old_variable(state: State, path: str, name: str) -> str:
     """The file is not run, since it may read others that are gone."""
     values: list[str] = re.findall(rf"""(?m)^[ \t]*(?:export +)?{name}=(".*?"|'.*?'|\S*)""", old_text(state, path))
-    return values[-1].strip("\"'") if values else ""
+    operators = {name: value.strip("\"'") for value in values}
+    entries = settings.entries_in(path, old_text(state, settings.own_path(path)))
+    return settings.overlay(operators, entries).get(name, "")
 
 
 def chosen_flags(state: State) -> dict[str, str]:
@@ -50,7 +51,7 @@ def chosen_flags(state: State) -> dict[str, str]:
              if not OF_THE_SETUP.fullmatch(name) and not value.startswith(f"{UNPACKED_BUNDLE}/")}
     if old_variable(state, paths.SCHEDULER_SETTINGS, "MESOS_LOCAL") == "true":
         for name in OF_ONE_SERVER:
-            if f"-{name}" not in old_text(state, paths.SCHEDULER_SETTINGS):
+            if f"-{name}" not in old_text(state, paths.SCHEDULER_SETTINGS) + old_text(state, paths.OWN_FLAGS):
                 flags.pop(name, None)
     if "shiro_ini_path" not in flags:
         flags = {name: value for name, value in flags.items() if not OF_USERS.fullmatch(name)}
@@ -73,19 +74,9 @@ def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
              if name not in restored or present.get(name, restored[name]) != restored[name]]
     if old_variable(state, paths.EDGE_SETTINGS, "EDGE_FLAGS"):
         names.append("EDGE_FLAGS")
+    if old_variable(state, paths.EDGE_SETTINGS, "SETUP_FLAGS"):
+        names.append("--trusted-proxies")
     return names
-
-
-def add_to_flags_file(machine: Machine, flags: Mapping[str, str]) -> None:
-    lines = settings.decode(machine.read(FLAGS_FILE) or b"").splitlines()
-    lines = [line for line in lines if line[1:].partition("=")[0] not in flags]
-    lines += [f"-{name}={value}" for name, value in flags.items()]
-    machine.write(FLAGS_FILE, settings.encode("\n".join(lines) + "\n"), owner="aurora")
-
-    text = settings.load(machine, paths.SCHEDULER_SETTINGS)
-    if f"@{FLAGS_FILE}" not in text:
-        text = settings.with_argument(text, f"@{FLAGS_FILE}")
-    machine.rewrite(paths.SCHEDULER_SETTINGS, settings.encode(text))
 
 
 def flags_step(machine: Machine, text: str, flags: Mapping[str, str]) -> Step:
@@ -97,20 +88,12 @@ def flags_step(machine: Machine, text: str, flags: Mapping[str, str]) -> Step:
         return {name: value for name, value in flags.items() if name not in present}
 
     def add() -> None:
-        variables, plain, special = {}, {}, {}
-        for name, value in missing().items():
-            if name in VARIABLES:
-                variables[VARIABLES[name]] = value
-            elif settings.FLAG_VALUE.fullmatch(value):
-                plain[name] = value
-            else:
-                special[name] = value
+        added = missing()
+        variables = {variable: added.pop(name) for name, variable in VARIABLES.items() if name in added}
         settings.update(machine, paths.SCHEDULER_SETTINGS, variables)
-        settings.update_flags(machine, plain)
-        if special:
-            add_to_flags_file(machine, special)
+        settings.update_flags(machine, added)
 
-    return Step(machine, f"restore {text} in {paths.SCHEDULER_SETTINGS}", add, lambda: not missing(),
+    return Step(machine, f"restore {text} in {paths.OWN_SETTINGS}", add, lambda: not missing(),
                 writes=[paths.SCHEDULER_SETTINGS])
 
 

@@ -1,6 +1,7 @@
 """Starts systemd's services."""
 from collections.abc import Sequence
 
+from . import settings
 from .machine import Failure, Machine
 from .steps import Step
 
@@ -20,7 +21,8 @@ def is_enabled(machine: Machine, unit: str) -> bool:
 
 
 def is_current(machine: Machine, unit: str, reads: Sequence[str]) -> bool:
-    return is_active(machine, unit) and not machine.sh(CHANGED_FILES, unit, *reads)
+    files = [file for path in reads for file in settings.with_own_files(path)]
+    return is_active(machine, unit) and not machine.sh(CHANGED_FILES, unit, *files)
 
 
 def restart(machine: Machine, unit: str) -> None:

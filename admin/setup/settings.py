@@ -1,29 +1,52 @@
-"""Reads and changes the files in /etc/default. They are shell scripts, and stay the operator's to edit."""
+"""The settings of the services. Those in /etc/default are the operator's: they are read, but neither run nor edited.
+
+Changes go into /etc/aurora-setup, which the services read afterwards. Each entry there names the operator's value that
+it replaces, and yields to any other. So of an option and an edit, the later one counts.
+
+A `path` is always that of the operator's file.
+"""
+import os
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 
-from .machine import Failure, Machine, bash
-from .paths import SCHEDULER_SETTINGS
-from .steps import Step
+from . import assignments
+from .assignments import COMPUTED
+from .machine import SEARCH_PATH, Failure, Machine
+from .paths import EDGE_SETTINGS, LOCAL_SETTINGS, OWN_FLAGS, OWN_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, difference
 
-# Prints NAME=VALUE for each variable that the input sets, with an array's elements on separate lines. The shell's own
-# messages are dropped, because they quote lines that may have a password.
-EVALUATE = r"""
-_text=$(cat)
-_known=$'\n'$(compgen -v)$'\n'
-trap 'echo "it is not a valid shell script" >&3' EXIT
-exec 3>&2
-eval "$_text"$'\n:' >/dev/null 2>&1
-IFS=$'\n'
-for _name in $(compgen -v); do
-  _elements="$_name[*]"
-  [[ $_name == _* || $_name == IFS || $_known == *$'\n'$_name$'\n'* ]] || printf '%s=%s\0' "$_name" "${!_elements}"
-done
-"""
-FLAGS = "EXTRA_SCHEDULER_ARGS"
+HEADER = "# Written by aurora-setup. Make your own changes in /etc/default.\n"
+READ_BY_SYSTEMD = EDGE_SETTINGS, LOCAL_SETTINGS
+# An entry always replaces these values of aurora-scheduler.default, which return after `apt purge`.
+PACKAGED = {"CLUSTER_NAME": "example", "MESOS_MASTER": "localhost:5050", "QUORUM_SIZE": "1"}
+ENTRY = re.compile(r'case "\$\{(\w+)\[\*]-}" in (.*) \) unset \1; \1=(.*) ;; esac')
+ANY = "*"
 FLAG = re.compile(r"^[ \t]*--?(\w+)(?:(?:=|\s+(?![-\s#]))(.*))?", re.M)
-FLAG_VALUE = re.compile(r"[\w@%+=:,./~-]*", re.ASCII)  # means the same with and without quotes
+REPLACES = "# replaces "
+
+
+class Values(Mapping[str, str]):
+    """Variables or flags. One that the file computes is a Failure only for a caller that needs it."""
+
+    def __init__(self, raw: dict[str, str], place: str) -> None:
+        self.raw, self.place = raw, place
+
+    def __getitem__(self, name: str) -> str:
+        if COMPUTED in self.raw[name]:
+            raise Failure(f"{name} in {self.place} depends on a command or a condition, and aurora-setup does not run "
+                          "that file. Write the value itself there.")
+        return self.raw[name]
+
+    def __contains__(self, name: object) -> bool:
+        return name in self.raw
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.raw)
+
+    def __len__(self) -> int:
+        return len(self.raw)
 
 
 def decode(content: bytes) -> str:
@@ -47,85 +70,164 @@ def load(machine: Machine, path: str) -> str:
     return text.rstrip("\n") + "\n"
 
 
-def evaluate(machine: Machine, path: str, text: str) -> dict[str, str]:
-    output = machine.checked(f"reading {path}", machine.attempt(*bash(EVALUATE), input=encode(text)))
-    return dict(entry.split("=", 1) for entry in decode(output).split("\0") if entry)
+def load_if_present(machine: Machine, path: str) -> str:
+    return decode(machine.read(path) or b"")
 
 
-def read(machine: Machine, path: str) -> dict[str, str]:
-    return evaluate(machine, path, load(machine, path))
+def own_path(path: str) -> str:
+    return f"{OWN_SETTINGS}/{os.path.basename(path)}"
+
+
+def with_own_files(path: str) -> list[str]:
+    """All files that a service reads if it reads this one."""
+    if path == SCHEDULER_SETTINGS:
+        return [path, own_path(path), OWN_FLAGS]
+    return [path, own_path(path)] if path.startswith("/etc/default/") else [path]
+
+
+def save(machine: Machine, file: str, lines: list[str], is_for_scheduler: bool) -> None:
+    if any("\n" in line for line in lines):
+        raise Failure(f"a value for {file} has several lines. Set it in /etc/default yourself.")
+
+    # Only the scheduler's settings may have secrets. The master and the resolver run as users without a fixed group.
+    mode, owner = (0o640, "root:aurora") if is_for_scheduler else (0o644, "root")
+    machine.keep(file)
+    machine.write(file, encode(HEADER + "".join(f"{line}\n" for line in lines)), mode, owner)
+
+
+def changes(present: Values, wanted: Mapping[str, str], prefix: str = "") -> list[str]:
+    old = [f"{prefix}{name}={present.raw[name].replace(COMPUTED, '...')}" for name in wanted if present.raw.get(name)]
+    return difference(old, [f"{prefix}{name}={value}" for name, value in wanted.items()])
+
+
+# ---------------- variables ----------------
+
+@dataclass(frozen=True)
+class Entry:
+    value: str
+    replaces: list[str]  # values of the operator's file, or ANY
+
+
+def entries_in(path: str, own_text: str) -> dict[str, Entry]:
+    # systemd has no conditions. The edge still tries the operator's SCHEDULERS, through its --settings-file.
+    if path in READ_BY_SYSTEMD:
+        return {name: Entry(value, [ANY]) for name, value in assignments.of_systemd(own_text).items()}
+
+    entries = {}
+    for number, line in enumerate(map(str.strip, own_text.splitlines()), 1):
+        if not line or line.startswith("#"):
+            continue
+        try:
+            (name, patterns, word), = ENTRY.findall(line)
+            value, = shlex.split(word)
+            entries[name] = Entry(value, shlex.split(patterns)[::2])
+        except ValueError:
+            raise Failure(f"line {number} of {own_path(path)} is not one of aurora-setup. Move it to {path}.") from None
+    return entries
+
+
+def entry_line(path: str, name: str, entry: Entry) -> str:
+    if path in READ_BY_SYSTEMD:
+        return f"{name}={shlex.quote(entry.value)}"
+    patterns = " | ".join(ANY if value == ANY else shlex.quote(value) for value in entry.replaces)
+    return f'case "${{{name}[*]-}}" in {patterns} ) unset {name}; {name}={shlex.quote(entry.value)} ;; esac'
+
+
+def overlay(operators: Mapping[str, str], entries: Mapping[str, Entry]) -> dict[str, str]:
+    return {**operators, **{name: entry.value for name, entry in entries.items()
+                            if {ANY, operators.get(name, "")} & set(entry.replaces)}}
+
+
+def operators_values(machine: Machine, path: str) -> dict[str, str]:
+    text = load(machine, path)
+    if path in READ_BY_SYSTEMD:
+        return assignments.of_systemd(text)
+
+    # After a rollback the operator's file includes ours, whose entries overlay() applies.
+    def load_included(included: str) -> str:
+        return "" if included == own_path(path) else load_if_present(machine, included)
+
+    environment = {"PATH": SEARCH_PATH, "HOSTNAME": machine.run("uname", "-n") if "HOSTNAME" in text else COMPUTED}
+    try:
+        return assignments.Script(environment, load_included).read(text)
+    except ValueError as e:
+        raise Failure(f"cannot read {path} on {machine.name}: {e}") from None
+
+
+def read(machine: Machine, path: str) -> Values:
+    """The variables as the service gets them. An array has a line for each element."""
+    entries = entries_in(path, load_if_present(machine, own_path(path)))
+    return Values(overlay(operators_values(machine, path), entries), f"{path} on {machine.name}")
 
 
 def update(machine: Machine, path: str, values: Mapping[str, str]) -> None:
-    """Changes a setting where it stands if that has the effect, and otherwise adds it at the end."""
-    text = load(machine, path)
-    present = evaluate(machine, path, text)
-    lines = {name: f"{name}={shlex.quote(value)}" for name, value in values.items()}
+    operators = operators_values(machine, path)
+    entries = entries_in(path, load_if_present(machine, own_path(path)))
     for name, value in values.items():
-        simple = list(re.finditer(rf"""^{name}=("[^"\\\n]*"|'[^'\n]*'|[\w@:,./-]*)$""", text, re.M))
-        if simple and present.get(name, "") != value:
-            text = text[:simple[-1].start()] + lines[name] + text[simple[-1].end():]
-
-    present = evaluate(machine, path, text)
-    for name, value in values.items():
-        if present.get(name, "") == value:
-            continue
-        # Assigning to an array would replace only its first element.
-        if "\n" in present.get(name, ""):
-            text += f"unset {name}\n"
-        text += lines[name] + "\n"
-    machine.rewrite(path, encode(text))
+        old = operators.get(name, "")
+        is_literal = COMPUTED not in old and "\n" not in old
+        entries[name] = Entry(value, sorted({"", PACKAGED.get(name, ""), old}) if is_literal else [ANY])
+    lines = [entry_line(path, name, entry) for name, entry in entries.items()]
+    save(machine, own_path(path), lines, is_for_scheduler=path == SCHEDULER_SETTINGS)
 
 
 def step(machine: Machine, path: str, values: Mapping[str, str]) -> Step:
-    """Prints only the names, since an address may contain a login."""
     def is_done() -> bool:
-        present = read(machine, path)
+        present = read(machine, path).raw
         return all(present.get(name, "") == value for name, value in values.items())
 
-    return Step(machine, f"set {', '.join(values)} in {path}", lambda: update(machine, path, values), is_done,
-                writes=[path])
+    return Step(machine, f"set {', '.join(values)} in {own_path(path)}", lambda: update(machine, path, values), is_done,
+                writes=[path, own_path(path)], changes=lambda: changes(read(machine, path), values))
 
 
-def flags_in(machine: Machine, text: str) -> dict[str, str]:
-    values = evaluate(machine, SCHEDULER_SETTINGS, text)
-    words = f"{values.get('AURORA_FLAGS', '')} {values.get(FLAGS, '')}".split()
-    lines = [decode(machine.read(word[1:]) or b"") if word.startswith("@") else word for word in words]
-    return {m[1]: "true" if m[2] is None else m[2].strip().strip("\"'") for m in FLAG.finditer("\n".join(lines))}
+# ---------------- the scheduler's flags ----------------
+
+def arguments(machine: Machine) -> list[str]:
+    """The operator's additional arguments."""
+    values = operators_values(machine, SCHEDULER_SETTINGS)
+    return f"{values.get('AURORA_FLAGS', '')} {values.get('EXTRA_SCHEDULER_ARGS', '')}".split()
 
 
-def flags(machine: Machine) -> dict[str, str]:
+def flags_with(machine: Machine, own_lines: list[str]) -> dict[str, str]:
+    """Follows add_setup_flags of the start script."""
+    words = [word for word in arguments(machine) if REPLACES + word not in own_lines and word != f"@{OWN_FLAGS}"]
+    lines = [load_if_present(machine, word[1:]) if word[0] == "@" and COMPUTED not in word else word for word in words]
+    found = {m[1]: "true" if m[2] is None else m[2].strip().strip("\"'") for m in FLAG.finditer("\n".join(lines))}
+    for name, _, value in (line[1:].partition("=") for line in own_lines if line.startswith("-")):
+        if f"no_{name}" not in found:
+            found.setdefault(name, value)
+    return found
+
+
+def own_flag_lines(machine: Machine) -> list[str]:
+    return load_if_present(machine, OWN_FLAGS).removeprefix(HEADER).splitlines()
+
+
+def flags(machine: Machine) -> Values:
     """The scheduler's additional flags, also those in an @FILE, by their names without the dash."""
-    return flags_in(machine, load(machine, SCHEDULER_SETTINGS))
+    return Values(flags_with(machine, own_flag_lines(machine)), f"{SCHEDULER_SETTINGS} on {machine.name}")
 
 
-def with_argument(text: str, word: str) -> str:
-    """The scheduler's settings with one more argument."""
-    assert FLAG_VALUE.fullmatch(word)
-    if re.search(rf"^[^#\n]*\b{FLAGS}\+?=\(", text, re.M):
-        return f"{text}{FLAGS}+=({word})\n"
-    return f'{text}{FLAGS}+=" {word}"\n'
+def updated_flag_lines(machine: Machine, values: Mapping[str, str]) -> list[str]:
+    """Changes nothing, and fails if one of the operator's flags would still win."""
+    def is_changed(word: str) -> bool:
+        name, equals, _ = word.lstrip("-").partition("=")
+        return bool(equals) and name in values and COMPUTED not in word
+
+    lines = [line for line in own_flag_lines(machine) if not is_changed(line.removeprefix(REPLACES))]
+    lines += [REPLACES + word for word in arguments(machine) if is_changed(word)]
+    lines += [f"-{name}={value}" for name, value in values.items()]
+    if unchanged := values.items() - flags_with(machine, lines).items():
+        raise Failure(f"cannot change -{min(unchanged)[0]} on {machine.name}. Remove it from {SCHEDULER_SETTINGS}, "
+                      "or from the @FILE that is named there.")
+    return lines
 
 
 def update_flags(machine: Machine, values: Mapping[str, str]) -> None:
-    """A flag that is there is changed in place, because the scheduler rejects a repeated one."""
-    text = load(machine, SCHEDULER_SETTINGS)
-    present = flags_in(machine, text)
-    for name, value in values.items():
-        if not FLAG_VALUE.fullmatch(value):
-            raise Failure(f"the value of -{name} has special characters. Set it in {SCHEDULER_SETTINGS} yourself.")
-        if name in present:
-            text = re.sub(rf"-{name}={re.escape(present[name])}(?=[\s\"')])", f"-{name}={value}", text)
-        else:
-            text = with_argument(text, f"-{name}={value}")
-
-    if unchanged := values.items() - flags_in(machine, text).items():
-        raise Failure(f"cannot change -{min(unchanged)[0]} on {machine.name}. Remove it from {SCHEDULER_SETTINGS}, "
-                      "or from the @FILE that is named there.")
-    machine.rewrite(SCHEDULER_SETTINGS, encode(text))
+    save(machine, OWN_FLAGS, updated_flag_lines(machine, values), is_for_scheduler=True)
 
 
 def flags_step(machine: Machine, values: Mapping[str, str]) -> Step:
-    return Step(machine, f"set {', '.join(f'-{name}' for name in values)} in {SCHEDULER_SETTINGS}",
-                lambda: update_flags(machine, values), lambda: values.items() <= flags(machine).items(),
-                writes=[SCHEDULER_SETTINGS])
+    return Step(machine, f"set {', '.join(f'-{name}' for name in values)} in {OWN_FLAGS}",
+                lambda: update_flags(machine, values), lambda: values.items() <= flags(machine).raw.items(),
+                writes=[SCHEDULER_SETTINGS], changes=lambda: changes(flags(machine), values, "-"))

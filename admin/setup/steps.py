@@ -16,6 +16,13 @@ class Step:
     # Files, from which a dry run learns that one step makes a later one necessary.
     writes: Sequence[str] = ()
     reads: Sequence[str] = ()
+    changes: Callable[[], list[str]] = list  # the result of difference(), for a dry run
+
+
+def difference(old: Sequence[str], new: Sequence[str]) -> list[str]:
+    """The lines that go and those that come, without the logins of URLs."""
+    lines = [f"- {line}" for line in old if line not in new] + [f"+ {line}" for line in new if line not in old]
+    return [re.sub(r"://.*@", "://...@", line) for line in lines]
 
 
 def printable(text: str) -> str:
@@ -53,6 +60,8 @@ def preview(steps: Iterable[Step]) -> None:
             say(f"{name}: {step.text} (already done)")
         else:
             say(f"{name}: would {step.text}")
+            for line in step.changes():
+                say(f"    {line}")
             changed.update((name, path) for path in step.writes)
 
 

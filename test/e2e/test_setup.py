@@ -18,7 +18,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import credentials, machine, receivers, settings  # noqa: E402
+from setup import assignments, credentials, machine, receivers, settings  # noqa: E402
 
 TIER = "ci"
 
@@ -84,7 +84,9 @@ class InitTest(ServerTest):
 
     def test_a_server_runs_a_job_behind_its_firewall(self) -> None:
         self.server.run(f"sed -i 's/^{SERVER} /127.0.1.1 /' /etc/hosts")  # as Debian's installer writes it
+        self.server.run("md5sum /etc/default/aurora-* >/srv/sums")
         output = self.init()
+        self.server.run("md5sum --check /srv/sums")
         self.assertEqual(self.server.run("journalctl -u aurora-scheduler").stdout.count("dns-agent-loopback"), 1)
         self.assertRegex(output, r"files +passed")
         self.assertIn("without -dlog_config_references", self.type("aurora_admin check --rollback-to=0.6.0", 1))
@@ -154,7 +156,10 @@ class InitTest(ServerTest):
         self.init()
         self.assertEqual((self.files(), self.pids()), (before, pids))
 
+        self.assertIn("    - -acme_email=ops@example.com\n    + -acme_email=new@example.com\n",
+                      self.init("--dry-run --email new@example.com"))
         self.init("--host aurora.example.com --email new@example.com")
+        self.server.run("grep ops@example.com /etc/aurora-setup/scheduler.flags.old")
         self.assertEqual([old == new for old, new in zip(pids, self.pids(), strict=True)], [True, True, False, True])
         self.assertEqual(self.running("www-data"), tasks)
         token = self.type("aurora token create laptop 2>/dev/null").strip()
@@ -189,7 +194,7 @@ class InitTest(ServerTest):
     @extended
     def test_each_step_is_interrupted(self) -> None:
         self.serve_restic()
-        for number, line in enumerate(self.init(f"--dry-run {OPTIONS}").splitlines(), 1):
+        for number, line in enumerate(re.findall("(?m)^server: .*", self.init(f"--dry-run {OPTIONS}")), 1):
             last = self.init(OPTIONS, under=f"/usr/bin/python3 -c {shlex.quote(INTERRUPT)} {number}")
             self.assertIn(line.replace("would ", ""), last)
         self.init(OPTIONS)
@@ -296,28 +301,62 @@ class InitTest(ServerTest):
 
 class FilesTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.path = Path(self.enterContext(tempfile.TemporaryDirectory()), "settings")
+        self.path = Path(self.enterContext(tempfile.TemporaryDirectory()), "aurora-scheduler")
         self.enterContext(mock.patch.object(settings, "SCHEDULER_SETTINGS", str(self.path)))
+        self.own = self.path.with_name("own")
+        self.enterContext(mock.patch.multiple(settings, OWN_SETTINGS=str(self.own),
+                                              OWN_FLAGS=f"{self.own}/scheduler.flags"))
         self.machine = machine.Machine()
 
-    def test_settings_keep_the_rest_of_their_file(self) -> None:
-        for encoding in "utf-8-sig", "utf-16":
-            self.path.write_text('# ours\r\nA="1"\r\nB=(x y)\r\nC=$A # why', encoding)
-            self.path.chmod(0o640)
-            settings.update(self.machine, str(self.path), {"A": "$(a b)", "B": "z"})
-            self.assertEqual(self.path.read_text(), "# ours\nA='$(a b)'\nB=(x y)\nC=$A # why\nunset B\nB=z\n")
-            self.assertEqual(self.path.stat().st_mode & 0o777, 0o640)
+        # This machine has no group aurora.
+        write, me = self.machine.write, f"{os.getuid()}:{os.getgid()}"
+        self.enterContext(mock.patch.object(self.machine, "write", lambda path, data, *_: write(path, data, owner=me)))
 
-    def test_a_flag_is_never_repeated(self) -> None:
-        for value in '"-a=1 -aa=1"', "(-aa=1 -a=1)":
-            self.path.write_text(f"EXTRA_SCHEDULER_ARGS={value}\n")
-            settings.update_flags(self.machine, {"a": "2", "b": "3"})
-            words = settings.read(self.machine, str(self.path))["EXTRA_SCHEDULER_ARGS"].split()
-            self.assertCountEqual(words, ["-a=2", "-aa=1", "-b=3"])
+    def started_with(self) -> list[str]:
+        script = Path(ROOT, "admin/packaging/start").read_text(encoding="utf-8")
+        for old, new in (("/etc/default", self.path.parent), ("/etc/aurora-setup", self.own),
+                         ("/usr/local/sbin/aurora-scheduler", r"printf '%s\n'")):
+            script = script.replace(old, str(new))
+        return self.machine.run("bash", "-c", script).splitlines()
+
+    def test_of_an_option_and_an_edit_the_later_one_counts(self) -> None:
+        for encoding, flags in ("utf-8-sig", '"-a=1 -aa=1"'), ("utf-16", "(-aa=1 -a=1)"):
+            self.path.write_text(f"CLUSTER_NAME='x | y'\r\nZK_ENDPOINTS=(x y)\r\nEXTRA_SCHEDULER_ARGS={flags}", encoding)
+            before = self.path.read_bytes()
+            settings.update(self.machine, str(self.path), {"CLUSTER_NAME": "$(a 'b')", "ZK_ENDPOINTS": "z"})
+            settings.update_flags(self.machine, {"a": "2", "b": "$(3) *="})
+            self.assertEqual(self.path.read_bytes(), before)
+            self.assertEqual(self.started_with(),
+                             ["-cluster_name=$(a 'b')", "-zk_endpoints=z", "-aa=1", "-a=2", "-b=$(3) *="])
+            self.assertEqual(settings.read(self.machine, str(self.path))["CLUSTER_NAME"], "$(a 'b')")
+            self.assertEqual(settings.flags(self.machine), {"aa": "1", "a": "2", "b": "$(3) *="})
+
+        self.path.write_text("CLUSTER_NAME=mine EXTRA_SCHEDULER_ARGS='-a=4 -no_b'")
+        self.assertEqual(self.started_with(), ["-cluster_name=mine", "-zk_endpoints=z", "-a=4", "-no_b"])
+        self.assertEqual(settings.read(self.machine, str(self.path))["CLUSTER_NAME"], "mine")
+        self.assertEqual(settings.flags(self.machine), {"a": "4", "no_b": "true"})
+
+    def test_variables_are_read_as_bash_reads_them(self) -> None:
+        self.own.write_text("B=included\n")
+        for text in ("A=a#b # it's", 'B=1; export A="${B}/$B\\$ \\x"\'$B\'\\ ', "A=(a # b\n 'c d')\nA+=(e)", "A=a\\\nb",
+                     "A=a\nA=b true", "A=a\nunset A\nA+=${B:-c}", f"[ -r {self.own} ] && . {self.own}\nA=$B",
+                     'f() { B=$(echo "$(date)"); }\ncase a in b) C=1 ;; esac\nA="a\nb"', 'A=(a)\nA=("${A[@]}" b)'):
+            self.path.write_text(text)
+            expected = self.machine.sh(r""". "$1"; IFS=$'\n'; echo "${A[*]}." """, str(self.path))
+            self.assertEqual(settings.read(self.machine, str(self.path))["A"] + ".", expected, text)
+
+    def test_no_file_is_run(self) -> None:
+        for text in f"A=$(touch {self.own})", f"touch {self.own} && A=1", f"if touch {self.own}; then A=1; fi":
+            self.path.write_text(f"{text}\nB=1")
+            values = settings.read(self.machine, str(self.path))
+            self.assertEqual((values["B"], self.own.exists()), ("1", False))
+            self.assertRaisesRegex(machine.Failure, "A in .* Write the value itself", values.get, "A")
+        self.assertEqual(assignments.of_systemd("# it's\n A = --a \\\n--b='c' \nB=\"$(a)\\\"\"\n;C=1"),
+                         {"A": "--a --b='c'", "B": '$(a)"'})
 
     def test_an_error_does_not_quote_the_file(self) -> None:
         self.path.write_text("PASSWORD=a (barley\n")
-        with self.assertRaisesRegex(machine.Failure, "status 2: it is not a valid shell script$"):
+        with self.assertRaisesRegex(machine.Failure, ": a parenthesis is not closed$"):
             settings.read(self.machine, str(self.path))
 
     def test_lines_that_a_shell_would_miss(self) -> None:

@@ -53,13 +53,13 @@ unit=${!#} state=/run/units/${!#}
 setting() { sed -z 's/\\\n//g' "/lib/systemd/system/$unit.service" | sed -n "s/^$1=//p"; }
 
 supervise() {
-  user=$(setting User) variables=$(setting EnvironmentFile)
+  user=$(setting User) variables=$(setting EnvironmentFile | sed "s/^-//; s/.*/test ! -e & || . &;/")
   install -d -o "${user:=root}" "/run/$unit" "/var/lib/$unit"
   while true; do
     [[ $unit != aurora-scheduler ]] || install -m 444 /etc/aurora-bundles/scheduler "/run/$unit/"
     date '+%F %T.%N' >"$state.started"
     setpriv --reuid="$user" --regid="$user" --init-groups env HOME="$(eval echo "~$user")" \
-      bash -ac ". ${variables:-/dev/null}; exec $(setting ExecStart)" 9<&- &
+      bash -ac "$variables exec $(setting ExecStart)" 9<&- &
     echo $! >"$state.pid"
     wait $!
     echo "exit status $?"
