@@ -63,6 +63,8 @@ allow_forwarding() {
   ensure_rule filter FORWARD -o $BRIDGE -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT
   # Lets a task reach the mapped ports of its own agent.
   ensure_rule nat POSTROUTING -s "$SUBNET" -d "$SUBNET" -m conntrack --ctstate DNAT -j MASQUERADE
+  # While the resolver restarts, a lookup gets no refusal, and so is retried instead of failing.
+  ensure_rule filter OUTPUT -s "$RESOLVER" -p icmp --icmp-type port-unreachable -j DROP
 }
 
 restore_rules() {
