@@ -26,7 +26,6 @@ from package import with_version  # noqa: E402
 from production import ACME, ORDER, SITE, Docker, ProductionTest  # noqa: E402
 from releases import RELEASES, build_release  # noqa: E402
 from test_docs import Command, steps  # noqa: E402
-from tree import make  # noqa: E402
 
 PUBLIC_PORTS = {22, 80, 443, 8443}
 FAST_CLOCK = f"""[Service]
@@ -236,10 +235,7 @@ class BadDaysTest(ServerTest):
         self.until("all jobs run", lambda: len(self.running("shop")) == len(self.JOBS) and self.serves())
 
     def set_up_last_release(self) -> None:
-        tree = Path(build_release(RELEASES[-1])).parent
-        make("-o", "all", "install", f"DESTDIR={self.dir}/old", "PREFIX=/usr", cwd=tree)
-        with mock.patch("debian_image.staged", return_value=f"{self.dir}/old"):
-            install_build(self.server)
+        install_build(self.server, Path(build_release(RELEASES[-1])))
         self.type("sudo aurora-setup init")
         commands = subprocess.check_output(["/bin/busybox", "--list"], text=True).split()
         Docker(self.server).run("import", "--change=ENV PATH=/bin", "-", "busybox", data=root_file_system(commands, {}))
@@ -253,9 +249,8 @@ class BadDaysTest(ServerTest):
         """The containers of the last release cannot be adopted, so its restart still replaces them."""
         before = self.running("shop")
         install_build(self.server)
-        self.server.run("systemctl daemon-reload && systemctl restart aurora-scheduler aurora-edge aurora-local")
+        self.server.run("aurora-setup upgrade && grep live-restore /etc/docker/daemon.json")
         self.until("the tasks are replaced", lambda: not before & self.running("shop"))
-        self.assertIn("turn on live-restore", self.type("sudo aurora-setup init"))
         self.await_all()
 
     def fill_the_disk(self) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network
 
-from . import checks, client, server, services, settings
+from . import adoption, checks, client, server, services, settings
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import HTTP_PORT, MESOS_SETTINGS
@@ -132,7 +132,7 @@ def wish_for_new_server(machine: Machine) -> str | None:
 
 def settle_for_server(machine: Machine, options: argparse.Namespace) -> None:
     """Sets options.job_range to the range that the server will have, and checks it."""
-    if not options.job_addresses and not server.is_server(machine):
+    if not options.job_addresses and not server.is_server(machine) and not adoption.has_lost_settings(machine):
         options.job_addresses = wish_for_new_server(machine)
     wish = options.job_addresses
     options.job_range = choose_range(machine, [machine], wish) if wish else present_range(machine)
@@ -214,12 +214,9 @@ def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
 
 
 def cluster_steps(cluster: Cluster, options: argparse.Namespace) -> Iterator[Step]:
-    """All schedulers come first, because a leader without the flag makes the agents remove their rules."""
+    """All schedulers must have the flag, because a leader without the flag makes the agents remove their rules."""
     if not options.job_addresses:
         return
-    for machine in cluster.servers()[1:]:
-        yield flag_step(machine, options.job_range)
-        yield from cluster.restart_steps(machine)
     for machine in options.agents:
         yield from agent_steps(cluster.here, machine, options.job_range)
 

@@ -1,10 +1,11 @@
 """Runs the clients on a scheduler's machine, as `operator`."""
 import subprocess
+from collections.abc import Iterator
 
 from .credentials import PASSWORD
 from .machine import TIMEOUT_S, Failure, Machine, bash, text_of
 from .paths import CA, HTTP_PORT
-from .steps import Step, say, wait_until
+from .steps import Step, holds_soon, say, wait_until
 
 CHECK_WARNING = 1  # an exit status of `aurora_admin check`
 
@@ -41,6 +42,11 @@ def is_ready(machine: Machine) -> bool:
     p = attempt(machine, "curl", "-sfL", "--netrc", "--max-time", "10",
                 f"http://127.0.0.1:{HTTP_PORT}/api/v1/getRoleSummary")
     return b'"responseCode":"OK"' in p.stdout
+
+
+def leader_problems(machine: Machine) -> Iterator[str]:
+    if not holds_soon(lambda: is_ready(machine)):
+        yield "no leading scheduler responds here. See `journalctl -u 'aurora-*'`; `init` starts what is stopped."
 
 
 def ready_step(machine: Machine) -> Step:

@@ -4,9 +4,9 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 
-from . import settings
+from . import adoption, settings
 from .machine import Failure, Home, Machine, caller
-from .paths import BUNDLES, CA, MAKE_BUNDLES, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS, SECRETS_KEY
+from .paths import BUNDLES, CA, MAKE_BUNDLES, OWN_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS, SECRETS_KEY
 from .steps import Step
 
 # Prints the operator's password. Running make-bundles for that could change files.
@@ -20,9 +20,11 @@ def configured_key(machine: Machine) -> str | None:
 
 def problems(machine: Machine) -> Iterator[str]:
     """New keys must not hide that the old ones are lost."""
+    yield from adoption.problems(machine)
     key = configured_key(machine)
     if key and not machine.exists(key):
-        yield f"{key} is missing, and a new key could not decrypt the stored secrets. Put your copy back."
+        yield (f"{key} is missing, and a new key could not decrypt the stored secrets. Put your copy back. If you have "
+               f"removed all data to start again, remove {OWN_SETTINGS} too.")
     if machine.exists("/var/lib/aurora/locked") and not machine.exists(SCHEDULER_BUNDLE):
         yield f"{SCHEDULER_BUNDLE} is missing. Put your copy back, or remove /var/lib/aurora/locked to get new logins."
     if not Home().succeeds("test", "-w", caller().pw_dir):

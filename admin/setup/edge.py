@@ -1,9 +1,10 @@
 """Sets up the edge on a scheduler's machine."""
+import json
 from collections.abc import Iterator, Sequence
 
 from . import checks, client, services, settings
 from .machine import Machine
-from .paths import EDGE_SETTINGS, EDGE_TOKEN
+from .paths import EDGE_SETTINGS, EDGE_TOKEN, HTTP_PORT
 from .steps import Step, wait_until
 
 UNIT = "aurora-edge"
@@ -33,8 +34,25 @@ def has_valid_token(machine: Machine, path: str) -> bool:
     return client.attempt(machine, "aurora", "login", input=token).returncode == 0
 
 
+def token_name(host: str) -> str:
+    return f"edge-{host}"[:64]
+
+
+def forget_step(here: Machine, host: str) -> Step:
+    """Also says goodbye for the edge, which a dead one could not do. Otherwise it would stay a problem for a day."""
+    def forget() -> None:
+        tokens = json.loads(client.aurora(here, "token", "list", "--json"))["tokens"]
+        if any(token["name"] == token_name(host) and "revokedMs" not in token for token in tokens):
+            client.aurora(here, "token", "revoke", token_name(host))
+        request = {"edge": {"name": host, "httpPort": 80, "httpsPort": 443}, "leaves": True}
+        client.run(here, "curl", "-sSfLn", "--json", json.dumps({"request": request}),
+                   f"http://127.0.0.1:{HTTP_PORT}/api/v1/getEdgeState")
+
+    return Step(here, f"revoke the token {token_name(host)}, and forget its edge", forget)
+
+
 def create_token(machine: Machine, path: str) -> None:
-    name = f"edge-{machine.run('uname', '-n')}"[:64]
+    name = token_name(machine.run("uname", "-n"))
 
     # Revoke one of that name first: an interrupted run may have created it and lost its value.
     client.attempt(machine, "aurora", "token", "revoke", name)

@@ -67,6 +67,10 @@ def flags_of(options: argparse.Namespace) -> dict[str, str]:
     return {name: value for name, value in flags.items() if value}
 
 
+def are_given(options: argparse.Namespace) -> bool:
+    return bool(flags_of(options) or options.host or options.trusted_proxies is not None)
+
+
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     if (options.email or options.offsite is not None) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --email nor --offsite. Restore onto a new machine."
@@ -93,8 +97,10 @@ def name_step(machine: Machine) -> Step:
 
 
 def steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
+    # The other servers add the name to their certificates, and keep the one that they were given themselves.
     if options.host:
-        yield settings.step(machine, SCHEDULER_SETTINGS, {"PUBLIC_NAME": options.host})
+        variable = "SHARED_NAME" if machine.ssh else "PUBLIC_NAME"
+        yield settings.step(machine, SCHEDULER_SETTINGS, {variable: options.host})
     yield from proxies.steps(machine, options.trusted_proxies)
 
     if options.offsite is not None:

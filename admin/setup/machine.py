@@ -115,7 +115,7 @@ class Machine:
         if p.returncode == SSH_FAILED or not has_begun:
             raise Failure(f"`ssh {self.ssh}` must work for {caller().pw_name} without a prompt. {text_of(p.stderr)}")
         if p.returncode and re.search(rb"sudo: (a password|not found)|not in the sudoers", p.stderr):
-            raise Failure(f"sudo must work on {self.name} without a password; or name it root@{self.name}")
+            raise Failure(f"sudo must work on {self.name} without a password; or give it `User root` in ~/.ssh/config")
         return p
 
     def checked(self, what: str, p: subprocess.CompletedProcess[bytes]) -> bytes:
@@ -134,6 +134,12 @@ class Machine:
 
     def succeeds(self, *argv: str) -> bool:
         return self.attempt(*argv).returncode == 0
+
+    def is_reachable(self) -> bool:
+        try:
+            return self.succeeds("true")
+        except Failure:
+            return False
 
     def exists(self, path: str) -> bool:
         return self.succeeds("test", "-e", path)

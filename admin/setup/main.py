@@ -6,7 +6,7 @@ import signal
 import sys
 from types import ModuleType
 
-from . import init, mesos_add_agent, mesos_add_servers, restore
+from . import init, mesos_add_agent, mesos_add_servers, mesos_replace_server, restore, upgrade
 from .machine import Failure
 from .steps import printable
 
@@ -16,6 +16,8 @@ SUBCOMMANDS: dict[str, ModuleType] = {
     "add-agent": mesos_add_agent,
     "add-servers": mesos_add_servers,
     "restore": restore,
+    "replace-server": mesos_replace_server,
+    "upgrade": upgrade,
 }
 LOCK = "/run/aurora-setup.lock"
 INTERRUPTED = 130

@@ -99,6 +99,7 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
             values[flag.upper()] = flags[flag]
     values |= mesos_growth.own_list(agent.machine, cluster.server_names())
 
+    yield from cluster.remember_steps(agent.name, agent.machine)
     yield cluster.bundle_step(agent.machine, "agent")
     yield settings.step(agent.machine, MESOS_SETTINGS, values)
     yield from addresses.agent_steps(cluster.here, agent.machine, addresses.present_range(cluster.here))

@@ -32,7 +32,7 @@ def plan(cluster: Cluster, options: argparse.Namespace) -> Growth:
 
     if set(growth.servers) != set(wanted):
         raise Failure(f"this cluster has its servers already: {', '.join(growth.servers)}. To finish adding them, name "
-                      "them all. To change a group, see docs/maintenance.md.")
+                      "them all. To replace one, use `aurora-setup replace-server`.")
     if len(wanted) not in GROUP_SIZES:
         raise Failure(f"name two or four other machines, since a majority must outlast a failure (got {len(new)})")
     if unknown := set(options.without) - {*growth.agents, *growth.edges}:
@@ -58,12 +58,13 @@ def new_server_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
     own = settings.read(machine, paths.MESOS_SETTINGS)
     if own.get("MASTER_FLAGS", "").split() != cluster.mesos_setting("MASTER_FLAGS").split():
         yield f"its MASTER_FLAGS in {paths.MESOS_SETTINGS} differ from those of {here.name}. Make them the same."
-    if machine.exists(mesos_growth.REGISTRY) and not own.get("MASTER", "").startswith("zk://"):
+    is_member = own.get("MASTER", "").startswith("zk://") or mesos_zookeeper.listed(machine)
+    if machine.exists(mesos_growth.REGISTRY) and not is_member:
         yield f"it has run a master of its own. If nothing uses that, stop {MASTER} and remove {mesos_growth.REGISTRY}."
 
 
 def server_problems(cluster: Cluster, machine: Machine, growth: Growth) -> Iterator[str]:
-    yield from mesos_zookeeper.problems(machine, growth.servers)
+    yield from mesos_zookeeper.problems(cluster, machine, growth.servers)
     yield from mesos_checks.scheduler_and_master(machine)
     if machine is not cluster.here:
         yield from new_server_problems(cluster, machine)
@@ -74,16 +75,8 @@ def server_problems(cluster: Cluster, machine: Machine, growth: Growth) -> Itera
         yield "its MASTER_FLAGS set what a group must change. Follow docs/reference/cluster-by-hand.md instead."
 
 
-def member_problems(machine: Machine) -> Iterator[str]:
-    """Of an agent or an edge, whose settings will change."""
-    try:
-        yield from checks.systemd(machine)
-    except Failure as e:
-        raise Failure(f"{e}\n    If it is down, add `--without {machine.name}`.") from None
-
-
 def agent_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
-    yield from member_problems(machine)
+    yield from mesos_checks.member(machine)
     yield from checks.clock(machine)
     yield from mesos_checks.same_cluster(cluster, machine)
     mesos_checks.command_of(machine, "agent")  # fails if it could not start again
@@ -115,7 +108,7 @@ def check(cluster: Cluster, growth: Growth) -> None:
     # The run that wrote the record has made all checks. Now the scheduler may be stopped, so only a machine that cannot
     # be reached may delay the rest.
     if cluster.here.exists(mesos_growth.RECORD):
-        checks.require({m: [member_problems(m)] for m in map(cluster.machine, growth.agents + growth.edges)}
+        checks.require({m: [mesos_checks.member(m)] for m in map(cluster.machine, growth.agents + growth.edges)}
                        | {m: [checks.systemd(m)] for m in map(cluster.machine, growth.servers)})
         return
 
@@ -125,12 +118,15 @@ def check(cluster: Cluster, growth: Growth) -> None:
     for machine in map(cluster.machine, growth.agents):
         found[machine].append(agent_problems(cluster, machine))
     for machine in map(cluster.machine, growth.edges):
-        found[machine] += [member_problems(machine), edge.package_problems(machine)]
+        found[machine] += [mesos_checks.member(machine), edge.package_problems(machine)]
     checks.require(found)
+    check_network(cluster, growth, found)
 
+
+def check_network(cluster: Cluster, growth: Growth, machines: Iterable[Machine]) -> None:
     servers, agents = ({name: cluster.address_of(cluster.machine(name)) for name in names}
                        for names in (growth.servers, growth.agents))
-    checks.require({machine: [network_problems(cluster, machine, servers, agents)] for machine in found})
+    checks.require({machine: [network_problems(cluster, machine, servers, agents)] for machine in machines})
 
 
 # ---------------- steps ----------------
@@ -172,7 +168,8 @@ def scheduler_steps(cluster: Cluster, others: list[Machine], growth: Growth) -> 
     for machine in map(cluster.machine, growth.agents):
         yield services.start_step(machine, RESOLVER, [paths.MESOS_SETTINGS])
     for machine in map(cluster.machine, growth.edges):
-        yield from edge.follow_steps(machine, urls_of(growth.servers))
+        if services.is_enabled(machine, edge.UNIT):
+            yield from edge.follow_steps(machine, urls_of(growth.servers))
 
     for machine in [*others, here]:
         yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"QUORUM_SIZE": growth.quorum})
@@ -186,9 +183,10 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
     if not cluster.here.exists(mesos_growth.RECORD):
         yield credentials.login_step(growth.servers)
         for machine in others:
+            yield from cluster.remember_steps(machine.name, machine)
             yield from credential_steps(cluster, machine)
             yield login_step(machine, growth.servers)
-        yield from mesos_zookeeper.steps(servers)
+        yield from mesos_zookeeper.steps(cluster, list(servers.values()))
 
     if mesos_growth.has_group(cluster):
         # A server that was installed anew needs its master again.
@@ -200,7 +198,7 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
     yield from scheduler_steps(cluster, others, growth)
 
     for machine in others:
-        if services.is_enabled(cluster.here, edge.UNIT) and machine.name not in growth.edges:
+        if services.is_enabled(cluster.here, edge.UNIT) and not services.is_enabled(machine, edge.UNIT):
             yield from proxies.steps(machine, proxies.trusted_by(cluster.here))
             yield from edge.steps(machine, urls_of(growth.servers))
     yield mesos_growth.forget_step(cluster.here)

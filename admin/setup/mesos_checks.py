@@ -1,4 +1,5 @@
 """Whether a machine is fit to be a Mesos agent or a server. Like those of checks.py, each yields what is wrong."""
+import argparse
 import re
 import shlex
 from collections.abc import Iterable, Iterator
@@ -48,6 +49,23 @@ def reaches(machine: Machine, ip: str, ports: Iterable[int]) -> Iterator[str]:
     """A port that refuses connections counts as open, because its service may not run yet."""
     if blocked := sorted(machine.sh(BLOCKED_PORTS, ip, *map(str, ports)).split()):
         yield f"{machine.name} cannot reach {ip} on port {', '.join(blocked)}. Open that in the firewall."
+
+
+def accepts(machine: Machine, host: str, port: int) -> bool:
+    return machine.succeeds("timeout", "5", *bash(': <"/dev/tcp/$1/$2"', host, str(port)))
+
+
+def add_without_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--without", action="append", default=[], metavar="HOST",
+                        help="leave out an agent or edge that is down; may be repeated")
+
+
+def member(machine: Machine) -> Iterator[str]:
+    """Of an agent or an edge that is in the cluster already."""
+    try:
+        yield from checks.systemd(machine)
+    except Failure as e:
+        raise Failure(f"{e}\n    Only if it is down, add `--without {machine.name}`.") from None
 
 
 def same_cluster(cluster: Cluster, machine: Machine) -> Iterator[str]:

@@ -1,13 +1,16 @@
 """What a server knows of its cluster on Mesos. The settings and the running services are the only inventory."""
 import json
 import os
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from . import client, edge, features, server, services, settings
+from .groups import Group, Role
 from .machine import Failure, Machine, text_of
-from .paths import BUNDLES, HTTP_PORT, HTTPS_PORT, MAKE_BUNDLES, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
-from .steps import Step, file_step, wait_until
+from .paths import (BUNDLES, HTTP_PORT, HTTPS_PORT, MAKE_BUNDLES, MASTER_PORT, MESOS_SETTINGS, OWN_SETTINGS,
+                    SCHEDULER_SETTINGS)
+from .steps import Step, file_step, holds_soon, wait_until
 
 SCHEDULER, MASTER, AGENT, RESOLVER = "aurora-scheduler", "aurora-mesos-master", "aurora-mesos-agent", "aurora-mesos-dns"
 SCRIPTS = os.path.dirname(MAKE_BUNDLES)
@@ -15,6 +18,7 @@ BUNDLE_KINDS = "scheduler", "master", "agent"
 STRICT_ENFORCED = "3"  # as in bundle.sh
 AGENT_PORT = 5051
 AGENT_WAIT_S = 300
+LOGINS = f"{OWN_SETTINGS}/ssh"  # lines of NAME=[USER@]HOST, for machines that ssh does not reach by their names
 
 
 def in_bundle(machine: Machine, kind: str, name: str) -> str:
@@ -39,6 +43,35 @@ def parse(text: str, source: str) -> Any:
         raise Failure(f"the response of {source} is not JSON") from None
 
 
+def scheduler_role(machine: Machine) -> Role:
+    own = client.run(machine, "curl", "-sfn", "--max-time", "10", f"http://127.0.0.1:{HTTP_PORT}/replica")
+    if not parse(own, "the scheduler").get("votes") or not client.is_ready(machine):
+        return Role.ABSENT
+    return Role.LEADER if server.is_registered(machine) else Role.FOLLOWER
+
+
+def ask_master(machine: Machine, ip: str, path: str) -> Any:
+    p = machine.attempt("curl", "-sfL", "--max-time", "20", "-K", f"/run/{MASTER}/curlrc",
+                        f"https://{ip}:{MASTER_PORT}{path}")
+    if p.returncode:
+        raise Failure(f"no leading Mesos master responds. See `journalctl -u {MASTER}`; a group also needs "
+                      "the service zookeeper.")
+    return parse(text_of(p.stdout), "the master")
+
+
+def master_role(machine: Machine) -> Role:
+    ip = settings.read(machine, MESOS_SETTINGS).get("IP", "")
+    metrics = ask_master(machine, ip, "/metrics/snapshot")
+    if not metrics.get("registrar/log/recovered"):
+        return Role.ABSENT
+    ask_master(machine, ip, "/slaves")  # fails until this master knows a leader
+    return Role.LEADER if metrics.get("master/elected") else Role.FOLLOWER
+
+
+SCHEDULERS = Group("the scheduler", SCHEDULER, features.SCHEDULER_READS, scheduler_role)
+MASTERS = Group("the master", MASTER, [], master_role)
+
+
 class Cluster:
     def __init__(self) -> None:
         self.here = Machine()
@@ -54,8 +87,23 @@ class Cluster:
 
     def machine(self, host: str) -> Machine:
         """host: [USER@]HOST. Each host has one object, so a user that was given once applies to all its parts."""
-        machine = Machine(host)
+        if host in self.machines:
+            return self.machines[host]
+
+        # The agent of a server is named by its address, for which ssh may know no host key.
+        if host.replace(".", "").isdigit():
+            host = next((name for name in self.server_names() if host in resolve(self.here, name)), host)
+        machine = Machine(self.logins().get(host, host))
         return self.machines.setdefault(machine.name, machine)
+
+    def logins(self) -> dict[str, str]:
+        return dict(re.findall(r"(?m)^([\w.-]+)=(\S+)$", settings.load_if_present(self.here, LOGINS)))
+
+    def remember_steps(self, name: str, machine: Machine) -> Iterator[Step]:
+        """Lets later commands reach the machine as this one does. name: the one that it has in the cluster."""
+        if machine.ssh and machine.ssh != self.logins().get(name, name):
+            lines = [f"{known}={ssh}\n" for known, ssh in (self.logins() | {name: machine.ssh}).items()]
+            yield file_step(self.here, LOGINS, "".join(lines).encode(), 0o644)
 
     def server_names(self) -> list[str]:
         endpoints = self.setting("ZK_ENDPOINTS").replace(",", " ").split()
@@ -75,12 +123,7 @@ class Cluster:
 
     def agents(self) -> dict[str, bool]:
         """By name, whether each is connected. After its restart, a master lists those that it awaits separately."""
-        p = self.here.attempt("curl", "-sfL", "--max-time", "20", "-K", f"/run/{MASTER}/curlrc",
-                              f"https://{self.ip}:{MASTER_PORT}/slaves")
-        if p.returncode:
-            raise Failure(f"no leading Mesos master responds. See `journalctl -u {MASTER}`; a group also needs "
-                          "the service zookeeper.")
-        state = parse(text_of(p.stdout), "the master")
+        state = ask_master(self.here, self.ip, "/slaves")
         known = state["slaves"] + state.get("recovered_slaves", [])
         connected = {agent["hostname"] for agent in known if agent.get("active")}
         return {agent["hostname"]: agent["hostname"] in connected for agent in known}
@@ -90,6 +133,15 @@ class Cluster:
         own = [self.here.name] if services.is_enabled(self.here, edge.UNIT) else []
         routes = parse(client.aurora(self.here, "route", "list", "--json"), "the scheduler")
         return sorted({*own, *(status["edge"]["name"] for status in routes["edges"])})
+
+    def agent_machines(self, without: Sequence[str]) -> dict[str, Machine]:
+        holds_soon(lambda: self.agents() is not None)
+        return {name: self.machine(name) for name in sorted(self.agents()) if name not in without}
+
+    def edge_machines(self, servers: Sequence[Machine], without: Sequence[str]) -> list[Machine]:
+        own = [machine for machine in servers if services.is_enabled(machine, edge.UNIT)]
+        listed = [self.machine(name) for name in self.edges() if name not in without]
+        return own + [machine for machine in listed if machine not in servers]
 
     def replicas(self) -> list[dict[str, Any]]:
         return list(parse(client.admin(self.here, "replica", "list", "--json"), "the scheduler")["replicas"])
@@ -130,13 +182,7 @@ class Cluster:
 
     def restart_steps(self, machine: Machine) -> Iterator[Step]:
         """Gives a scheduler its changed settings. The next one may stop only when this one votes again."""
-        def votes() -> bool:
-            own = client.run(machine, "curl", "-sfn", "--max-time", "10", f"http://127.0.0.1:{HTTP_PORT}/replica")
-            return bool(parse(own, "the scheduler").get("votes")) and client.is_ready(machine)
-
-        yield services.start_step(machine, SCHEDULER, features.SCHEDULER_READS)
-        yield Step(machine, "wait for the scheduler", lambda: wait_until(
-            f"the scheduler of {machine.name} votes", votes, advice=f"See `journalctl -u {SCHEDULER}` there."))
+        return SCHEDULERS.restart_steps([machine])
 
 
 def urls_of(server_names: list[str]) -> list[str]:

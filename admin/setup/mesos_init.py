@@ -1,23 +1,25 @@
-"""`init --mesos`: the first server of a cluster. On one that runs already, it keeps the settings that it finds."""
+"""`init --mesos`: the first server of a cluster. In a cluster that exists, it acts on all servers."""
 import argparse
 from collections.abc import Iterator
 
 from . import (
     addresses,
+    adoption,
     checks,
     credentials,
     edge,
     features,
     mesos_checks,
     mesos_growth,
+    mesos_zookeeper,
     receivers,
     server,
     services,
     settings,
 )
-from .machine import Failure
-from .mesos_cluster import MASTER, Cluster, has_log, urls_of
-from .paths import DNS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
+from .machine import Failure, Machine
+from .mesos_cluster import MASTER, MASTERS, SCHEDULERS, Cluster, has_log, urls_of
+from .paths import DNS_PORT, HTTPS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, perform, say
 
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
@@ -37,7 +39,11 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
         yield from cluster.problems()
         return
 
-    if has_log(here) and not cluster.ip:
+    if adoption.was_on_mesos(here) and mesos_zookeeper.listed(here):
+        yield f"it has lost its settings. Run `aurora-setup replace-server {here.name}` on another server of its group."
+    elif adoption.was_one_server(here):
+        yield "it has the data of one server without Mesos. Use `init` without --mesos."
+    elif has_log(here) and not cluster.ip and not adoption.was_on_mesos(here):
         yield (f"its scheduler has run with another master than {MASTER}. Use a new machine; or, if it has no jobs, "
                f"stop it and remove {cluster.setting('LOGDB_FILE_PATH')}.")
     elif has_log(here) or here.exists(SCHEDULER_BUNDLE):
@@ -50,6 +56,24 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
     yield from credentials.problems(here)
     yield from edge.problems(here)
     yield from mesos_checks.scheduler_and_master(here)
+
+
+def can_be_changed(machine: Machine) -> bool:
+    """False also for a server that was installed again, and awaits replace-server."""
+    if not machine.is_reachable() or not machine.exists(SCHEDULER_SETTINGS):
+        return False
+    return bool(settings.read(machine, SCHEDULER_SETTINGS).raw.get("ZK_ENDPOINTS"))
+
+
+def other_server_problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
+    mesos_checks.command_of(machine, "master")  # fails if its packages would not read the new settings
+    yield from features.problems(machine, options)
+
+
+def unreachable_problems(cluster: Cluster, machine: Machine, options: argparse.Namespace) -> Iterator[str]:
+    """A server that only ssh cannot reach is left to the operator, who may allow no logins between machines."""
+    if features.are_given(options) and not mesos_checks.accepts(cluster.here, machine.name, HTTPS_PORT):
+        yield "it is down, and would return with other settings. Start it, or use `aurora-setup replace-server`."
 
 
 def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
@@ -67,18 +91,29 @@ def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
     yield services.start_step(here, MASTER, [MESOS_SETTINGS])
 
 
-def steps(cluster: Cluster, ip: str, options: argparse.Namespace) -> Iterator[Step]:
+def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.Namespace) -> Iterator[Step]:
     here = cluster.here
     yield from addresses.flag_steps(here, options)
+    yield from adoption.flag_steps(here)
     yield from credentials.key_steps(here)
-    if has_log(here):
-        yield services.start_step(here, MASTER)
-    else:
+    yield from mesos_zookeeper.repair_steps(cluster, servers)
+    if not has_log(here) or adoption.was_on_mesos(here):
         yield from new_settings_steps(cluster, ip)
-    yield from features.steps(here, options)
-    yield from cluster.restart_steps(here)
+    elif mesos_growth.has_group(cluster):
+        yield from MASTERS.restart_steps(servers)
+    else:
+        yield services.start_step(here, MASTER)
+
+    for machine in servers:
+        yield from features.steps(machine, options)
+        if machine is not here and options.job_addresses:
+            yield addresses.flag_step(machine, options.job_range)
+    yield from SCHEDULERS.restart_steps(servers)
     yield credentials.login_step(cluster.server_names())
     yield from edge.steps(here, urls_of(cluster.server_names()))
+    for machine in servers[1:]:
+        if services.is_enabled(machine, edge.UNIT):
+            yield from edge.restart_steps(machine, [])
     yield from addresses.cluster_steps(cluster, options)
     yield from features.backup_steps(here, options)
     yield from receivers.test_steps(here, options)
@@ -92,14 +127,21 @@ def run(options: argparse.Namespace) -> None:
     if not ip:
         raise Failure("--mesos needs --ip, the address at which the other machines reach this one.")
 
-    checks.require({cluster.here: [features.problems(cluster.here, options), problems(cluster, ip)]})
+    servers = [cluster.here, *filter(can_be_changed, cluster.servers()[1:])]
+    unreachable = [machine for machine in cluster.servers() if machine not in servers]
+    checks.require({cluster.here: [features.problems(cluster.here, options), problems(cluster, ip)]}
+                   | {machine: [other_server_problems(machine, options)] for machine in servers[1:]}
+                   | {machine: [unreachable_problems(cluster, machine, options)] for machine in unreachable})
     addresses.settle_for_cluster(cluster, options)
-    perform(steps(cluster, ip, options), options.dry_run)
+    is_adopted = adoption.was_on_mesos(cluster.here)
+    perform(steps(cluster, servers, ip, options), options.dry_run)
+    for machine in unreachable:
+        say(f"\nWarning: ssh finds no server at {machine.name}. If one runs there, give it the same command.")
     if options.dry_run:
         return
 
-    if others := cluster.servers()[1:]:
-        say(f"\nEach server has its own settings. Give the same options on {', '.join(m.name for m in others)}.")
-    else:
+    if is_adopted:
+        say(f"\nWarning: the place of the shared directories is lost. Set SHARED_STORAGE in {SCHEDULER_SETTINGS}.")
+    elif len(cluster.servers()) == 1:
         say("\nTo add machines that run tasks: sudo aurora-setup add-agent HOST...")
     features.print_summary(cluster.here)

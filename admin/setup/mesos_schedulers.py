@@ -3,10 +3,10 @@ import re
 import shlex
 from collections.abc import Iterator
 
-from . import checks, client, credentials, services, settings
+from . import checks, client, credentials, mesos_zookeeper, services, settings
 from .assignments import COMPUTED
 from .machine import Machine
-from .mesos_cluster import SCHEDULER, Cluster, has_log
+from .mesos_cluster import LOGINS, SCHEDULER, Cluster, has_log
 from .paths import OWN_FLAGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step
 
@@ -73,7 +73,9 @@ def problems(here: Machine, machine: Machine) -> Iterator[str]:
     if theirs != ours:
         yield f"it has {theirs}, and {here.name} has {ours}. Install the same packages on both."
 
-    if has_log(machine) and not settings.read(machine, SCHEDULER_SETTINGS).get("ZK_ENDPOINTS"):
+    # After `apt purge`, only ZooKeeper's settings may show that the log is that of a group.
+    is_member = settings.read(machine, SCHEDULER_SETTINGS).get("ZK_ENDPOINTS") or mesos_zookeeper.listed(machine)
+    if has_log(machine) and not is_member:
         yield "its scheduler has a log of its own. If that has no jobs, stop it and remove /var/lib/aurora/scheduler."
     elif has_log(machine) and not machine.exists(SCHEDULER_BUNDLE):
         yield "its scheduler belongs to another group. Remove it from there, and then remove /var/lib/aurora/scheduler."
@@ -136,12 +138,17 @@ def copy_step(here: Machine, machine: Machine, path: str) -> Step:
     return Step(machine, f"copy {path}", lambda: copy(here, machine, path))
 
 
+def copy_steps(cluster: Cluster, machine: Machine) -> Iterator[Step]:
+    here = cluster.here
+    if not has_settings(cluster, machine):
+        yield from (copy_step(here, machine, path) for path in [*named_paths(here), LOGINS] if here.exists(path))
+        yield Step(machine, f"copy {SCHEDULER_SETTINGS}", lambda: copy_settings(cluster, machine))
+
+
 def join_steps(cluster: Cluster, machine: Machine) -> Iterator[Step]:
     """The group must be serving: with the quorum 1, a scheduler that finds none begins a log of its own."""
     here = cluster.here
-    if not has_settings(cluster, machine):
-        yield from (copy_step(here, machine, path) for path in named_paths(here) if here.exists(path))
-        yield Step(machine, f"copy {SCHEDULER_SETTINGS}", lambda: copy_settings(cluster, machine))
+    yield from copy_steps(cluster, machine)
     yield services.start_step(machine, SCHEDULER)
 
     def is_voter() -> bool:

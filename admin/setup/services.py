@@ -5,10 +5,11 @@ from . import settings
 from .machine import Failure, Machine
 from .steps import Step
 
-# Prints those of the files $2... that have changed since the unit $1 began to start.
+# Prints those of the files $2... that have changed since the unit $1 began to start. It compares the time of the
+# last change of status, since a package installs its files with the time of their build.
 CHANGED_FILES = """
 started=$(systemctl show --timestamp=us+utc --value -p InactiveExitTimestamp "$1")
-for file in "${@:2}"; do [[ ! -e $file ]] || find -H "$file" -maxdepth 0 -newermt "$started"; done
+for file in "${@:2}"; do [[ ! -e $file ]] || find -H "$file" -maxdepth 0 -newerct "$started"; done
 """
 
 
@@ -23,6 +24,10 @@ def is_enabled(machine: Machine, unit: str) -> bool:
 def is_current(machine: Machine, unit: str, reads: Sequence[str]) -> bool:
     files = [file for path in reads for file in settings.with_own_files(path)]
     return is_active(machine, unit) and not machine.sh(CHANGED_FILES, unit, *files)
+
+
+def is_outdated(machine: Machine, unit: str, reads: Sequence[str]) -> bool:
+    return is_active(machine, unit) and not is_current(machine, unit, reads)
 
 
 def restart(machine: Machine, unit: str) -> None:

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 
 from .machine import Failure, Machine
 
+ELECTION_S = 60
+
 
 @dataclass(frozen=True)
 class Step:
@@ -76,6 +78,15 @@ def file_step(machine: Machine, path: str, content: bytes | Callable[[], bytes],
         return machine.read(path) == data() and machine.run("stat", "-Lc", form, path) == f"{mode:o} {owner}"
 
     return Step(machine, f"write {path}", lambda: machine.write(path, data(), mode, owner), is_done, writes=[path])
+
+
+def holds_soon(condition: Callable[[], object]) -> bool:
+    """For a check, which must outlast an election, or a restart that an interrupted run has begun."""
+    try:
+        wait_until("it holds", condition, ELECTION_S)
+    except Failure:
+        return False
+    return True
 
 
 def wait_until(what: str, condition: Callable[[], object], seconds: float = 180, advice: str = "") -> None:

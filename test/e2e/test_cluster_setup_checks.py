@@ -42,6 +42,7 @@ class ChecksTest(unittest.TestCase):
         self.assert_refused(m, "unshare -m sh -c 'mount -t tmpfs tmpfs /sys/fs/cgroup; aurora-setup add-agent aurora1'",
                             "has no SSL support", "lack the controller memory")
         self.assert_refused(m, "aurora-setup add-servers aurora2", "name two or four other machines")
+        self.assert_refused(m, "aurora-setup replace-server aurora2", "it is the only server")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ from unittest import mock
 from debian_image import install_build
 from machines import Machines
 from one_server import OUTSIDE, RESTIC_ENV, RESTIC_PASSWORD, SERVER, SERVER_V6, ServerTest
+from releases import RELEASES, build_release
 from test_docs import steps
 from tiers import extended
 from tree import ROOT
@@ -190,6 +191,41 @@ class InitTest(ServerTest):
             self.assertEqual(set(believed.split()), set(rules.split()))
         self.assertIn("--leave-seconds=0", self.server.run("systemctl status --full aurora-edge").stdout)
         self.assertIn("must be none, or look like", self.init("--trusted-proxies 192.0.2.1/24", status=2))
+
+    @extended
+    def test_an_upgrade_and_two_purges_keep_the_data(self) -> None:
+        self.serve_restic()
+        install_build(self.server, Path(build_release(RELEASES[-1])))
+        self.init("--offsite ~ops/restic.env")
+        self.type("aurora secret set shop/precious <<<barley")
+        self.run_listener()
+
+        install_build(self.server)
+        before = self.pids()
+        self.server.run("aurora-setup upgrade --dry-run")
+        self.assertEqual(self.pids(), before)
+        self.server.run("aurora-setup upgrade && ls /var/lib/aurora/scheduler/backups/scheduler-backup-*")
+        upgraded = self.pids()
+        self.assertEqual(set(before) & set(upgraded), set())
+        self.server.run("aurora-setup upgrade")
+        self.assertEqual(self.pids(), upgraded)
+
+        # The first purge takes the settings that the last release has written, and the second leaves today's.
+        for _ in range(2):
+            self.server.run("systemctl disable --now aurora-{scheduler,edge,local,firewall}; rm /etc/default/aurora-*")
+            install_build(self.server)
+            self.server.run("echo LOCAL_FLAGS=--container-engine=none >>/etc/default/aurora-local")
+            self.init()
+            self.assertIn("shop/precious", self.type("aurora secret list shop && aurora_admin offsite_backup_now"))
+            self.until("the job is back", lambda: 20000 in self.listening_ports())
+
+        # A rollback, as docs/reference/cluster-setup.md says.
+        install_build(self.server, Path(build_release(RELEASES[-1])))
+        self.server.run("""cd /etc/default; cat ../aurora-setup/aurora-edge >>aurora-edge
+            echo . /etc/aurora-setup/aurora-scheduler >>aurora-scheduler
+            echo 'EXTRA_SCHEDULER_ARGS+=" @/etc/aurora-setup/scheduler.flags"' >>aurora-scheduler
+            systemctl restart aurora-scheduler aurora-edge aurora-local""")
+        self.assertIn("shop/precious", self.type("aurora secret list shop && aurora_admin offsite_backup_now"))
 
     @extended
     def test_each_step_is_interrupted(self) -> None:

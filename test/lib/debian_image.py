@@ -104,18 +104,19 @@ def debian(extra_packages: Sequence[str] = ()) -> str:
 
 
 @functools.cache
-def staged() -> str:
-    """A directory with the files of all packages, from the programs as they are."""
+def staged(build: Path = BUILD) -> str:
+    """A directory with the files of all packages, from the programs as they are. build: ours, or a release's."""
     directory = tempfile.mkdtemp(prefix="aurora-staged-", dir=BUILD)
     atexit.register(shutil.rmtree, directory)
-    make("-o", "all", "install", f"B={BUILD}", f"DESTDIR={directory}", "PREFIX=/usr")
+    make("-o", "all", "install", f"B={build}", f"DESTDIR={directory}", "PREFIX=/usr",
+         cwd=ROOT if build == BUILD else build.parent)
     return directory
 
 
-def install_build(machine: Machine) -> None:
+def install_build(machine: Machine, build: Path = BUILD) -> None:
     """Has the effect of installing or upgrading the packages, without the time to build them."""
     machine.run(f"""set -e -o pipefail
-        cd {shlex.quote("/host" + staged())}
+        cd {shlex.quote("/host" + staged(build))}
         tar -c usr lib | tar -C / -x --keep-directory-symlink --no-overwrite-dir
         tar -c etc | tar -C / -x --skip-old-files
         systemd-sysusers && systemd-tmpfiles --create aurora-scheduler.conf && systemctl enable aurora-scheduler""")

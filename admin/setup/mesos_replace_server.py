@@ -1,0 +1,248 @@
+"""Give the place of a dead or living server to a new machine, through ssh.
+
+The old server leaves before the new one joins, so no group ever has more members than its quorum was chosen for. This
+machine's ZK_ENDPOINTS changes last, and so shows whether a replacement under a new name is complete.
+"""
+import argparse
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+
+from . import (checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth, mesos_schedulers,
+               mesos_zookeeper, proxies, services, settings)
+from .machine import Failure, Machine
+from .mesos_cluster import AGENT, MASTER, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, Cluster, resolve, urls_of
+from .mesos_growth import Growth
+from .mesos_zookeeper import ENSEMBLE
+from .paths import LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, perform, say, wait_until
+
+
+@dataclass(frozen=True)
+class Replacement:
+    old: Machine  # is `new` if the name stays
+    new: Machine
+    can_stop_old: bool  # it is another machine, and ssh reaches it
+    staying: list[Machine]  # the other servers, this one first
+    names: list[str]  # of all servers afterwards
+    agents: dict[str, Machine]
+    edges: list[Machine]  # without the old and the new one
+
+    @property
+    def servers(self) -> list[Machine]:
+        return [*self.staying, self.new]
+
+    @property
+    def growth(self) -> Growth:
+        return Growth(self.names, list(self.agents), [machine.name for machine in self.edges])
+
+    def renamed(self, hosts: str) -> str:
+        """hosts: a list of HOST[:PORT], or a zk:// URL."""
+        return re.sub(rf"(^|//|[\s,@]){re.escape(self.old.name)}(?=[\s,:]|$)", rf"\g<1>{self.new.name}", hosts)
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("old", metavar="OLD", help="the server that goes")
+    parser.add_argument("new", nargs="?", metavar="NEW",
+                        help="a machine with Mesos, zookeeperd and our packages; by default one with the old name")
+    mesos_checks.add_without_option(parser)
+
+
+# ---------------- checks ----------------
+
+def name_problems(cluster: Cluster, old: Machine, new: Machine) -> Iterator[str]:
+    names = cluster.server_names()
+    if not mesos_growth.has_group(cluster):
+        yield "it is the only server. Use `aurora-setup add-servers`, or `aurora-setup restore` on a new machine."
+    elif cluster.here in (old, new):
+        yield "it cannot replace or be replaced by a command that runs on it. Run this on a server that stays."
+    elif old.name not in names and new.name not in names:
+        yield f"{old.name} is none of its cluster's servers, which are {', '.join(names)}."
+    elif old is not new and old.name in names and new.name in names:
+        yield f"{new.name} is a server already. Name a new machine."
+
+
+def plan(cluster: Cluster, old: Machine, new: Machine, without: list[str]) -> Replacement:
+    staying = [machine for machine in cluster.servers() if machine not in (old, new)]
+    checks.require({machine: [checks.systemd(machine)] for machine in [*staying, new]})
+    can_stop_old = old is not new and old.is_reachable()
+
+    # The agent of a dead server has died with it.
+    agents = {name: machine for name, machine in cluster.agent_machines(without).items()
+              if machine is not old or ((can_stop_old or old is new) and services.is_enabled(old, AGENT))}
+    names = [new.name if name == old.name else name for name in cluster.server_names()]
+    edges = cluster.edge_machines(staying, [*without, old.name, new.name])
+    return Replacement(old, new, can_stop_old, staying, names, agents, edges)
+
+
+def free_number(cluster: Cluster, r: Replacement) -> str:
+    """The old server's number in ZooKeeper."""
+    free = mesos_zookeeper.listed(cluster.here).keys() - set(map(mesos_zookeeper.number_of, r.staying))
+    if len(free) != 1:
+        raise Failure(f"{mesos_zookeeper.CONFIG} does not list exactly the cluster's servers. Correct it first.")
+    return free.pop()
+
+
+def old_server_problems(cluster: Cluster, r: Replacement) -> Iterator[str]:
+    """One that runs on would be a member too many, with which two majorities could form."""
+    host = mesos_zookeeper.listed(cluster.here)[free_number(cluster, r)]
+    if r.can_stop_old or cluster.address_of(r.new) in resolve(cluster.here, host):
+        return
+    if any(mesos_checks.accepts(cluster.here, host, port) for port in (MASTER_PORT, LIBPROCESS_PORT)):
+        yield f"the old server still runs at {host}, and ssh does not reach it there. Turn it off first."
+
+
+def staying_problems(machine: Machine) -> Iterator[str]:
+    mesos_checks.command_of(machine, "master")  # fails if it could not start again
+    for group in ENSEMBLE, MASTERS, SCHEDULERS:
+        if not group.joins_soon(machine):
+            yield (f"{group.title} is not in its group, which cannot spare a second member. Run "
+                   f"`aurora-setup init --mesos`, and see `journalctl -u {group.unit}` there.")
+
+
+def check(cluster: Cluster, r: Replacement) -> None:
+    found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
+    found[cluster.here] += [mesos_schedulers.source_problems(cluster.here), old_server_problems(cluster, r)]
+    found[r.new].append(mesos_add_servers.server_problems(cluster, r.new, r.growth))
+    for machine in r.staying:
+        found[machine].append(staying_problems(machine))
+    for machine in r.agents.values():
+        found[machine].append(mesos_add_servers.agent_problems(cluster, machine))
+    for machine in r.edges:
+        found[machine] += [mesos_checks.member(machine), edge.package_problems(machine)]
+    checks.require(found)
+    mesos_add_servers.check_network(cluster, r.growth, found)
+
+
+# ---------------- steps ----------------
+
+def stop_step(machine: Machine, unit: str) -> Step:
+    return Step(machine, f"stop and disable {unit}", lambda: machine.run("systemctl", "disable", "--now", unit),
+                lambda: not services.is_enabled(machine, unit) and not services.is_active(machine, unit))
+
+
+def zookeeper_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    """The others admit the new member by the old one's number, even before their restart."""
+    number = free_number(cluster, r)
+    members = {mesos_zookeeper.number_of(machine): cluster.address_of(machine) for machine in r.staying}
+    members[number] = cluster.address_of(r.new)
+
+    yield from mesos_zookeeper.new_member_steps(r.new, number)
+    for machine in r.servers:
+        yield from mesos_zookeeper.member_steps(machine, members)
+    yield from ENSEMBLE.restart_steps(r.servers)
+
+
+def mesos_values(cluster: Cluster, r: Replacement, machine: Machine) -> dict[str, str]:
+    masters = r.renamed(cluster.mesos_setting("MASTER"))
+    values = {"MASTER": masters if machine in r.servers else mesos_growth.without_login(masters)}
+    if listed := settings.read(machine, MESOS_SETTINGS).get("SCHEDULERS"):
+        values["SCHEDULERS"] = r.renamed(",".join(listed.replace(",", " ").split()))
+
+    # No service reads this setting. Its change makes them restart, and so resolve a name that has a new address.
+    values["SERVER_ADDRESSES"] = ",".join(sorted(map(cluster.address_of, r.servers)))
+    return values
+
+
+def master_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    """The new master fetches the registry from the others, which restart only when it has that."""
+    yield settings.step(r.new, MESOS_SETTINGS, {"IP": cluster.address_of(r.new), "QUORUM": r.growth.quorum})
+    for machine in r.servers:
+        yield settings.step(machine, MESOS_SETTINGS, mesos_values(cluster, r, machine))
+    yield from replace(MASTERS, reads=[MESOS_SETTINGS]).restart_steps(r.servers)
+
+
+def take_vote(cluster: Cluster, r: Replacement) -> bool:
+    """Returns whether the new scheduler has the old one's vote, which the group may also pass on by itself."""
+    replicas = cluster.replicas()
+    new = [x for x in replicas if x["name"].rpartition(":")[0] == r.new.name and x["state"] != "DOWN"]
+    lost = [x for x in replicas if x["name"].rpartition(":")[0] in ("", r.old.name) and x["state"] == "DOWN"]
+    if not new or new[0]["voter"]:
+        return bool(new)
+    if lost:
+        client.admin(cluster.here, "replica", "replace", lost[0]["id"], new[0]["id"])
+    elif sum(x["voter"] for x in replicas) < len(r.names):
+        client.admin(cluster.here, "replica", "add", new[0]["id"])
+    return False
+
+
+def endpoints_step(cluster: Cluster, r: Replacement, machine: Machine) -> Step:
+    values = {name: r.renamed(cluster.setting(name)).replace("\n", ",") for name in ("ZK_ENDPOINTS", "MESOS_MASTER")}
+    return settings.step(machine, SCHEDULER_SETTINGS, values | {"QUORUM_SIZE": r.growth.quorum})
+
+
+def new_scheduler_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    yield from mesos_schedulers.copy_steps(cluster, r.new)
+    yield endpoints_step(cluster, r, r.new)
+    yield services.start_step(r.new, SCHEDULER, SCHEDULERS.reads)
+    yield Step(r.new, "give its scheduler the old one's vote", lambda: wait_until(
+        f"the scheduler of {r.new.name} votes", lambda: take_vote(cluster, r),
+        advice=f"See `aurora_admin replica list`, and `journalctl -u {SCHEDULER}` there."))
+    yield SCHEDULERS.wait_step(r.new)
+
+
+def agent_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    yield from map(cluster.connected_step, r.agents)
+    for name, machine in r.agents.items():
+        yield from cluster.remember_steps(name, machine)
+        yield settings.step(machine, MESOS_SETTINGS, mesos_values(cluster, r, machine))
+        yield services.start_step(machine, RESOLVER, [MESOS_SETTINGS])
+        yield services.start_step(machine, AGENT, [MESOS_SETTINGS])
+        yield cluster.connected_step(name)
+
+
+def edge_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    """The old edge serves until the new one does."""
+    if services.is_enabled(cluster.here, edge.UNIT):
+        yield from proxies.steps(r.new, proxies.trusted_by(cluster.here))
+        yield from edge.steps(r.new, urls_of(r.names))
+    for machine in r.edges:
+        yield from edge.follow_steps(machine, urls_of(r.names))
+    if r.can_stop_old:
+        yield stop_step(r.old, edge.UNIT)
+    if r.old is not r.new:
+        yield edge.forget_step(cluster.here, r.old.name)
+
+
+def steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    yield from cluster.remember_steps(r.new.name, r.new)
+    yield from mesos_add_servers.credential_steps(cluster, r.new)
+    yield credentials.login_step(r.names)
+    yield from (mesos_add_servers.login_step(machine, r.names) for machine in r.servers[1:])
+
+    if r.can_stop_old:
+        yield from (stop_step(r.old, unit) for unit in (SCHEDULER, MASTER, ENSEMBLE.unit))
+        yield from map(ENSEMBLE.wait_step, r.staying)
+    yield from zookeeper_steps(cluster, r)
+    yield from master_steps(cluster, r)
+    yield from new_scheduler_steps(cluster, r)
+    yield from edge_steps(cluster, r)
+    yield from agent_steps(cluster, r)
+
+    yield from (endpoints_step(cluster, r, machine) for machine in reversed(r.staying))
+    yield from SCHEDULERS.restart_steps(r.servers)
+
+
+def run(options: argparse.Namespace) -> None:
+    cluster = Cluster()
+    checks.require({cluster.here: [cluster.problems(), mesos_growth.unfinished(cluster.here)]})
+    new, old = cluster.machine(options.new or options.old), cluster.machine(options.old)
+    checks.require({cluster.here: [name_problems(cluster, old, new)]})
+
+    if old.name in cluster.server_names():
+        checks.require({cluster.here: [client.leader_problems(cluster.here)]})
+        replacement = plan(cluster, old, new, options.without)
+        check(cluster, replacement)
+        perform(steps(cluster, replacement), options.dry_run)
+    else:
+        say(f"{new.name} is a server already, and {old.name} is none.")
+        perform(SCHEDULERS.restart_steps(cluster.servers()), options.dry_run)
+    if options.dry_run:
+        return
+
+    say(f"\n{client.admin(cluster.here, 'replica', 'list')}")
+    say(f"Name {new.name} in the DNS records of your sites, and in clients and monitoring on other machines.")
+    say("Erase the old disk: it has the cluster's keys, and its services must never start again.")
+    for name in options.without:
+        say(f"When {name} is back, run `aurora-setup replace-server {new.name}`, which tells it of the new server.")

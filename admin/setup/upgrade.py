@@ -1,0 +1,151 @@
+"""Restart all parts in a safe order, after newer packages were installed on every machine."""
+import argparse
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from . import (addresses, checks, client, edge, live_restore, mesos_checks, mesos_growth, mesos_zookeeper, server,
+               services)
+from .machine import Machine, text_of
+from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
+from .paths import EDGE_SETTINGS, FIREWALL, MESOS_SETTINGS, PREFIX
+from .steps import Step, perform, say, wait_until
+
+# A file of each package. A service is outdated if that file was installed after its start.
+SCHEDULER_PROGRAM, EDGE_PROGRAM = f"{PREFIX}/sbin/aurora-scheduler", f"{PREFIX}/bin/aurora-edge"
+MESOS_VERSION, ZOOKEEPER_PROGRAM = f"{SCRIPTS}/VERSION", "/usr/share/java/zookeeper.jar"
+
+SERVER_HELPERS = "aurora-firewall", addresses.SERVER_UNIT, addresses.SERVER_RESOLVER
+AGENT_HELPERS = "aurora-mesos-output", "aurora-mesos-upkeep", RESOLVER, addresses.AGENT_UNIT
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    mesos_checks.add_without_option(parser)
+
+
+# ---------------- checks ----------------
+
+def scheduler_version(machine: Machine) -> str:
+    """Without the commit of a build between two versions, which the other packages do not name."""
+    return re.sub(r"-\d+-g.*", "", machine.run("aurora-scheduler", "-version").split()[1])
+
+
+def version_problems(machine: Machine, wanted: str, is_server: bool) -> Iterator[str]:
+    versions = {"aurora-mesos": text_of(machine.read(MESOS_VERSION) or b"an earlier version")}
+    if is_server:
+        versions["aurora-scheduler"] = scheduler_version(machine)
+    for package, version in versions.items():
+        if version != wanted:
+            yield f"it has {version} of {package}. Install {wanted} there."
+
+
+def mesos_problems(machine: Machine, part: str) -> Iterator[str]:
+    yield from mesos_checks.mesos(machine, mesos_checks.command_of(machine, part)[0])
+
+
+def own_problems(here: Machine) -> Iterator[str]:
+    if not has_log(here):
+        yield "it is no server. Run this on one, or begin with `aurora-setup init`."
+        return
+    yield from mesos_growth.unfinished(here)
+    yield from version_problems(here, scheduler_version(here), is_server=True)
+    if not server.is_server(here):
+        yield from Cluster().bundle_problems()
+
+
+def check_cluster(servers: list[Machine], edges: list[Machine], agents: list[Machine]) -> None:
+    version = scheduler_version(servers[0])
+    found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
+    for machine in servers:
+        found[machine] += [version_problems(machine, version, is_server=True), mesos_problems(machine, "master")]
+    for machine in agents:
+        found[machine] += [mesos_checks.member(machine), version_problems(machine, version, is_server=False),
+                           mesos_problems(machine, "agent")]
+    for machine in edges:
+        found[machine] += [mesos_checks.member(machine), edge.package_problems(machine)]
+    checks.require(found)
+
+
+# ---------------- steps ----------------
+
+def first_steps(servers: Sequence[Machine], others: Sequence[Machine] = ()) -> Iterator[Step]:
+    """The state file is written by the old version, which could read it after a rollback."""
+    here = servers[0]
+    yield Step(here, "back up the state, into the leader's BACKUP_DIR",
+               lambda: client.admin(here, "scheduler_backup_now"),
+               lambda: all(services.is_current(machine, SCHEDULER, [SCHEDULER_PROGRAM]) for machine in servers))
+    for machine in dict.fromkeys([*servers, *others]):
+        yield Step(machine, "load the new units", partial(machine.run, "systemctl", "daemon-reload"))
+
+
+def scheduler_steps(servers: Sequence[Machine]) -> Iterator[Step]:
+    return replace(SCHEDULERS, reads=[*SCHEDULERS.reads, SCHEDULER_PROGRAM]).restart_steps(servers)
+
+
+def helper_steps(machine: Machine, units: Sequence[str], program: str) -> Iterator[Step]:
+    """A helper that does not run is not in use on this machine, and stays stopped."""
+    return (services.start_step(machine, unit, [program]) for unit in units if services.is_active(machine, unit))
+
+
+def edge_steps(machine: Machine) -> Iterator[Step]:
+    if services.is_enabled(machine, edge.UNIT):
+        yield from edge.restart_steps(machine, [EDGE_SETTINGS, EDGE_PROGRAM])
+
+
+def one_server_steps(here: Machine) -> Iterator[Step]:
+    yield from first_steps([here])
+    yield from live_restore.steps(here)
+    yield from scheduler_steps([here])
+    yield from helper_steps(here, SERVER_HELPERS, FIREWALL)
+    yield from edge_steps(here)
+
+    # Restart aurora-local last: it replaces the tasks without a container, whose requests the new edge holds.
+    yield services.start_step(here, "aurora-local", [SCHEDULER_PROGRAM])
+    yield Step(here, "wait for aurora-local", lambda: wait_until(
+        "the scheduler has reached aurora-local", lambda: addresses.is_connected(here),
+        advice="See `journalctl -u 'aurora-*'`."))
+
+
+def mesos_files(machine: Machine, part: str) -> list[str]:
+    return [MESOS_SETTINGS, MESOS_VERSION, mesos_checks.command_of(machine, part)[0]]
+
+
+def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine]) -> Iterator[Step]:
+    """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
+    servers = cluster.servers()
+    yield from first_steps(servers, [*edges, *agents.values()])
+    yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
+    yield from scheduler_steps(servers)
+
+    files = [file for machine in servers for file in mesos_files(machine, "master")]
+    yield from replace(MASTERS, reads=files).restart_steps(servers)
+    yield from map(cluster.connected_step, agents)
+    for machine in edges:
+        yield from edge_steps(machine)
+    for name, machine in agents.items():
+        yield from helper_steps(machine, AGENT_HELPERS, MESOS_VERSION)
+        yield services.start_step(machine, AGENT, mesos_files(machine, "agent"))
+        yield cluster.connected_step(name)
+
+
+def run(options: argparse.Namespace) -> None:
+    here = Machine()
+    checks.require({here: [own_problems(here)]})
+    if server.is_server(here):
+        checks.require({here: [server.kernel(here), client.leader_problems(here)]})
+        perform(one_server_steps(here), options.dry_run)
+    else:
+        cluster = Cluster()
+        checks.require({here: [client.leader_problems(here)]})
+        checks.require({machine: [checks.systemd(machine)] for machine in cluster.servers()})
+        agents = cluster.agent_machines(options.without)
+        edges = cluster.edge_machines(cluster.servers(), options.without)
+        check_cluster(cluster.servers(), edges, list(agents.values()))
+        perform(cluster_steps(cluster, edges, agents), options.dry_run)
+
+    if not options.dry_run:
+        say(f"\nUpgraded to {scheduler_version(here)}. `aurora_admin check` says what else is advisable.")
+        for name in options.without:
+            say(f"Run this again when {name} is back.")
