@@ -52,6 +52,7 @@ NOT_RUN = {
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
     r"sudo aurora-setup restore": "test_setup_restore",
+    r"sudo aurora-setup (upgrade|replace-server|remove-agent)|aurora_admin check --may-stop": "test_setup_machines",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"sudo aurora-setup init --email": "test/server.py",
     r".*(init --job-addresses|AuroraAdmin:getAddressState)": "test_job_addresses; this cluster has no real agents",
