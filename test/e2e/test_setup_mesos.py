@@ -19,6 +19,7 @@ TIER = "mesos"
 PAGE = [command for where, block in test_docs.steps(test_docs.WITH_SETUP) if where for command in block]
 INIT, ADD_AGENTS, HELLO, ADD_SERVERS, LIST_REPLICAS, STOP, STATUS, START = (command.text for command in PAGE)
 SITE = "curl -sSfm 30 -H 'Host: site.test' http://{}/"
+OPEN_REPOSITORY = "nft add rule ip manual input tcp dport 18000 accept"
 # What must be the same for a task and for a session in it.
 VIEW = ('id; pwd; cat /proc/self/cgroup; for n in mnt net pid; do readlink /proc/self/ns/$n; done; ls /; '
         'echo "$HOME $PATH $PORT_http $SUDO_USER $PLAIN $SECRET"')
@@ -84,12 +85,6 @@ UNFIT_SERVERS = [
 
 
 class Growing(SetupCluster):
-    @contextlib.contextmanager
-    def nothing_changes(self):
-        before = set(self.state())
-        yield
-        self.assertEqual(set(self.state()) ^ before, set())
-
     def assert_refused(self, command, name, faults):
         with contextlib.ExitStack() as stack:
             for (cause, cure), _ in faults:
@@ -220,9 +215,11 @@ class InterruptionTest(Growing):
         for name in AGENTS:
             self.run_job(f"from-{name}", "aurora2", command="getent hosts late", service=False, where={"host": name})
 
+        self.admit_machines("aurora3")
         self.type("sudo aurora-setup add-agent --no-probe aurora3", "aurora2")
         self.type(f"{START} aurora-mesos-master zookeeper")
         self.wait_for("aurora agent list", "10.0.0.3")
+        self.type("sudo aurora-setup upgrade --dry-run")  # ssh has no key for that address
 
 
 class AdoptionTest(Growing):
@@ -236,10 +233,14 @@ class AdoptionTest(Growing):
         before = self.running()
         self.assertEqual(len(before), 1)
 
-        with self.nothing_changes():
-            self.type("sudo aurora-setup add-agent --no-probe node1")
+        # It only notes how ssh reaches the agent that is named by its address.
+        state = set(self.state())
+        self.type("sudo aurora-setup add-agent --no-probe node1")
+        self.assertEqual([line.split()[1] for line in set(self.state()) ^ state], ["/etc/aurora-setup/ssh"])
+        self.admit_machines("aurora1")
         self.type("sudo aurora-setup add-agent --no-probe aurora1 node2")
         lend(self.machines["node1"], "/usr/bin/rclone")
+        self.machines["node1"].run(OPEN_REPOSITORY)
         serve_repository(self.machines["node1"], "/mnt", "10.0.0.4")
         self.type("ssh node1 sudo cat /srv/restic.env | grep RESTIC >restic.env")
         self.type("sudo aurora-setup init --mesos --offsite restic.env")
@@ -272,6 +273,7 @@ class RestoreTest(SetupCluster):
         for machine in self.machines.values():
             lend(machine, "/usr/lib/postgresql", "/usr/share/postgresql", "/usr/bin/rclone")
         subprocess.run(["cp", "-r", f"{shop.directory}/.", Path(f"/proc/{first.pid}", "root", "mnt")], check=True)
+        first.run(OPEN_REPOSITORY)
         serve_repository(first, "/mnt", first.address)
 
         print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))

@@ -2,24 +2,27 @@
 
 As a program, it builds their image. That needs the network, which tests do not have.
 """
+import contextlib
 import json
 import os
 import re
 import shlex
 import subprocess
 import unittest
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import wait_until
-from debian_image import debian, install_build
+from debian_image import BUILD, debian, install_build
 from guest_machine import add_guest
 from machines import Machine, Machines
 from real_mesos import has_container_exec
+from tree import ROOT
 
 PACKAGES = ["zookeeperd"]
 SERVERS, AGENTS = ("aurora1", "aurora2", "aurora3"), ("node1", "node2")
-DEADLINE_S = 600
+DEADLINE_S = 900
 
 # The cgroups of a namespace may have no controllers. An agent then does not enter the cgroup that reaches ZooKeeper,
 # and `check --probe` rejects it.
@@ -33,13 +36,24 @@ ExecStartPost=sh -c 'mkdir -p /sys/fs/cgroup/mesos/agent; echo $MAINPID >/sys/fs
 END
 systemctl daemon-reload
 """
-# Runs its arguments again and again, and kills each run with its children within the first step that no run has begun.
-# The steps of aurora2 and node1 are left alone: aurora3 and node2 have the same ones, when half of the work is done.
+FIREWALL_UNIT = """[Service]
+Type=oneshot
+ExecStart=nft -f /srv/firewall
+[Unit]
+Before=network.target
+Wants=network.target
+[Install]
+WantedBy=multi-user.target
+"""
+NEW_HOST_KEY = """rm /etc/ssh/ssh_host_* /etc/ssh/ssh_known_hosts
+ssh-keygen -qt ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && systemctl restart ssh"""
+# Runs a command again and again, and kills each run with its children within the first step that no run has begun.
+# The argument before the command is a pattern for the steps that count.
 INTERRUPTER = r"""
 import collections, os, random, re, signal, subprocess, sys, time
 begun = set()
 while True:
-    run = subprocess.Popen(sys.argv[1:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+    run = subprocess.Popen(sys.argv[2:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                            start_new_session=True)
     lines, counts = [], collections.Counter()
     for line in run.stdout:
@@ -47,7 +61,7 @@ while True:
         text = line.removesuffix(" (already done)\n").strip()
         counts[text] += 1
         is_new = "(already done)" not in line and (text, counts[text]) not in begun
-        if is_new and re.match("(aurora[13]|node2): ", line):
+        if is_new and re.match(sys.argv[1], line):
             break
     else:
         print(*lines, sep="")
@@ -83,6 +97,21 @@ def install_mesos(machine: Machine) -> None:
     machine.run(f"ln -s /host{programs}/mesos-{{master,agent}} /usr/local/sbin")
 
 
+def firewall(own: str, addresses: dict[str, list[str]]) -> str:
+    """Admits only what the manual's table lists for the machine at `own`. addresses: of servers and of agents."""
+    page = Path(ROOT, "docs/first-cluster.md").read_text(encoding="utf-8")
+    sources = addresses | {"users": ["0.0.0.0/0"], "visitors": ["0.0.0.0/0"], "own tasks": ["10.77.0.0/24"]}
+    rules = ["type filter hook input priority 0; policy drop", "iif lo accept", "ct state established,related accept"]
+    for ports, on, clients in re.findall(r"(?m)^\| (\d.*?) \| (.*?) \| (.*?) \|", page):
+        if not any(kind in on and own in addresses[kind] for kind in addresses):
+            continue
+        numbers = ",".join(re.findall(r"\d[\d-]*", ports))
+        rules += [f"ip saddr {address} {protocol} dport {{ {numbers} }} accept"
+                  for client in sources if client in clients for address in sources[client]
+                  for protocol in (("tcp", "udp") if "UDP" in ports else ("tcp",))]
+    return "\n".join(["table ip manual", "flush table ip manual", "table ip manual { chain input {", *rules, "}", "}"])
+
+
 def as_ops(command: str) -> str:
     become = "setpriv --reuid=ops --regid=ops --init-groups env -C ~ops HOME=~ops"
     return f"{become} bash -c {shlex.quote(command)}"
@@ -92,6 +121,7 @@ def as_ops(command: str) -> str:
 class SetupCluster(unittest.TestCase):
     """The five machines of docs/first-cluster.md, before its first command. It has no tests."""
     guests: tuple[str, ...] = ()  # these have a kernel of their own, Docker, and the default settings
+    first_build = BUILD  # whose packages they begin with
     cluster: Machines
     machines: dict[str, Machine]
 
@@ -100,28 +130,55 @@ class SetupCluster(unittest.TestCase):
         cls.cluster, cls.machines = Machines(), {}
         cls.addClassCleanup(cls.cluster.close)
         for i, name in enumerate(SERVERS + AGENTS, 1):
-            if name in cls.guests:
-                cls.prepare(add_guest(cls.cluster, name, f"10.0.0.{i}", debian()))
-                continue
-            machine = cls.cluster.add(name, f"10.0.0.{i}", image=debian(PACKAGES if name in SERVERS else ()))
-            cls.prepare(machine)
-            machine.run(WITHOUT_LIMITS.format(subsystems="container_exec" if has_container_exec() else ""))
+            cls.add_machine(name, f"10.0.0.{i}", cls.first_build)
 
     @classmethod
-    def prepare(cls, machine: Machine) -> None:
+    def add_machine(cls, name: str, address: str, build: Path = BUILD) -> None:
         """As on many real ones, its own name stands for the loopback, and a login prints a greeting."""
-        cls.machines[machine.name] = machine
-        install_build(machine)
+        image = debian(() if name in AGENTS else PACKAGES)
+        is_guest = name in cls.guests
+        machine = add_guest(cls.cluster, name, address, image) if is_guest else cls.cluster.add(name, address, image)
+        cls.machines[name] = machine
+        install_build(machine, build)
         install_mesos(machine)
-        machine.run(f"sed -i 's/^{machine.address} /127.0.1.1 /' /etc/hosts; sed -i '1i echo Welcome' ~ops/.bashrc")
+        machine.run(f"sed -i 's/^{address} /127.0.1.1 /' /etc/hosts; sed -i '1i echo Welcome' ~ops/.bashrc")
+        machine.run(NEW_HOST_KEY)
+        machine.run(f"echo '{FIREWALL_UNIT}' >/etc/systemd/system/firewall.service; systemctl enable firewall")
+        if not is_guest:
+            machine.run(WITHOUT_LIMITS.format(subsystems="container_exec" if has_container_exec() else ""))
+        cls.admit_machines()
+
+    @classmethod
+    def admit_machines(cls, *servers_with_agents: str) -> None:
+        """ssh knows each machine's key only under its name, and each firewall is the manual's."""
+        keys = "".join(f"{name} {m.run('cat /etc/ssh/ssh_host_*.pub').stdout}" for name, m in cls.machines.items())
+        addresses = {"servers": [m.address for name, m in cls.machines.items() if name not in AGENTS],
+                     "agents": [m.address for name, m in cls.machines.items() if name in AGENTS + servers_with_agents]}
+        for machine in cls.machines.values():
+            machine.run(f"echo '{keys}' >/etc/ssh/ssh_known_hosts\n"
+                        f"echo '{firewall(machine.address, addresses)}' >/srv/firewall; nft -f /srv/firewall")
+
+    @classmethod
+    def lose(cls, name: str) -> None:
+        """Its name goes too."""
+        machine = cls.machines.pop(name)
+        cls.cluster.all.remove(machine)
+        machine.run("ip link delete eth0")
+        crashes = machine.crashes()
+        machine.close()
+        assert not crashes, crashes
+        for other in cls.cluster.all:
+            other.run(f"sed -i '/ {name}$/d' /etc/hosts")
 
     def type(self, command: str, on: str = "aurora1", status: int = 0) -> str:
         p = self.machines[on].run(as_ops(command), check=False, timeout=DEADLINE_S)
         self.assertEqual(p.returncode, status, f"{on}: {command}\n{p.stdout}")
         return str(p.stdout)
 
-    def type_with_interruptions(self, command: str) -> str:
-        return str(self.machines["aurora1"].run(f"python3 -c {shlex.quote(INTERRUPTER)} {as_ops(command)}").stdout)
+    def type_with_interruptions(self, command: str, steps: str = "(aurora[13]|node2): ") -> str:
+        """By default aurora2 and node1 are left alone: aurora3 and node2 have the same steps, when half is done."""
+        interrupter = shlex.join(["python3", "-c", INTERRUPTER, steps])
+        return str(self.machines["aurora1"].run(f"{interrupter} {as_ops(command)}").stdout)
 
     def wait_for(self, command: str, expected: str, on: str = "aurora1") -> None:
         wait_until(lambda: expected in self.machines[on].run(as_ops(command), check=False).stdout, DEADLINE_S, pause=1,
@@ -139,6 +196,12 @@ class SetupCluster(unittest.TestCase):
     def state(self) -> list[str]:
         """Differs after any change of a setting, and after any restart."""
         return [f"{name} {line}" for name, m in self.machines.items() for line in m.run(STATE).stdout.splitlines()]
+
+    @contextlib.contextmanager
+    def nothing_changes(self) -> Iterator[None]:
+        before = set(self.state())
+        yield
+        self.assertEqual(set(self.state()) ^ before, set())
 
 
 if __name__ == "__main__":

@@ -1,0 +1,242 @@
+"""The second year of a cluster on a real Mesos, under steady reads and writes (`make test-mesos`).
+
+The last release sets it up. The tests run in the order of their names on that cluster.
+"""
+import fcntl
+import json
+import re
+import shlex
+import unittest
+from pathlib import Path
+
+from cluster import wait_until
+from debian_image import install_build
+from releases import RELEASES, build_release
+from restored_shop import serve_repository
+from setup_cluster import AGENTS, DEADLINE_S, SERVERS, SetupCluster, lend
+
+TIER = "mesos"
+
+DATABASE = """PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
+if [ ! -d data/pg ]; then
+  initdb -D data/pg -U shop --auth=trust --no-sync --wal-segsize=1
+  echo 'host all all all trust' >>data/pg/pg_hba.conf
+  echo 'create table orders (n int)' | postgres --single -D data/pg postgres
+fi
+exec postgres -D data/pg -h '*' -k '' -c dynamic_shared_memory_type=mmap -c shared_buffers=8MB"""
+# POST /N stores a row, and GET returns all rows. Each request looks the database up, and connects to it.
+WEB = """import glob, http.server, os, subprocess
+PSQL = [*glob.glob("/usr/lib/postgresql/*/bin/psql"), "-At", "postgres://shop@db/postgres?connect_timeout=30", "-c"]
+class Handler(http.server.BaseHTTPRequestHandler):
+    def query(self, sql):
+        p = subprocess.run([*PSQL, sql], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.send_response(500 if p.returncode else 200)
+        self.end_headers()
+        self.wfile.write(p.stdout)
+    def do_GET(self):
+        self.query("select n from orders")
+    def do_POST(self):
+        self.query(f"insert into orders values ({int(self.path[1:])})")
+http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
+"""
+# Like a browser, it tries the next address only if it cannot connect. The lock keeps a cable from being pulled in the
+# middle of a request, which no server could answer.
+VISITOR = """import fcntl, http.client, itertools, random, time
+def request(method, n):
+    for address in random.sample(["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.6", "10.0.0.7"], 5):
+        connection = http.client.HTTPConnection(address, timeout=0.2)
+        try:
+            connection.connect()
+        except OSError:
+            continue
+        connection.sock.settimeout(90)
+        try:
+            connection.request(method, f"/{n}", headers={"Host": "shop.test"})
+            response = connection.getresponse()
+            body = response.read()
+            return "ok" if response.status == 200 else f"{address}: {response.status} {body[:200]}"
+        except (OSError, http.client.HTTPException) as e:
+            return f"{address}: {e!r}"
+    return "no edge"
+for n in itertools.count():
+    with open("/srv/visits", "a") as log:
+        fcntl.flock(log, fcntl.LOCK_EX)
+        for method in "POST", "GET":
+            print(time.strftime("%T"), method, n, request(method, n), file=log)
+    time.sleep(0.5)
+"""
+ZOOKEEPER = "exec 3<>/dev/tcp/127.0.0.1/2181; echo srvr >&3; cat <&3"
+OPERATORS_FILES = "md5sum /etc/default/aurora-*"
+
+
+class LifeTest(SetupCluster):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.first_build = Path(build_release(RELEASES[-1]))
+        super().setUpClass()
+        cls.visitor = cls.cluster.add("visitor", "10.0.0.100")
+
+    def servers(self) -> list[str]:
+        return sorted(self.machines.keys() - AGENTS)
+
+    def visits(self) -> list[str]:
+        return self.visitor.run("cat /srv/visits", check=False).stdout.splitlines()
+
+    def setUp(self) -> None:
+        self.earlier_visits = len(self.visits())
+
+    def failed_requests(self) -> list[str]:
+        """Those of this test. Also checks that the site works now, and has each acknowledged row."""
+        n = len(self.visits())
+        wait_until(lambda: sum(line.endswith(" ok") for line in self.visits()[n:]) > 4, DEADLINE_S, pause=1,
+                   what="requests succeed")
+        visits = self.visits()
+        rows = self.visitor.run("curl -sSf -H 'Host: shop.test' http://aurora1/").stdout.split()
+        self.assertEqual(set(re.findall(r"POST (\d+) ok", "\n".join(visits))) - set(rows), set())
+        failed = [line for line in visits[self.earlier_visits:] if not line.endswith(" ok")]
+        print(f"{len(failed)} of {len(visits) - self.earlier_visits} requests have failed; {len(rows)} rows", flush=True)
+        return failed
+
+    def await_redundancy(self) -> None:
+        for name in self.servers():
+            self.wait_for(ZOOKEEPER, "Mode: ", name)
+            self.wait_for(f"aurora_admin check --may-stop {name} && echo it may stop", "it may stop")
+
+    def assert_undisturbed(self, tasks: set[str]) -> None:
+        self.await_redundancy()
+        self.run_job("once", command="true", service=False)
+        self.assertEqual(self.running(), tasks)
+        self.assertEqual(self.failed_requests(), [])
+
+    def unplug(self, name: str) -> None:
+        with open(f"/proc/{self.visitor.pid}/root/srv/visits", "rb") as log:
+            fcntl.flock(log, fcntl.LOCK_EX)
+            self.machines[name].run("ip link set eth0 down")
+
+    def reboot(self, name: str) -> None:
+        self.unplug(name)
+        self.machines[name].reboot()
+
+    def test_1_the_last_release_runs_a_shop(self) -> None:
+        self.type("sudo aurora-setup init --mesos --ip 10.0.0.1")
+        self.type("sudo aurora-setup add-agent --no-probe node1")
+        for name in AGENTS:
+            lend(self.machines[name], "/usr/lib/postgresql", "/usr/share/postgresql")
+        self.run_job("db", command=DATABASE, ports={"sql": {"host": 5432}}, ram="256 MB", data={"size": "200 MB"},
+                     stop_signal="SIGINT")
+        self.run_job("upload", command="echo barley >up/file", storage={"uploads": "up"}, service=False)
+        self.type("sudo aurora-setup add-agent --no-probe node2")
+        self.type("sudo aurora-setup add-servers aurora2 aurora3")
+
+        self.run_job("web", command="exec python3 web.py", files={"web.py": {"text": WEB}}, ports=["http"], instances=2,
+                     routes=[{"host": "shop.test", "certificate": "none"}])
+        for name in SERVERS:
+            self.wait_for(f"curl -s -w '%{{http_code}}.' -H 'Host: shop.test' http://{name}/", "200.")
+        self.visitor.run(f"systemd-run -q /usr/bin/python3 -c {shlex.quote(VISITOR)}")
+        self.assertEqual(self.failed_requests(), [])
+
+    def test_2_an_upgrade_also_repairs_zookeeper(self) -> None:
+        tasks = self.running()
+        self.reboot("aurora1")
+        for name in "aurora1", "aurora2", "node1":
+            install_build(self.machines[name])
+        with self.nothing_changes():
+            self.assertRegex(self.type("sudo aurora-setup upgrade", status=1), "(?s)aurora3: it has .*node2: it has ")
+
+        for name in "aurora3", "node2":
+            install_build(self.machines[name])
+        with self.nothing_changes():
+            self.assertIn("would start aurora-mesos-agent", self.type("sudo aurora-setup upgrade --dry-run"))
+        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: start"))
+        for name, machine in self.machines.items():
+            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"aurora.*\(deleted\)", name)
+        with self.nothing_changes():
+            self.type("sudo aurora-setup upgrade", "aurora2")
+        self.assert_undisturbed(tasks)
+
+    def test_3_each_server_reboots_in_both_orders(self) -> None:
+        tasks = self.running()
+        for name in *SERVERS, *reversed(SERVERS):
+            self.reboot(name)
+            self.await_redundancy()
+        self.assert_undisturbed(tasks)
+
+    def test_4_each_part_is_killed_on_all_servers(self) -> None:
+        tasks = self.running()
+        for unit in "zookeeper", "aurora-mesos-master", "aurora-scheduler", "aurora-edge":
+            for name in SERVERS:
+                self.machines[name].run(f"systemctl kill --kill-whom=main -s KILL {unit}")
+            self.await_redundancy()
+        self.assert_undisturbed(tasks)
+
+    def test_5_an_option_reaches_all_servers(self) -> None:
+        tasks, files = self.running(), [self.type(OPERATORS_FILES, name) for name in SERVERS]
+        serve_repository(self.visitor, "/mnt", self.visitor.address)
+        self.type(f"printf %s {shlex.quote(self.visitor.run('grep RESTIC /srv/restic.env').stdout)} >restic.env")
+        self.type("sudo aurora-setup init --mesos --offsite restic.env --host admin.test --job-addresses")
+
+        for name in SERVERS:
+            flags = self.type("curl -sS -n --cacert /etc/aurora-bundles/ca.pem https://admin.test:8443/health "
+                              "--resolve admin.test:8443:127.0.0.1 && ps -ww -C aurora-scheduler -o args", name)
+            self.assertRegex(flags, "(?=.*-offsite_file=).*-job_addresses=")
+        self.assertEqual([self.type(OPERATORS_FILES, name) for name in SERVERS], files)
+        self.assert_undisturbed(tasks)
+
+    def assert_replaced(self, tasks: set[str]) -> None:
+        replicas = json.loads(self.type("aurora_admin replica list --json"))["replicas"]
+        self.assertCountEqual([(r["name"], r["state"]) for r in replicas],
+                              [(f"{name}:8081", "VOTER") for name in self.servers()])
+        for name in self.servers():
+            self.type(f"curl -sSf -H 'Host: shop.test' http://{name}/ && aurora job list", name)
+        self.assertCountEqual(re.findall(r"edge-(\w+) .*\bvalid", self.type("aurora token list")), self.servers())
+        self.assert_undisturbed(tasks)
+
+    def test_6_a_lost_server_is_replaced_under_a_new_name(self) -> None:
+        tasks, command = self.running(), "sudo aurora-setup replace-server aurora2 aurora4"
+        self.unplug("aurora2")
+        self.lose("aurora2")
+        self.add_machine("aurora4", "10.0.0.6")
+
+        # Mesos must start although the name of a ZooKeeper server is gone.
+        self.machines["aurora3"].run("systemctl restart aurora-mesos-master")
+        with self.nothing_changes():
+            self.assertIn("aurora2: it is down", self.type("sudo aurora-setup init --mesos --host b.test", status=1))
+            self.assertIn("+ server.2=10.0.0.6:", self.type(f"{command} --dry-run"))
+        self.assertIn("killed after", self.type_with_interruptions(command, "aurora[34]: start (zoo|aurora-sched)"))
+        with self.nothing_changes():
+            self.type(command)
+        self.assert_replaced(tasks)
+
+    def test_7_a_server_keeps_its_name_at_another_address(self) -> None:
+        tasks = self.running()
+        self.unplug("aurora3")
+        self.lose("aurora3")
+        self.add_machine("aurora3", "10.0.0.7")
+        self.type("sudo aurora-setup replace-server aurora3", "aurora4")
+        self.assert_replaced(tasks)
+
+    def test_8_a_living_server_is_replaced(self) -> None:
+        tasks = self.running()
+        self.add_machine("aurora2", "10.0.0.2")
+        self.type("sudo aurora-setup replace-server aurora4 aurora2")
+        self.reboot("aurora4")
+        self.assertNotRegex(self.type("ss -Hltn", "aurora4"), ":(80|2181|5050|8083) ")
+        self.lose("aurora4")
+        self.assert_replaced(tasks)
+
+        # The two replacements suffice.
+        self.unplug("aurora1")
+        self.wait_for("aurora_admin offsite_backup_now && echo copied.", "copied.", "aurora2")
+        self.run_job("once", "aurora3", command="true", service=False)
+        self.reboot("aurora1")
+        self.assert_undisturbed(tasks)
+
+    def test_9_the_agent_with_the_data_is_removed(self) -> None:
+        self.type("sudo aurora-setup remove-agent node1")
+        self.lose("node1")
+        self.assertEqual([line for line in self.failed_requests() if " 500 b'psql: " not in line], [])
+        self.assertIn("barley", self.run_job("upload", command="cat up/file", storage={"uploads": "up"}, service=False))
+
+
+if __name__ == "__main__":
+    unittest.main()
