@@ -357,7 +357,7 @@ class FilesTest(unittest.TestCase):
 
     def test_of_an_option_and_an_edit_the_later_one_counts(self) -> None:
         for encoding, flags in ("utf-8-sig", '"-a=1 -aa=1"'), ("utf-16", "(-aa=1 -a=1)"):
-            self.path.write_text(f"CLUSTER_NAME='x | y'\r\nZK_ENDPOINTS=(x y)\r\nEXTRA_SCHEDULER_ARGS={flags}", encoding)
+            self.path.write_text(f"CLUSTER_NAME='x |'\r\nZK_ENDPOINTS=(x y)\r\nEXTRA_SCHEDULER_ARGS={flags}", encoding)
             before = self.path.read_bytes()
             settings.update(self.machine, str(self.path), {"CLUSTER_NAME": "$(a 'b')", "ZK_ENDPOINTS": "z"})
             settings.update_flags(self.machine, {"a": "2", "b": "$(3) *="})

@@ -94,7 +94,7 @@ class LifeTest(SetupCluster):
         rows = self.visitor.run("curl -sSf -H 'Host: shop.test' http://aurora1/").stdout.split()
         self.assertEqual(set(re.findall(r"POST (\d+) ok", "\n".join(visits))) - set(rows), set())
         failed = [line for line in visits[self.earlier_visits:] if not line.endswith(" ok")]
-        print(f"{len(failed)} of {len(visits) - self.earlier_visits} requests have failed; {len(rows)} rows", flush=True)
+        print(f"{len(failed)} of {len(visits) - self.earlier_visits} requests failed; {len(rows)} rows", flush=True)
         return failed
 
     def await_redundancy(self) -> None:
