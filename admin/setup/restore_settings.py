@@ -40,7 +40,7 @@ def old_text(state: State, path: str) -> str:
 def old_variable(state: State, path: str, name: str) -> str:
     """The file is not run, since it may read others that are gone."""
     values: list[str] = re.findall(rf"""(?m)^[ \t]*(?:export +)?{name}=(".*?"|'.*?'|\S*)""", old_text(state, path))
-    operators = {name: value.strip("\"'") for value in values}
+    operators = {name: values[-1].strip("\"'")} if values else {}
     entries = settings.entries_in(path, old_text(state, settings.own_path(path)))
     return settings.overlay(operators, entries).get(name, "")
 
