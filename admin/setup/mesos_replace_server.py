@@ -66,7 +66,9 @@ def name_problems(cluster: Cluster, old: Machine, new: Machine) -> Iterator[str]
 def plan(cluster: Cluster, old: Machine, new: Machine, without: list[str]) -> Replacement:
     staying = [machine for machine in cluster.servers() if machine not in (old, new)]
     checks.require({machine: [checks.systemd(machine)] for machine in [*staying, new]})
-    can_stop_old = old is not new and old.is_reachable()
+
+    # The old name may lead to the new machine, if that has taken over its address.
+    can_stop_old = old is not new and old.is_reachable() and cluster.address_of(old) != cluster.address_of(new)
 
     # The agent of a dead server has died with it.
     agents = {name: machine for name, machine in cluster.agent_machines(without).items()
@@ -243,6 +245,9 @@ def run(options: argparse.Namespace) -> None:
 
     say(f"\n{client.admin(cluster.here, 'replica', 'list')}")
     say(f"Name {new.name} in the DNS records of your sites, and in clients and monitoring on other machines.")
-    say("Erase the old disk: it has the cluster's keys, and its services must never start again.")
+    for name, machine in cluster.agent_machines([]).items():
+        if machine is old and old is not new:
+            say(f"{old.name} is still an agent, and may have data. First run `aurora-setup remove-agent {name}`.")
+    say("When you give up the old machine, erase its disk: it has the cluster's keys, and must never rejoin.")
     for name in options.without:
         say(f"When {name} is back, run `aurora-setup replace-server {new.name}`, which tells it of the new server.")

@@ -85,14 +85,17 @@ def with_own_files(path: str) -> list[str]:
     return [path, own_path(path)] if path.startswith("/etc/default/") else [path]
 
 
-def save(machine: Machine, file: str, lines: list[str], is_for_scheduler: bool) -> None:
+def save(machine: Machine, file: str, lines: list[str], path: str) -> None:
+    """Writes one of our files. It is no more readable than the operator's, whose logins it may repeat."""
     if any("\n" in line for line in lines):
         raise Failure(f"a value for {file} has several lines. Set it in /etc/default yourself.")
 
-    # Only the scheduler's settings may have secrets. The master and the resolver run as users without a fixed group.
-    mode, owner = (0o640, "root:aurora") if is_for_scheduler else (0o644, "root")
+    # Flags from a restore may be secret too. The master and the resolver run as users without a fixed group.
+    mode, owner = "640", "root:aurora"
+    if path != SCHEDULER_SETTINGS:
+        mode, owner = machine.run("stat", "-Lc", "%a root:%g", path).split()
     machine.keep(file)
-    machine.write(file, encode(HEADER + "".join(f"{line}\n" for line in lines)), mode, owner)
+    machine.write(file, encode(HEADER + "".join(f"{line}\n" for line in lines)), int(mode, 8) & 0o644, owner)
 
 
 def changes(present: Values, wanted: Mapping[str, str], prefix: str = "") -> list[str]:
@@ -168,7 +171,7 @@ def update(machine: Machine, path: str, values: Mapping[str, str]) -> None:
         is_literal = COMPUTED not in old and "\n" not in old
         entries[name] = Entry(value, sorted({"", PACKAGED.get(name, ""), old}) if is_literal else [ANY])
     lines = [entry_line(path, name, entry) for name, entry in entries.items()]
-    save(machine, own_path(path), lines, is_for_scheduler=path == SCHEDULER_SETTINGS)
+    save(machine, own_path(path), lines, path)
 
 
 def step(machine: Machine, path: str, values: Mapping[str, str]) -> Step:
@@ -224,7 +227,7 @@ def updated_flag_lines(machine: Machine, values: Mapping[str, str]) -> list[str]
 
 
 def update_flags(machine: Machine, values: Mapping[str, str]) -> None:
-    save(machine, OWN_FLAGS, updated_flag_lines(machine, values), is_for_scheduler=True)
+    save(machine, OWN_FLAGS, updated_flag_lines(machine, values), SCHEDULER_SETTINGS)
 
 
 def flags_step(machine: Machine, values: Mapping[str, str]) -> Step:

@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import partial
 
 from . import (addresses, checks, client, edge, live_restore, mesos_checks, mesos_growth, mesos_zookeeper, server,
-               services)
-from .machine import Machine, text_of
+               services, settings)
+from .machine import Failure, Machine, text_of
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
-from .paths import EDGE_SETTINGS, FIREWALL, MESOS_SETTINGS, PREFIX
+from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
 from .steps import Step, perform, say, wait_until
 
 # A file of each package. A service is outdated if that file was installed after its start.
@@ -70,18 +70,35 @@ def check_cluster(servers: list[Machine], edges: list[Machine], agents: list[Mac
 
 # ---------------- steps ----------------
 
+def save_state(servers: Sequence[Machine]) -> None:
+    client.admin(servers[0], "scheduler_backup_now")
+    name = max(re.findall(r"scheduler-backup-[\d-]+", client.admin(servers[0], "scheduler_list_backups")))
+    for machine in filter(server.is_registered, servers):
+        say(f"  it is {name}, in {settings.read(machine, SCHEDULER_SETTINGS).get('BACKUP_DIR')} on {machine.name}")
+    if "offsite_file" in settings.flags(servers[0]):
+        say("  volumes are not copied, since that may stop a database; `aurora_admin offsite_backup_now` does it")
+
+
+def verify_version(machine: Machine) -> None:
+    """A unit that the operator has changed may start another program than the installed one."""
+    installed = machine.run("aurora-scheduler", "-version").split()[1]
+    metrics = client.run(machine, "curl", "-sSfn", "--max-time", "30", f"http://127.0.0.1:{HTTP_PORT}/vars")
+    if f"build.version {installed}" not in metrics.splitlines():
+        raise Failure(f"the scheduler of {machine.name} does not run {installed}. See `systemctl cat {SCHEDULER}`.")
+
+
 def first_steps(servers: Sequence[Machine], others: Sequence[Machine] = ()) -> Iterator[Step]:
     """The state file is written by the old version, which could read it after a rollback."""
     here = servers[0]
-    yield Step(here, "back up the state, into the leader's BACKUP_DIR",
-               lambda: client.admin(here, "scheduler_backup_now"),
+    yield Step(here, "save a state file", lambda: save_state(servers),
                lambda: all(services.is_current(machine, SCHEDULER, [SCHEDULER_PROGRAM]) for machine in servers))
     for machine in dict.fromkeys([*servers, *others]):
         yield Step(machine, "load the new units", partial(machine.run, "systemctl", "daemon-reload"))
 
 
 def scheduler_steps(servers: Sequence[Machine]) -> Iterator[Step]:
-    return replace(SCHEDULERS, reads=[*SCHEDULERS.reads, SCHEDULER_PROGRAM]).restart_steps(servers)
+    yield from replace(SCHEDULERS, reads=[*SCHEDULERS.reads, SCHEDULER_PROGRAM]).restart_steps(servers)
+    yield from (Step(machine, "check the running version", partial(verify_version, machine)) for machine in servers)
 
 
 def helper_steps(machine: Machine, units: Sequence[str], program: str) -> Iterator[Step]:
