@@ -3,6 +3,7 @@
 #include "core/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
+#include "core/destruction/destruction.h"
 #include "core/gate/gate.h"
 #include "core/gate/surge.h"
 #include "core/maintenance/calendar.h"
@@ -91,6 +92,7 @@ const struct sched_feature *const sched_features[] = {
     &notices_feature,
     &certificates_feature,
     &offsite_feature,
+    &destruction_feature,
     &problems_feature,
     &agent_problems_feature,
     NULL,

@@ -4,6 +4,7 @@
 #include "core/certificates/certificates.h"
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
+#include "core/destruction/destruction.h"
 #include "core/edges/edges.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/volume_commands.h"
@@ -92,6 +93,8 @@ const struct method method_table[] = {
             .optional = "number", .run = cmd_abort_release),
     REMOVES(REVERT_APPLICATION, .urgent = true, .job = "application", .is_for_application = true,
             .also_for = "applyJob", .optional = "number evenIfBlocked keepDataJobs", .run = cmd_revert_application),
+    REMOVES(DESTROY_APPLICATION, .job = "application", .is_for_application = true, .also_for = "applyJob",
+            .optional = "withData ifExists", .run = cmd_destroy_application),
     REMOVES(SCALE_JOB, .job = "job", .run = cmd_scale_job),
     REMOVES(RESTART_JOB, .job = "job", .optional = "instances settings restartId", .also_for = "restartShards",
             .checks_in_steps = true, .run = cmd_restart_job),
@@ -116,6 +119,8 @@ const struct method method_table[] = {
     WRITES(SET_SECRET, .role = "role", .environment = "environment", .checks_arguments = true, .run = cmd_set_secret),
     REMOVES(DELETE_SECRET, .role = "role", .environment = "environment", .optional = "force environment",
             .checks_in_steps = true, .run = cmd_delete_secret),
+    WRITES(COPY_SECRETS, .role = "role", .environment = "environment", .also_for = "setSecret",
+           .optional = "replace after", .run = cmd_copy_secrets),
     WRITES(RENEW_CERTIFICATE, .job = "job", .run = cmd_renew_certificate),
     WRITES(PROMOTE_JOB_UPDATE, .job = "key.job", .run = cmd_promote_job_update),
     WRITES(CREATE_JOB, .job = "description.key", .run = cmd_create_job),

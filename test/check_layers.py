@@ -23,7 +23,8 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
-             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "release", "secrets", "certificates", "edges", "addresses", "offsite"],
+             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "release", "secrets", "certificates", "edges", "addresses", "offsite",
+             "destruction"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["names", "output", "transfer", "local/master", "local/agent/process", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",

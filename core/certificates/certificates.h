@@ -54,6 +54,8 @@ void certificates_configure(struct sched *s, struct str acme_directory, const st
 const struct api_feature_record *certificate_to_serve(const struct sched *s, struct str host);
 /* NULL: the host needs no certificate. */
 struct api_certificate_status *certificate_status(const struct sched *s, struct str host, struct arena *a);
+/* Removes what `auto` has obtained for the host, unless a route needs it. Otherwise that stays until it expires. */
+void certificate_remove_if_unused(struct sched *s, struct str host);
 
 void cmd_get_edge_certificates(struct command *c);
 void cmd_get_route_ca(struct command *c);

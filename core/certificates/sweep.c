@@ -200,6 +200,13 @@ static bool is_worth_keeping(const struct sched *s, const struct api_feature_rec
     return r->certificate->valid_until_ms > s->wall_ms || r->certificate->next_attempt_ms > s->wall_ms - DAY_MS;
 }
 
+void certificate_remove_if_unused(struct sched *s, struct str host)
+{
+    if (routes_host_tls(s, host).certificate != API_ROUTE_CERTIFICATE_NONE) return;
+    if (store_record(s->store, API_RECORD_KIND_CERTIFICATE, host))
+        step_remove_record(&s->step, API_RECORD_KIND_CERTIFICATE, host);
+}
+
 static enum visit visit_next_record(struct sched *s, enum api_record_kind kind)
 {
     const struct api_feature_record *last_kept = store_record(s->store, kind, place(s->certificates));

@@ -74,4 +74,7 @@ void job_stop(struct command *c, const struct api_job_key *key, struct str messa
 /* Stops the job. Unlike after a stop by a user, routes that it has taken over return to their earlier jobs. */
 void job_retire(struct command *c, const struct api_job_key *key, struct str message);
 
+/* forget.c */
+void job_forget(struct command *c, const struct api_job_key *key);
+
 #endif

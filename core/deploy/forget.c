@@ -1,5 +1,6 @@
 /* forgetJob. The record goes last, so a call that a failover has interrupted can be retried. */
 #include "core/deploy/deploy.h"
+#include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
@@ -61,10 +62,9 @@ static void release_forgetting(struct sched *s, struct long_command *l)
 
 static const struct long_command_kind forget_kind = { forget_batch, finish_forgetting, release_forgetting };
 
-void cmd_forget_job(struct command *c)
+void job_forget(struct command *c, const struct api_job_key *key)
 {
-    const struct api_job_key *key = ((const struct api_forget_job_args *)c->args)->job;
-    if (!job_is_known(c, key) || !job_may_change(c, key) || !job_is_settled(c, key)) return;
+    if (!job_may_change(c, key) || !job_is_settled(c, key)) return;
     if (job_exists(c->s, key)) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s. Stop it first.", job_key_text(key, c->a).p,
                      store_cron_job(c->s->store, key) ? "is scheduled" : "has active tasks");
@@ -75,4 +75,10 @@ void cmd_forget_job(struct command *c)
     struct forgetting *f = xcalloc(1, sizeof(*f));
     f->l.job = thrift_clone(&api_job_key_desc, key, &f->arena);
     long_command_start(c, &f->l, &forget_kind);
+}
+
+void cmd_forget_job(struct command *c)
+{
+    const struct api_job_key *key = ((const struct api_forget_job_args *)c->args)->job;
+    if (job_is_known(c, key)) job_forget(c, key);
 }

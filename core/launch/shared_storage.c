@@ -136,11 +136,13 @@ struct str script_of_directory_change(struct storage_site site, const struct dir
     static const char *const actions[] = { [DIRECTORY_FIND] = "find",
                                            [DIRECTORY_CREATE] = "create",
                                            [DIRECTORY_SWITCH] = "switch",
-                                           [DIRECTORY_DISCARD] = "discard" };
+                                           [DIRECTORY_DISCARD] = "discard",
+                                           [DIRECTORY_REMOVE] = "remove" };
     assert(storage_key_valid(c->key) && (c->copy_id.n || c->action == DIRECTORY_FIND));
     struct str name = c->key->name;
     struct str words[] = { str_c(actions[c->action]), name, storage_copy_name(name, c->copy_id, a),
                            storage_copy_name(name, c->spare_id, a) };
-    int seconds = c->action == DIRECTORY_DISCARD ? STORAGE_DISCARD_SECONDS : STORAGE_SCRIPT_SECONDS;
+    bool removes_files = c->action == DIRECTORY_DISCARD || c->action == DIRECTORY_REMOVE;
+    int seconds = removes_files ? STORAGE_DISCARD_SECONDS : STORAGE_SCRIPT_SECONDS;
     return script_in_scope(site, c->key, seconds, SCRIPT_CHANGE_DIRECTORY, words, sizeof(words) / sizeof(*words), a);
 }

@@ -76,13 +76,13 @@ struct secret_read {
 struct secret_input {
     const struct str *key_ids; /* the first one encrypts */
     uint32_t n_keys;
-    /* To be stored. setSecret: one, with only its key and ciphertext. reencryptSecrets: a batch. */
+    /* To be stored. setSecret: one, with only its key and ciphertext. reencryptSecrets and copySecrets: a batch. */
     const struct api_stored_secret *encrypted;
     uint32_t n_encrypted;
     const struct api_feature_record *records; /* reencryptSecrets: the rest of the batch, with sealed parts */
     uint32_t n_records;
     const char *problem;  /* setSecret: why the value is unusable, as in "is empty"; NULL: it is not */
-    uint32_t n_remaining; /* reencryptSecrets: after this batch */
+    uint32_t n_remaining; /* after this batch */
     uint32_t n_unreadable;
 };
 

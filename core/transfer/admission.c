@@ -221,6 +221,7 @@ static bool admit_directory(struct admission *q)
     if (r->accepts_incomplete) return REJECT(q, "force and shared exclude each other.");
 
     const struct api_shared_directory *d = directory_find(q->s->store, r->job);
+    if (d && d->deletion_id.p) return REJECT(q, "The directory is being deleted. Retry when its files are gone.");
     const struct api_directory_copy *spare = directory_find_copy(d, r->volume_id);
     if (r->volume_id.n && (!spare || spare->state != API_VOLUME_STATE_READY))
         return REJECT(q, "The directory has no spare with this id. See 'aurora volume list --shared'.");

@@ -132,6 +132,8 @@ struct str directories_obstacle(struct sched *s, const struct config *config)
     for (uint32_t i = 0; i < storage_count(config_plan(config)); i++) {
         struct api_job_key key = directory_key_at(config_plan(config), i);
         const struct api_shared_directory *d = directory_find(s->store, &key);
+        if (d && d->deletion_id.p)
+            return arena_strf(a, "Waiting for the deletion of the shared directory %s", job_key_text(&key, a).p);
         if (d && d->lost)
             return arena_strf(a,
                               "Waiting for its data to be restored. Restore or import the shared directory, or give "

@@ -110,6 +110,7 @@ static void save_present(struct sched *s, const struct api_job_key *key, bool fo
     if (!storage_key_valid(key) || !directory_fits(s->store, key)) return;
     struct str site = storage_site_of(s->config.shared_storage).directory;
     struct api_shared_directory *d = edit(s, key);
+    if (d->deletion_id.p) return;
     if (directory_has_files(d) && str_eq(d->site, site) && (d->for_docker || !for_docker)) return;
 
     d->lost = d->absent = false;
@@ -181,5 +182,23 @@ void directory_set_copy(struct sched *s, const struct api_job_key *key, struct s
     }
     d->copies = copies;
     d->n_copies = n;
+    if (!directory_find_copy(d, d->deletion_id)) d->deletion_id = (struct str){ 0 };
     save(s, d);
+}
+
+void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id)
+{
+    directory_set_copy(s, key, id, API_VOLUME_STATE_CREATING);
+    struct api_shared_directory *d = edit(s, key);
+    d->lost = false;
+    d->absent = true;
+    d->deletion_id = id;
+    save(s, d);
+}
+
+void directory_cancel_deletion(struct api_shared_directory *d)
+{
+    for (uint32_t i = 0; i < d->n_copies; i++)
+        if (str_eq(d->copies[i].id, d->deletion_id)) d->copies[i].state = API_VOLUME_STATE_DELETING;
+    d->deletion_id = (struct str){ 0 };
 }

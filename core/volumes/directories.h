@@ -40,5 +40,9 @@ void directory_note_absent(struct sched *s, const struct api_job_key *key);
 bool directories_mark_lost(struct sched *s);
 /* Adds or changes a copy. DELETED removes it. */
 void directory_set_copy(struct sched *s, const struct api_job_key *key, struct str id, enum api_volume_state state);
+/* The directory becomes absent, and gets a CREATING copy with this id. The deletion ends when that copy is removed. */
+void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id);
+/* Changes a copy of a record so that only the deletion's copy is removed, and the directory's files are left alone. */
+void directory_cancel_deletion(struct api_shared_directory *d);
 
 #endif

@@ -4,6 +4,7 @@
 #include "admin/server/backup/inventory.h"
 #include "admin/server/backup/relocation.h"
 #include "core/base/err.h"
+#include "core/destruction/destruction.h"
 #include "core/release/release.h"
 
 #include <assert.h>
@@ -108,6 +109,7 @@ static void load(struct query *q, struct str path)
     if (!err) {
         q->g->timestamp_ms = head.timestamp_ms;
         releases_interrupt(q->g->store);
+        destructions_cancel(q->g->store);
     }
     if (err == ERR_NOT_FOUND)
         fail_missing(q, path);

@@ -22,7 +22,21 @@ discard() {
     [ ! -e "$copy" ] || mv -T "$copy" "$copy.deleted" || exit
 
     # Only root can empty a read-only directory.
-    rm -rf "$copy.deleted" || { chmod -R u+rwX "$copy.deleted" && rm -rf "$copy.deleted"; }
+    rm -rf "$copy.deleted" || { chmod -R u+rwX "$copy.deleted" && rm -rf "$copy.deleted"; } || exit
+
+    # Remove the directories of the environment and the role if they are empty now.
+    cd "${directory?}/${root?}" && rmdir -p "./${scope?}" 2>/dev/null
+    exit 0
+}
+
+# Without the copy, the deletion has already happened, and the directory is a new one that must stay.
+remove() {
+    if [ -d "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$copy/files"; then
+        rmdir "$copy" && exit 69
+        exit 1
+    fi
+    rm -f ".$name@replaced"
+    discard
 }
 
 undo_switch "$name" || exit
@@ -31,4 +45,5 @@ find) [ -d "$copy" ] || exit 68 ;;
 create) mkdir -p "$copy" ;;
 switch) switch ;;
 discard) discard ;;
+remove) remove ;;
 esac

@@ -64,7 +64,12 @@ static struct directory_change choose_deleted_copy(struct sched *s)
     uint32_t n = 0;
     for (const struct api_shared_directory *d = NULL; (d = directory_next(s->store, d));)
         for (uint32_t i = 0; i < d->n_copies; i++) {
-            if (d->copies[i].state != API_VOLUME_STATE_DELETING || rng_below(&s->rng, ++n) != 0) continue;
+            bool is_deleting = d->copies[i].state == API_VOLUME_STATE_DELETING;
+            bool takes_directory = str_eq(d->copies[i].id, d->deletion_id);
+            if ((!is_deleting && !takes_directory) || rng_below(&s->rng, ++n) != 0) continue;
+
+            chosen.action = DIRECTORY_DISCARD;
+            if (takes_directory) chosen.action = is_deleting ? DIRECTORY_REMOVE : DIRECTORY_CREATE;
             chosen.key = d->key;
             chosen.copy_id = d->copies[i].id;
         }
@@ -113,7 +118,17 @@ static void on_status(struct sched *s, const struct status_update *update)
     u->task_id = (struct str){ 0 };
 
     enum storage_outcome outcome = storage_script_outcome(update);
-    if (outcome == OUTCOME_DONE || outcome == OUTCOME_WIPED) {
+    if (outcome == OUTCOME_DONE && u->change.action == DIRECTORY_CREATE) {
+        directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETING);
+        u->backoff_ms = 0;
+        u->agent_cursor = 0;
+    } else if (outcome == OUTCOME_UNCHANGED) {
+        /* Give up on a directory that cannot be renamed, such as a mount point, or its tasks would wait forever. */
+        logline(LOG_WARN, "directory-not-deleted", "directory=%s why=\"it cannot be renamed\"",
+                job_key_text(u->change.key, &s->step.scratch).p);
+        directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETED);
+        directory_note_present(s, u->change.key);
+    } else if (outcome == OUTCOME_DONE || outcome == OUTCOME_WIPED) {
         directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETED);
         u->backoff_ms = 0;
         u->agent_cursor = 0;
@@ -124,11 +139,24 @@ static void on_status(struct sched *s, const struct status_update *update)
     discard_later(s);
 }
 
+static void discard_soon(struct sched *s)
+{
+    s->directory_upkeep->backoff_ms = 0;
+    if (!s->directory_upkeep->task_id.p) discard_later(s);
+}
+
 void directory_delete_copy(struct sched *s, const struct api_job_key *key, struct str id)
 {
     directory_set_copy(s, key, id, API_VOLUME_STATE_DELETING);
-    s->directory_upkeep->backoff_ms = 0;
-    if (!s->directory_upkeep->task_id.p) discard_later(s);
+    discard_soon(s);
+}
+
+void directory_delete(struct sched *s, const struct api_job_key *key)
+{
+    char id[UUID_SIZE];
+    uuid_random(id, &s->rng);
+    directory_begin_deletion(s, key, str_c(id));
+    discard_soon(s);
 }
 
 /* ---------------- the feature ---------------- */

@@ -841,6 +841,8 @@ struct SharedDirectory {
   5: optional list<DirectoryCopy> copies
   /** The path in -shared_storage when it was last seen. */
   6: optional string site
+  /** It is being deleted, and counts as absent. Its files go into this copy, and are removed with it. */
+  20: optional string deletionId
 }
 
 /** What an instance does while its volume is copied off-site. */
@@ -992,12 +994,14 @@ enum GrantKind {
   /** The methods that an edge calls. */
   EDGE = 4,
   /** One permission, as in shiro.ini. */
-  PERMISSION = 5
+  PERMISSION = 5,
+  /** Deleting volumes and shared directories. */
+  DESTROY = 6
 }
 
 struct Grant {
   1: GrantKind kind
-  /** READ, DEPLOY and EXEC: a pattern, ROLE[/ENVIRONMENT[/NAME]]. PERMISSION: the permission. */
+  /** READ, DEPLOY, EXEC and DESTROY: a pattern, ROLE[/ENVIRONMENT[/NAME]]. PERMISSION: the permission. */
   2: optional string value
 }
 
@@ -1835,6 +1839,8 @@ struct Application {
   10: optional list<ApplicationJob> jobs
   /** Only from getApplication: the last 20, newest first, without their jobs and addresses. */
   11: optional list<Release> releases
+  /** Set while destroyApplication is at work. The state is then STOPPED. */
+  30: optional bool destroying
 }
 
 struct ApplicationsResult {
@@ -2400,6 +2406,35 @@ struct GetTierConfigResult {
   2: set<TierConfig> tiers
 }
 
+/** Data of one environment, by name. */
+struct EnvironmentData {
+  /** The jobs whose volumes are meant, spares included. */
+  1: list<string> volumes
+  2: list<string> directories
+  3: list<string> secrets
+}
+
+/** What destroyApplication does. */
+struct Destruction {
+  1: list<string> jobNames
+  /** Of the routes in all stored versions of these jobs. */
+  2: list<string> hosts
+  3: EnvironmentData deleted
+  /** The data that stays although the application has used it, or although nothing uses it. */
+  4: EnvironmentData kept
+  5: bool withData
+  6: i64 startedMs
+  7: optional string user
+}
+
+struct CopySecretsResult {
+  1: list<string> copied
+  /** The target had these already. */
+  2: list<string> kept
+  /** Set if secrets remain: the argument `after` of the next call. */
+  3: optional string resumeAfter
+}
+
 union Result {
   1: PopulateJobResult populateJobResult
   3: ScheduleStatusResult scheduleStatusResult
@@ -2440,6 +2475,8 @@ union Result {
   71: ApplicationsResult applicationsResult
   72: Application application
   73: TaskReleasesResult taskReleasesResult
+  140: Destruction destruction
+  141: CopySecretsResult copySecretsResult
   50: VolumesResult volumesResult
   51: PinnedInstancesResult pinnedInstancesResult
   100: JobTrafficResult jobTrafficResult
@@ -2579,6 +2616,8 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response abortRelease(1: JobKey application, 2: i32 number, 3: string message)
   /** Makes a release that restores the services and cron jobs of an earlier one. It goes ahead of all others. */
   Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs)
+  /** Begins to stop and forget all its jobs. `withData` also needs deleteVolume and deleteSecret for the environment. */
+  Response destroyApplication(1: JobKey application, 2: bool withData, 3: bool ifExists)
   /** Sets the number of instances of a service or a cron job. No instance is restarted. */
   Response scaleJob(1: JobKey job, 2: i32 instances)
   /**
@@ -2602,7 +2641,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
   /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. */
   Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description)
-  /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. */
+  /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared` and no id: an unused directory. */
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. */
   Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared)
@@ -2618,6 +2657,8 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes, 5: string environment)
   /** Deletes a stored secret. One that a job uses needs `force`. */
   Response deleteSecret(1: string role, 2: string name, 3: bool force, 4: string environment)
+  /** Copies the secrets of the environment `source`, in batches. It needs its permission, or setSecret, for both environments. */
+  Response copySecrets(1: string role, 2: string source, 3: string environment, 4: bool replace, 5: string after)
   /** Gets a new certificate for a host of the job, without waiting for its time or for the pause after a failure. */
   Response renewCertificate(1: JobKey job, 2: string host)
   /** Continues an update that has paused after its canaries. */

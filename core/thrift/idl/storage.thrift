@@ -288,6 +288,8 @@ struct Operation {
   10: optional api.VolumeTransfer transfer
   /** The application whose active release it executes. */
   11: optional api.JobKey application
+  /** The application that it destroys. */
+  20: optional api.JobKey destroyed
 }
 
 /** See core/release/README.md. The numbers are those of releases; 0: none. */
@@ -304,6 +306,8 @@ struct StoredApplication {
   7: bool isMixed
   /** Each has an ApplicationMember. */
   8: list<string> jobNames
+  /** Set while it is being destroyed. */
+  20: optional api.Destruction destruction
 }
 
 struct StoredRelease {
