@@ -58,7 +58,7 @@ void list_aurora_commands(struct buf *out)
                   "    aurora status            list the problems\n"
                   "    aurora job status KEY    see whether a job is well, and why not\n"
                   "    aurora task logs KEY     read its output\n"
-                  "    aurora job revert FILE   undo the last deployment\n");
+                  "    aurora app revert KEY    undo the last release\n");
     add_nouns(out, nouns, NOUN_WIDTH);
     add_row(out, "", NOUN_WIDTH, "The help of job, update, cron and task lists more of these.");
     buf_adds(out,
@@ -88,7 +88,7 @@ static const char *translate(const char *word)
         const char *words, *meant;
     } habits[] = {
         { "rollback undo", "'aurora job revert', or during an update 'aurora update rollback'" },
-        { "delete remove rm destroy down", "'aurora job stop', and then 'aurora job forget'" },
+        { "delete remove rm destroy down", "'aurora job stop', and then 'aurora job forget'; or 'aurora app destroy'" },
         { "deploy apply submit up", "'aurora job run'" },
     };
     for (size_t i = 0; i < sizeof(habits) / sizeof(*habits); i++)

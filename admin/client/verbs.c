@@ -17,7 +17,7 @@ const struct noun nouns[] = {
         &from_aurora, &job_create, &job_diff, &job_add, &job_kill, &job_killall } },
     { "Deploy", "app", "Applications and their releases", {
         HEADING("Look"), &app_list, &app_status, &app_logs, &app_history,
-        HEADING("Undo"), &app_revert, &app_abort } },
+        HEADING("Undo"), &app_revert, &app_abort, &app_destroy } },
     { "Deploy", "update", "Rolling updates", {
         HEADING("Look"), &update_info, &update_list, &update_wait,
         HEADING("Control"), &update_promote, &update_rollback, &update_pause, &update_resume, &update_abort,
@@ -33,7 +33,7 @@ const struct noun nouns[] = {
         &from_aurora, &task_ssh, &task_run, &task_scp } },
     { "Look and debug", "events", "Event stream", { &events } },
 
-    { "What jobs use", "secret", "Stored secrets", { &secret_set, &secret_list, &secret_delete } },
+    { "What jobs use", "secret", "Stored secrets", { &secret_set, &secret_list, &secret_copy, &secret_delete } },
     { "What jobs use", "route", "Host names of services", { &route_list, &route_renew, &route_ca } },
     { "What jobs use", "volume", "Persistent volumes", {
         HEADING("Manage"), &volume_list, &volume_move, &volume_use, &volume_abort, &volume_delete,

@@ -26,7 +26,7 @@ extern const struct noun nouns[];
 /* The verb that is its own noun, or NULL. */
 const struct verb *noun_verb(const struct noun *n);
 /* `aurora_admin COMMAND`. Ends with NULL. */
-extern const struct verb app_list, app_logs, app_status, app_history, app_revert, app_abort;
+extern const struct verb app_list, app_logs, app_status, app_history, app_revert, app_abort, app_destroy;
 extern const struct verb *const admin_commands[];
 /* `aurora_admin NOUN VERB`. Ends with a noun without a name. */
 extern const struct noun admin_nouns[];
@@ -43,7 +43,7 @@ extern const struct verb agent_activate, agent_drain, agent_list, cluster_status
 extern const struct verb volume_abort, volume_delete, volume_export, volume_import, volume_list, volume_move,
     volume_use, volume_verify;
 extern const struct verb route_list, route_renew, route_ca;
-extern const struct verb secret_delete, secret_list, secret_reencrypt, secret_set;
+extern const struct verb secret_copy, secret_delete, secret_list, secret_reencrypt, secret_set;
 extern const struct verb token_create, token_list, token_login, token_logout, token_revoke;
 extern const struct verb notify_test;
 extern const struct verb replica_add, replica_list, replica_remove, replica_replace;

@@ -98,12 +98,45 @@ static void encrypt_next_batch(const struct secret_keys *keys, const struct stor
     }
 }
 
+/* A ciphertext is bound to its environment, so each value is encrypted again for the target. */
+static void encrypt_copies(const struct secret_keys *keys, const struct store *store, struct sched_event *ev,
+                           struct arena *a)
+{
+    const struct api_copy_secrets_args *args = ev->command.args;
+    struct secret_input *in = input_new(keys, a);
+    ev->command.secrets = in;
+    if (!in || !args->role.n || !args->source.n) return;
+
+    struct api_stored_secret *batch = ARENA_ARRAY(a, struct api_stored_secret, LIMIT_REENCRYPTED_SECRETS);
+    in->encrypted = batch;
+    struct stored_secrets all = store_secrets(store, args->role);
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_stored_secret *source = all.v[i];
+        if (!str_eq(source->environment, args->source)) continue;
+        if (args->after.n && str_cmp(source->name, args->after) <= 0) continue;
+
+        struct str value;
+        if (in->n_encrypted == LIMIT_REENCRYPTED_SECRETS) {
+            in->n_remaining++;
+        } else if (secret_decrypt(keys, source, &value, a)) {
+            in->n_unreadable++;
+        } else {
+            struct api_stored_secret *copy = &batch[in->n_encrypted++];
+            *copy = (struct api_stored_secret){ .role = args->role,
+                                                .name = arena_str(a, source->name),
+                                                .environment = args->environment };
+            secret_encrypt(&keys->v[0], value, copy, a);
+        }
+    }
+}
+
 void secret_calls_prepare(const struct app *a, struct sched_event *ev, struct arena *scratch)
 {
     const struct secret_keys *keys = &a->settings->secret_keys;
     enum api_method method = method_id(ev->command.method);
     if (method == API_METHOD_SET_SECRET) encrypt_value(keys, ev, scratch);
     if (method == API_METHOD_LIST_SECRETS) ev->command.secrets = input_new(keys, scratch);
+    if (method == API_METHOD_COPY_SECRETS) encrypt_copies(keys, sched_store(a->sched), ev, scratch);
     if (method == API_METHOD_REENCRYPT_SECRETS) encrypt_next_batch(keys, sched_store(a->sched), ev, scratch);
 }
 

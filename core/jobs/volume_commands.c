@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/jobs/data_warnings.h"
+#include "core/jobs/job_configs.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
 #include "core/placement/volumes/directory_upkeep.h"
@@ -171,7 +172,31 @@ static void warn_of_deletion(struct command *c, const struct api_persistent_volu
                           v->instance));
 }
 
-/* Deletes a spare, or without an id gives up a lost directory. The files that jobs mount are never deleted. */
+static bool delete_directory(struct command *c, const struct api_job_key *key, const struct api_shared_directory *d)
+{
+    /* A directory whose files are gone is only given up, so jobs may be waiting for it. */
+    if (d->lost || directory_has_vanished(c->s, key) || storage_misses_directory(c->s, key)) {
+        if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);
+        return true;
+    }
+    if (d->absent) return REJECT(c, "The directory is gone, so only its spares can be deleted. Give --id.");
+
+    const struct job *user = job_using_directory(c->s, key);
+    if (user)
+        return REJECT(c,
+                      "Job %.*s uses the directory, so only its spares can be deleted. Stop and forget the job first, "
+                      "or give --id.",
+                      STR_ARG(user->text));
+    if (!c->s->config.shared_storage.n) return REJECT(c, "The scheduler runs without -shared_storage.");
+    if (!sched_group_supports(c->s, GROUP_FEATURES_0_8))
+        return REJECT(c, "Deleting a shared directory needs version 0.8 or later on all schedulers.");
+
+    if (d->n_copies) command_warn(c, STR("the directory's spares stay until you delete them with --id"));
+    if (!command_is_dry(c, "delete the directory, with its files.")) directory_delete(c->s, key);
+    return true;
+}
+
+/* Deletes a spare, or without an id the directory itself. */
 static bool delete_of_directory(struct command *c, const struct api_job_key *key, struct str id)
 {
     const struct api_shared_directory *d = directory_find(c->s->store, key);
@@ -179,13 +204,11 @@ static bool delete_of_directory(struct command *c, const struct api_job_key *key
     if (transfer_of_instance(c->s, key, SHARED_DIRECTORY))
         return REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
 
-    if (!id.n) {
-        if (!d->lost && !directory_has_vanished(c->s, key) && !storage_misses_directory(c->s, key))
-            return REJECT(c, "The directory is not lost, so only its spares can be deleted. Give --id. If you have "
-                             "removed it from the disk, let an export find that out first.");
-        if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);
+    if (d->deletion_id.p && (!id.n || str_eq(id, d->deletion_id))) {
+        command_note(c, "The directory is already being deleted.");
         return true;
     }
+    if (!id.n) return delete_directory(c, key, d);
     if (!directory_find_copy(d, id)) return REJECT(c, "The directory has no spare with this id.");
     if (!command_is_dry(c, "delete the spare, with its files.")) directory_delete_copy(c->s, key, id);
     return true;

@@ -324,7 +324,8 @@ static void list_down_services(struct command *c, const struct api_release *foun
 static const struct api_stored_application *find_empty_application(const struct sched *s)
 {
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_APPLICATION, r));)
-        if (r->application && !r->application->n_job_names && !r->application->active) return application_of_record(r);
+        if (r->application && !r->application->n_job_names && !r->application->active && !r->application->destruction)
+            return application_of_record(r);
     return NULL;
 }
 
@@ -387,6 +388,8 @@ static void decide(struct command *c, struct batched_read *read)
 {
     struct admission *m = (struct admission *)read;
     struct api_stored_application *app = application_load(c->s, m->request->application);
+    if (!application_is_settled(c, app->key)) return;
+
     const struct api_release *repeated = find_repeated(c->s, app, m->digest);
     if (repeated) {
         release_respond_as(c, repeated, API_RELEASE_ORIGIN_UNDER_WAY);
@@ -422,6 +425,7 @@ static const struct batched_read_kind admission_kind = { check_next_job, decide 
 static void admit(struct command *c, const struct api_release_request *request, bool is_plan)
 {
     if (!form_ok(c, request) || !command_ready(c) || !long_command_room(c)) return;
+    if (!application_is_settled(c, request->application)) return;
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_7)) {
         REJECT(c, "Field \"application\" needs release 0.7 or later on all schedulers.");
         return;

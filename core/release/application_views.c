@@ -67,7 +67,13 @@ static struct api_application *describe_application(struct sched *s, const struc
     out.addresses = request_addresses(s, request_find(s, app->key, app->current), &out.n_addresses, scratch);
 
     const struct api_stored_release *news = release_find(s, app->key, app->active ? app->active : app->failed);
-    if (news) {
+    struct operation *destroyer = application_destroyer(s, app->key);
+    if (destroyer) {
+        THRIFT_SET(&out, destroying, true);
+        out.has_reverts_to = false;
+        out.state = API_APPLICATION_STATE_STOPPED;
+        out.summary = str_trim(arena_strf(scratch, "It is being destroyed. %s", buf_cstr(&destroyer->message)));
+    } else if (news) {
         out.state = app->active ? API_APPLICATION_STATE_RELEASING : API_APPLICATION_STATE_RELEASE_FAILED;
         out.summary = release_summary(news->info, scratch);
     } else {

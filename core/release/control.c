@@ -236,7 +236,7 @@ void cmd_revert_application(struct command *c)
 {
     const struct api_revert_application_args *args = c->args;
     const struct api_stored_application *app = application_of_call(c, args->application);
-    if (!app || !audit_message_ok(c, args->message)) return;
+    if (!app || !audit_message_ok(c, args->message) || !application_is_settled(c, app->key)) return;
 
     int32_t wanted = args->number ? args->number : application_revert_target(c->s, app);
     const struct api_release *same = find_same_revert(c, app, wanted);

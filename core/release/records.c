@@ -138,6 +138,30 @@ void application_remove(struct sched *s, const struct api_job_key *key)
     problem_end(s, PROBLEM_RELEASE_FAILED, key_text(s, app->key));
 }
 
+struct operation *application_destroyer(const struct sched *s, const struct api_job_key *key)
+{
+    for (struct operation *op = s->operations->active; op; op = op->next)
+        if (op->record.destroyed && job_key_eq(op->record.destroyed, key)) return op;
+    return NULL;
+}
+
+bool application_is_settled(struct command *c, const struct api_job_key *key)
+{
+    if (!application_destroyer(c->s, key)) return true;
+    return command_fail(c, API_RESPONSE_CODE_ERROR_TRANSIENT, "Application %s is being destroyed.",
+                        key_text(c->s, key).p);
+}
+
+bool environment_is_settled(struct command *c, struct str role, struct str environment)
+{
+    for (const struct operation *op = c->s->operations->active; op; op = op->next) {
+        const struct api_job_key *key = op->record.destroyed;
+        if (key && str_eq(key->role, role) && str_eq(key->environment, environment))
+            return application_is_settled(c, key);
+    }
+    return true;
+}
+
 int32_t application_newest(const struct api_stored_application *app)
 {
     return app->n_releases ? app->releases[app->n_releases - 1] : 0;
@@ -299,7 +323,7 @@ void member_leave(struct sched *s, const struct api_job_key *job)
 
     step_remove_record(&s->step, API_RECORD_KIND_APPLICATION_MEMBER, key_text(s, job));
     application_save(s, app);
-    if (!n && !app->active) application_remove(s, app->key);
+    if (!n && !app->active && !app->destruction) application_remove(s, app->key);
 }
 
 void member_join(struct sched *s, const struct api_job_key *application, const struct api_job_key *job,

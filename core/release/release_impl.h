@@ -1,4 +1,4 @@
-/* What the files of core/release share. */
+/* What the files of core/release share, with each other and with core/destruction. */
 #ifndef AURORA_CORE_RELEASE_RELEASE_IMPL_H
 #define AURORA_CORE_RELEASE_RELEASE_IMPL_H
 
@@ -26,6 +26,10 @@ void application_save(struct sched *s, struct api_stored_application *app);
 void application_remove(struct sched *s, const struct api_job_key *key);
 /* Reports or ends the problem of the application's failed release. application_save() calls this. */
 void application_report(struct sched *s, const struct api_stored_application *app);
+/* The operation that is destroying the application; NULL: none. */
+struct operation *application_destroyer(const struct sched *s, const struct api_job_key *key);
+/* Returns false, with a transient error in the response, while there is one. */
+bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
 /* What a revert restores by default; 0: nothing. */
 int32_t application_revert_target(struct sched *s, const struct api_stored_application *app);

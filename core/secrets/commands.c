@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/placement/queue/secret_warnings.h"
+#include "core/release/release.h"
 #include "core/sched/group_support.h"
 #include "core/secrets/users.h"
 #include "core/store/secret_records.h"
@@ -46,14 +47,30 @@ static void record_secret(struct sched *s, struct api_stored_secret secret)
     step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
 }
 
+void secret_remove(struct sched *s, struct str role, struct str environment, struct str name)
+{
+    record_secret(s, (struct api_stored_secret){ .role = role, .name = name, .environment = environment });
+}
+
+/* Stores an encrypted value, with the present time and the command's user. */
+static void store_value(struct command *c, struct api_stored_secret secret)
+{
+    /* Pending tasks recognize a new value by its time, whatever the clock does. */
+    const struct api_stored_secret *old = store_secret(c->s->store, secret.role, secret.environment, secret.name);
+    THRIFT_SET(&secret, changed_ms, c->s->wall_ms);
+    if (old && old->changed_ms >= secret.changed_ms) secret.changed_ms = old->changed_ms + 1;
+    secret.user = c->ev->command.user;
+    record_secret(c->s, secret);
+}
+
 /* ---------------- setSecret ---------------- */
 
-static bool has_room_for_another(struct command *c, struct str role)
+static bool has_room_for(struct command *c, struct str role, uint32_t n_new)
 {
     const struct store *store = c->s->store;
-    if (store_secrets(store, (struct str){ 0 }).n >= LIMIT_STORED_SECRETS)
+    if (store_secrets(store, (struct str){ 0 }).n + n_new > LIMIT_STORED_SECRETS)
         return REJECT(c, "The cluster can have at most %d stored secrets.", LIMIT_STORED_SECRETS);
-    if (store_secrets(store, role).n >= LIMIT_ROLE_SECRETS)
+    if (store_secrets(store, role).n + n_new > LIMIT_ROLE_SECRETS)
         return REJECT(c, "A role can have at most %d stored secrets.", LIMIT_ROLE_SECRETS);
     return true;
 }
@@ -88,22 +105,16 @@ void cmd_set_secret(struct command *c)
 
     assert(in->n_encrypted == 1);
     const struct api_stored_secret *old = store_secret(c->s->store, args->role, args->environment, args->name);
-    if (!old && !has_room_for_another(c, args->role)) return;
+    if (!old && !has_room_for(c, args->role, 1)) return;
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) return;
 
-    /* Pending tasks recognize a new value by its time, whatever the clock does. */
-    int64_t changed_ms = c->s->wall_ms;
-    if (old && old->changed_ms >= changed_ms) changed_ms = old->changed_ms + 1;
-    record_secret(c->s, (struct api_stored_secret){ .role = args->role,
-                                                    .name = args->name,
-                                                    .environment = args->environment,
-                                                    .has_changed_ms = true,
-                                                    .changed_ms = changed_ms,
-                                                    .user = c->ev->command.user,
-                                                    .key_id = in->encrypted->key_id,
-                                                    .ciphertext = in->encrypted->ciphertext });
+    store_value(c, (struct api_stored_secret){ .role = args->role,
+                                               .name = args->name,
+                                               .environment = args->environment,
+                                               .key_id = in->encrypted->key_id,
+                                               .ciphertext = in->encrypted->ciphertext });
     if (!args->environment.p) secrets_warn_of_file(c, args->role, args->name);
 }
 
@@ -144,6 +155,63 @@ void cmd_list_secrets(struct command *c)
     batched_read_start(c, &x->read, &kind);
 }
 
+/* ---------------- copySecrets ---------------- */
+
+static bool copy_ok(struct command *c, const struct api_copy_secrets_args *args)
+{
+    if (!secret_name_valid(args->role) || !identifier_valid(args->source) || !identifier_valid(args->environment))
+        return REJECT(c, "The role and both environments must each have 1 to %d letters, digits or '_.-'.",
+                      LIMIT_IDENTIFIER_BYTES);
+    if (str_eq(args->source, args->environment))
+        return REJECT(c, "The two environments must differ (got %s twice).", args->source.p);
+    if (!command_ready(c) || !keys_ok(c) || !environment_ok(c, args->environment)) return false;
+
+    /* Wait for a destruction, which may delete the secrets that the copy would keep. */
+    if (!environment_is_settled(c, args->role, args->environment)) return false;
+
+    struct stored_secrets all = of_environment(store_secrets(c->s->store, args->role), args->source, c->a);
+    if (!all.n)
+        return REJECT(c, "No secret of %s is set for the environment %s. Those of the whole role need no copy.",
+                      args->role.p, args->source.p);
+    if (c->ev->command.secrets->n_unreadable)
+        return REJECT(c, "The leading scheduler cannot decrypt all secrets of %s. See 'aurora secret list'.",
+                      args->source.p);
+
+    /* Check the limits for all batches, so that a copy does not end halfway. */
+    uint32_t n_new = 0;
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < all.n; i++) {
+        n_new += !store_secret(c->s->store, args->role, args->environment, all.v[i]->name);
+        bytes += all.v[i]->ciphertext.n;
+    }
+    return has_room_for(c, args->role, n_new) && long_command_fits(c, bytes);
+}
+
+void cmd_copy_secrets(struct command *c)
+{
+    const struct api_copy_secrets_args *args = c->args;
+    const struct secret_input *in = c->ev->command.secrets;
+    if (!copy_ok(c, args)) return;
+    if (command_is_dry(c, "copy the secrets of %s to %s.", args->source.p, args->environment.p)) return;
+
+    struct api_copy_secrets_result *r = ARENA_NEW(c->a, struct api_copy_secrets_result);
+    THRIFT_SET(r, copied, ARENA_ARRAY(c->a, struct str, in->n_encrypted));
+    THRIFT_SET(r, kept, ARENA_ARRAY(c->a, struct str, in->n_encrypted));
+    for (uint32_t i = 0; i < in->n_encrypted; i++) {
+        struct str name = arena_str(c->a, in->encrypted[i].name);
+        if (in->n_remaining) r->resume_after = name;
+
+        /* Keep an existing value by default: a database may have been created with it. */
+        if (!args->replace && store_secret(c->s->store, args->role, args->environment, name)) {
+            r->kept[r->n_kept++] = name;
+            continue;
+        }
+        store_value(c, in->encrypted[i]);
+        r->copied[r->n_copied++] = name;
+    }
+    command_result(c)->copy_secrets_result = r;
+}
+
 /* ---------------- deleteSecret ---------------- */
 
 struct deletion {
@@ -181,8 +249,7 @@ static void finish_deletion(struct command *c, struct batched_read *read)
     if (d->is_dry)
         command_note(c, arena_strf(c->a, "Dry run: this would delete the secret %s.", name).p);
     else
-        record_secret(c->s, (struct api_stored_secret){
-                                .role = secret->role, .name = secret->name, .environment = secret->environment });
+        secret_remove(c->s, secret->role, secret->environment, secret->name);
 }
 
 void cmd_delete_secret(struct command *c)

@@ -8,6 +8,10 @@
 void cmd_set_secret(struct command *c);
 void cmd_list_secrets(struct command *c);
 void cmd_delete_secret(struct command *c);
+void cmd_copy_secrets(struct command *c);
 void cmd_reencrypt_secrets(struct command *c);
+
+/* Removes a stored secret, whether or not a job uses it. */
+void secret_remove(struct sched *s, struct str role, struct str environment, struct str name);
 
 #endif

@@ -156,6 +156,8 @@ class Requests:
             args["description"] = job(self.key, metadata=[{"key": "aurora.data.size_mb", "value": "1"}])
         if method == "setSecret":
             del args["bytes"]
+        if method == "copySecrets":
+            args["source"] = "test"
         if "environment" in args:
             args["environment"] = self.key["environment"]
         if method in ("scheduleCronJob", "replaceCronTemplate"):

@@ -34,7 +34,7 @@ NEEDS_JOB = {"restartShards", "killTasks", "addInstances", "forceTaskState", "ex
              "getJobEndpoints", "getJobStatus", "getJobHistory", "stopJob", "startJob", "exportJobVersion",
              "getTaskHistory",
              "restartJob", "abortJobRestart", "planRebalance", "rebalanceJob", "getTaskReleases"}
-NEEDS_RELEASE = {"getApplication", "getRelease", "abortRelease", "revertApplication"}
+NEEDS_RELEASE = {"getApplication", "getRelease", "abortRelease", "revertApplication", "destroyApplication"}
 NEEDS_CRON_JOB = {"descheduleCronJob", "startCronJob", "replaceCronTemplate", "revertJob", "scaleJob",
                   "forgetJob"}
 NEEDS_UPDATE = {f"{verb}JobUpdate" for verb in ("pause", "resume", "abort", "rollback", "pulse", "promote")}
@@ -156,6 +156,8 @@ class MeteredCluster(Cluster):
             known["volume_id"] = self.prepare_volume(job_key)
         if method in ("deleteSecret", "listSecrets"):
             self.rpc("setSecret", **Requests(job_key).arguments("setSecret"))
+        if method == "copySecrets":
+            self.rpc("setSecret", role=job_key["role"], environment="test", name="db", value="value")
         if method in NEEDS_UPDATE:
             known["update_id"] = self.prepare_update(method, job_key)
         if method == "downloadBackup":

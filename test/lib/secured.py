@@ -75,6 +75,8 @@ def usual_arguments(method, description):
               "key": {"job": key, "id": "none"}, "query": {"role": key["role"]}, "ownerRole": key["role"]}
     if "Secret" in method["name"]:
         values |= {"role": key["role"], "name": "db"}
+    if method["name"] == "copySecrets":
+        values |= {"source": "test", "environment": key["environment"]}
     if method["name"] in ("applyJob", "planJob"):
         values["request"] = {"description": description}
     values["application"] = key

@@ -30,6 +30,8 @@ static const char *audit_key(const struct tfield *f)
         { "backupId", "backup" },
         { "volumeId", "volume" },
         { "shared", "shared" },
+        { "withData", "with_data" },
+        { "source", "source" },
         { "instance", "instances" },
         { "host", "hosts" },
         { "name", "secret" },

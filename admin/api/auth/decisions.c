@@ -256,6 +256,26 @@ static enum auth_verdict check_source(struct auth *a, const struct subject *who,
     return may_call(a, who, m, scope) ? AUTH_ALLOWED : deny_call(a, who, m, scope, why);
 }
 
+/* Deleting an application's data needs the permissions to delete any data of its environment. */
+static enum auth_verdict check_data(struct auth *a, struct str user, const struct api_destroy_application_args *args,
+                                    struct denial *why)
+{
+    if (!args->with_data) return AUTH_ALLOWED;
+
+    struct api_job_key scope = { .role = args->application->role, .environment = args->application->environment };
+    enum auth_verdict verdict = require(a, user, permission_for(PERMISSION_JOBS, "deleteVolume", scope), why);
+    if (verdict != AUTH_ALLOWED) return verdict;
+    return require(a, user, permission_for(PERMISSION_JOBS, "deleteSecret", scope), why);
+}
+
+/* A copy gives the values to the jobs of another environment, so it needs its permission for the source too. */
+static enum auth_verdict check_copy(struct auth *a, struct str user, const struct api_copy_secrets_args *args,
+                                    struct denial *why)
+{
+    struct api_job_key source = { .role = args->role, .environment = args->source };
+    return require(a, user, permission_for(PERMISSION_JOBS, "copySecrets", source), why);
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args,
                             struct denial *why)
 {
@@ -273,6 +293,8 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
     struct api_job_key scope = method_scope(m, args);
     if (!may_call(a, &who, m, scope) && !is_implied_drain(&who, m, args)) return deny_call(a, &who, m, scope, why);
     if (method_id(m) == API_METHOD_RESTORE_VOLUME) return check_source(a, &who, args, why);
+    if (method_id(m) == API_METHOD_DESTROY_APPLICATION) return check_data(a, user, args, why);
+    if (method_id(m) == API_METHOD_COPY_SECRETS) return check_copy(a, user, args, why);
     if (method_id(m) != API_METHOD_CREATE_TOKEN) return AUTH_ALLOWED;
 
     const struct api_create_token_args *token = args;

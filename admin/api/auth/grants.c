@@ -89,6 +89,8 @@ bool grant_allows(const struct api_grant *g, const struct permission *wanted)
         return is_for_deploying(wanted) && pattern_covers(g->value, wanted);
     case API_GRANT_KIND_EXEC:
         return is_action(wanted, "task", "exec") && pattern_covers(g->value, wanted);
+    case API_GRANT_KIND_DESTROY:
+        return is_action(wanted, PERMISSION_JOBS, "deleteVolume") && pattern_covers(g->value, wanted);
     case API_GRANT_KIND_ADMIN:
         return true;
     case API_GRANT_KIND_EDGE:
@@ -106,6 +108,7 @@ static enum api_grant_kind kind_needed(const struct permission *wanted)
     if (is_for_edges(wanted)) return API_GRANT_KIND_EDGE;
     if (is_action(wanted, PERMISSION_JOBS, "readJob")) return API_GRANT_KIND_READ;
     if (is_action(wanted, "task", "exec")) return API_GRANT_KIND_EXEC;
+    if (is_action(wanted, PERMISSION_JOBS, "deleteVolume")) return API_GRANT_KIND_DESTROY;
     if (is_for_deploying(wanted)) return API_GRANT_KIND_DEPLOY;
     return API_GRANT_KIND_PERMISSION;
 }
@@ -179,6 +182,9 @@ struct permissions grant_permissions(const struct api_grant *g, struct arena *a)
         break;
     case API_GRANT_KIND_EXEC:
         all.v[all.n++] = permission_for("task", "exec", scope_of_pattern(g->value));
+        break;
+    case API_GRANT_KIND_DESTROY:
+        all.v[all.n++] = permission_for(PERMISSION_JOBS, "deleteVolume", scope_of_pattern(g->value));
         break;
     case API_GRANT_KIND_DEPLOY:
         for (const struct tmethod *m = api_methods; m < api_methods + API_METHODS; m++) {

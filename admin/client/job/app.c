@@ -81,8 +81,8 @@ static void print_list(const struct api_applications_result *all)
     table_row(&table, "APPLICATION", "RELEASE", "STATE", "ADDRESSES", NULL);
     for (const struct api_application *app = all->applications; app < all->applications + all->n_applications; app++)
         table_row(&table, job_key_text(app->key, &client.arena).p, number_text(app->release),
-                  enum_words(&api_application_state_enum, app->state), addresses_text(app->addresses, app->n_addresses),
-                  NULL);
+                  app->destroying ? "destroying" : enum_words(&api_application_state_enum, app->state),
+                  addresses_text(app->addresses, app->n_addresses), NULL);
     table_print(&table);
 }
 

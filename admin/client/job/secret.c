@@ -1,4 +1,4 @@
-/* aurora secret set, list and delete */
+/* aurora secret set, list, copy and delete */
 #include "admin/client/job/secret_value.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -11,8 +11,8 @@ enum { JOBS_SHOWN = 5 };
 static struct {
     struct secret_path secret;
     struct job_pattern pattern;
-    const char *file, *environment;
-    bool force;
+    const char *file, *environment, *source;
+    bool force, replace;
 } o;
 
 static const char *secret_text(void)
@@ -159,6 +159,75 @@ const struct verb secret_list = {
     .description = "It shows no values, and no files of -secrets_dir.",
     .options = list_options,
     .run = list,
+};
+
+/* ---- copy ---- */
+
+static void append_names(struct str **all, uint32_t *n_all, const struct str *names, uint32_t n)
+{
+    struct str *joined = ARENA_ARRAY(&client.arena, struct str, (size_t)*n_all + n);
+    for (uint32_t i = 0; i < *n_all; i++) joined[i] = (*all)[i];
+    for (uint32_t i = 0; i < n; i++) joined[(*n_all)++] = names[i];
+    *all = joined;
+}
+
+static void print_names(const struct str *names, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) printf("%s %s", i ? "," : ":", one_line(names[i]));
+    printf(".\n");
+}
+
+static enum status copy(void)
+{
+    if (!o.source || !o.environment) return usage_error(&secret_copy, "--from and --to are required");
+    struct cluster *c = NULL;
+    enum status st = pattern_complete(&secret_copy, &o.pattern);
+    if (!st) st = cluster_find(o.pattern.cluster, &c);
+    if (st) return st;
+    if (strpbrk(o.pattern.role, "*?[")) return usage_error(&secret_copy, "name one role");
+
+    struct api_copy_secrets_args args = { .role = str_c(o.pattern.role),
+                                          .source = str_c(o.source),
+                                          .environment = str_c(o.environment) };
+    THRIFT_SET(&args, replace, o.replace);
+    struct api_copy_secrets_result all = { .has_copied = true, .has_kept = true };
+    do {
+        struct api_response *r;
+        st = rpc_ask(c, API_METHOD_COPY_SECRETS, &args, RPC_REPEAT, &client.arena, &r);
+        if (st) return st;
+        const struct api_copy_secrets_result *batch = r->result->copy_secrets_result;
+        if (!batch) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+        append_names(&all.copied, &all.n_copied, batch->copied, batch->n_copied);
+        append_names(&all.kept, &all.n_kept, batch->kept, batch->n_kept);
+        args.after = batch->resume_after;
+    } while (args.after.p);
+
+    if (client.json) {
+        print_json(&api_copy_secrets_result_desc, &all);
+        return STATUS_OK;
+    }
+    printf("Copied %s from %s to %s", plural(all.n_copied, "secret"), o.source, o.environment);
+    print_names(all.copied, all.n_copied);
+    if (!all.n_kept) return STATUS_OK;
+    printf("Without --replace, %s keeps its own", o.environment);
+    print_names(all.kept, all.n_kept);
+    return STATUS_OK;
+}
+
+static const struct option copy_options[] = {
+    ARGUMENT("CLUSTER/ROLE", parse_cluster_or_role, &o.pattern, "the role"),
+    VALUE("from", 0, "ENV", parse_text, &o.source, "the environment that has the secrets"),
+    VALUE("to", 0, "ENV", parse_text, &o.environment, "the environment that gets them"),
+    FLAG("replace", 0, &o.replace, "also overwrite the secrets that it already has"),
+    OPTIONS_END,
+};
+
+const struct verb secret_copy = {
+    .name = "copy",
+    .summary = "Copy the secrets of one environment to another",
+    .description = "The values do not leave the scheduler. You need the right to set secrets in both environments.",
+    .options = copy_options,
+    .run = copy,
 };
 
 /* ---- delete ---- */

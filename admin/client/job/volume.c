@@ -87,8 +87,9 @@ static void print_volumes(const struct cluster *c, const struct api_volumes_resu
     table_print(&table);
 }
 
-static const char *copy_state_text(const struct api_directory_copy *copy)
+static const char *copy_state_text(const struct api_shared_directory *d, const struct api_directory_copy *copy)
 {
+    if (str_eq(copy->id, d->deletion_id)) return "deleting";
     if (copy->state == API_VOLUME_STATE_READY) return "spare";
     return copy->state == API_VOLUME_STATE_CREATING ? "incomplete" : "deleting";
 }
@@ -106,7 +107,7 @@ static void print_directories(const struct cluster *c, const struct api_volumes_
         const char *name = job_text(c->name, d->key);
         if (!d->absent) table_row(&table, name, d->lost ? "lost" : "current", "-", "-", NULL);
         for (uint32_t i = 0; i < d->n_copies; i++)
-            table_row(&table, name, copy_state_text(&d->copies[i]), time_text(d->copies[i].changed_ms),
+            table_row(&table, name, copy_state_text(d, &d->copies[i]), time_text(d->copies[i].changed_ms),
                       one_line(d->copies[i].id), NULL);
     }
     table_print(&table);
@@ -241,6 +242,9 @@ static enum status delete_of_directory(void)
 {
     if (o.all || o.key.has_instances) return usage_error(&volume_delete, "--shared excludes instances and --all");
 
+    /* An unset variable after --id must not select the directory itself. */
+    if (o.id && !*o.id) return usage_error(&volume_delete, "--id must not be empty");
+
     struct cluster *c = NULL;
     struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id ? o.id : "") };
     THRIFT_SET(&args, shared, true);
@@ -248,10 +252,10 @@ static enum status delete_of_directory(void)
     if (!st) st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
     if (st) return st;
 
-    const char *what = arena_strf(&client.arena, "the %s of %s", o.id ? "spare" : "lost files", o.key.text).p;
+    const char *what = arena_strf(&client.arena, "the %s of %s", o.id ? "spare" : "files", o.key.text).p;
     if (o.ask && !o.yes && !o.dry_run) {
         if (!user_can_be_asked()) return fail(STATUS_USAGE, "--ask needs a terminal, or else --yes.");
-        if (!user_agrees(arena_strf(&client.arena, "Give up %s?", what).p))
+        if (!user_agrees(arena_strf(&client.arena, "Delete %s?", what).p))
             return fail(STATUS_FAILED, "Nothing was deleted.");
     }
 
@@ -296,7 +300,8 @@ static const struct option delete_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the instances, such as 0 or 2-4"),
     VALUE("id", 0, "ID", parse_text, &o.id, "only the volume with this id"),
     FLAG("all", 0, &o.all, "all volumes of the job"),
-    FLAG("shared", 0, &o.shared, "delete the spare --id of the shared directory ROLE/ENV/NAME, or give up a lost one"),
+    FLAG("shared", 0, &o.shared,
+         "delete the shared directory ROLE/ENV/NAME if it is unused or lost, or its spare --id"),
     FLAG("dry-run", 0, &o.dry_run, "show what would be deleted"),
     FLAG("ask", 0, &o.ask, "ask at the terminal first"),
     FLAG("yes", 'y', &o.yes, "do not ask, even with --ask"),

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { RANDOM_BYTES = 32, GRANT_KINDS = API_GRANT_KIND_PERMISSION + 1 };
+enum { RANDOM_BYTES = 32, GRANT_KINDS = API_GRANT_KIND_DESTROY + 1 };
 
 static struct {
     const char *cluster, *name, *creator;
@@ -180,6 +180,8 @@ static const struct option create_options[] = {
     ARGUMENT("NAME", parse_text, &o.name, "its user name, which the audit log and the history of jobs show"),
     VALUE("read", 0, "JOBS", parse_texts, &o.values[API_GRANT_KIND_READ], "read their configuration and output"),
     VALUE("deploy", 0, "JOBS", parse_texts, &o.values[API_GRANT_KIND_DEPLOY], "read, run, change and stop them"),
+    VALUE("destroy", 0, "JOBS", parse_texts, &o.values[API_GRANT_KIND_DESTROY],
+          "delete their volumes and shared directories"),
     VALUE("exec", 0, "JOBS", parse_texts, &o.values[API_GRANT_KIND_EXEC], "run commands in their tasks"),
     FLAG("admin", 0, &o.is_admin, "do everything except create tokens"),
     FLAG("edge", 0, &o.is_edge, "serve as an edge, which gets the private keys of all routes"),

@@ -4,6 +4,7 @@
  * its tasks fail, with "~" they fail after ten seconds, and with "?" a batch job never ends. */
 #include "core/release/release.h"
 #include "core/base/limits.h"
+#include "core/destruction/destruction.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
@@ -793,6 +794,10 @@ CASE(the_largest_release_takes_short_steps)
     for (int i = 0; i < LIMIT_RELEASES; i++) start(TEXT("web=%d%s", 2 + i, file + strlen("web=1")));
     assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(application()->n_jobs, LIMIT_RELEASE_JOBS);
+
+    assert_string_equal(call("destroyApplication", ",'withData':true"), "OK");
+    small_run(m, MINUTE);
+    EXPECT_IN(call("getApplication", ""), "does not exist");
 }
 
 CASE(applications_and_active_releases_are_limited)
@@ -817,6 +822,85 @@ CASE(applications_and_active_releases_are_limited)
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+/* ---------------- destructions ---------------- */
+
+static void expect_nothing_left(void)
+{
+    const struct store *store = sched_store(m->rig.s);
+    assert_null(store_next_job(store, NULL));
+    assert_null(problem());
+    for (int kind = API_RECORD_KIND_APPLICATION; kind <= API_RECORD_KIND_APPLICATION_MEMBER; kind++)
+        assert_int_equal(store_record_count(store, kind), 0);
+}
+
+CASE(a_destruction_leaves_nothing_at_any_moment_of_a_release_and_across_a_failover)
+{
+    for (int ticks = 0; ticks < 24; ticks++) {
+        assert_int_equal(run(SHOP(1))->number, 1);
+        run("migrate=2! web=1x2");
+        start("migrate=3 web=3x2 worker=3!");
+        start(SHOP(4));
+        small_run(m, (int64_t)ticks * 2 * TICK);
+        assert_string_equal(call("destroyApplication", ",'withData':true"), "OK");
+        small_run(m, (int64_t)(ticks % 5) * TICK);
+        if (ticks % 2) small_fail_over(m);
+        small_run(m, MINUTE);
+        expect_nothing_left();
+    }
+}
+
+CASE(an_application_that_never_ran_is_destroyed)
+{
+    start("web=1");
+    assert_string_equal(call("destroyApplication", ""), "OK");
+    small_run(m, MINUTE);
+    expect_nothing_left();
+
+    start("web=1x300");
+    small_run(m, MINUTE);
+    assert_string_equal(call("destroyApplication", ""), "OK");
+    small_run(m, MINUTE);
+    expect_nothing_left();
+    EXPECT_IN(call("destroyApplication", ""), "does not exist");
+}
+
+CASE(nothing_is_deployed_during_a_destruction)
+{
+    run("web=1");
+    run("web=2");
+    deploy_alone("other=1");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_7);
+    EXPECT_IN(call("destroyApplication", ""), "0.8");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_OWN);
+
+    for (int i = 0; i < 2; i++) assert_string_equal(call("destroyApplication", ""), "OK");
+    assert_true(application()->destroying);
+    EXPECT_IN(call("destroyApplication", ",'withData':true"), "without its data");
+    EXPECT_IN(send_file("startRelease", "web=3", ""), "being destroyed");
+    EXPECT_IN(call("revertApplication", ""), "being destroyed");
+    EXPECT_IN(small_call(m, "applyJob", TEXT("{'request':%s}", job_json(STR("web=3")))), "being destroyed");
+    with.application = "thief";
+    EXPECT_IN(send_file("startRelease", "web=3", ",'adopt':true"), "being destroyed");
+    small_run(m, MINUTE);
+    assert_string_equal(running(), "other=1");
+}
+
+CASE(a_restored_or_old_destruction_does_not_continue)
+{
+    for (int is_old = 0; is_old < 2; is_old++) {
+        run("web=1");
+        assert_string_equal(call("destroyApplication", ",'withData':true"), "OK");
+        struct store *backup = rig_copy_store(sched_store(m->rig.s));
+        if (!is_old) destructions_cancel(backup);
+        rig_fail_over_to(&m->rig, backup, is_old ? 61 * MINUTE : SECOND);
+        store_free(backup);
+        rig_lead(&m->rig);
+        small_run(m, MINUTE);
+        assert_false(application()->destroying);
+        assert_non_null(job_named("web"));
+    }
+}
 
 int main(void)
 {
@@ -860,6 +944,10 @@ int main(void)
         TEST(a_large_job_is_created_across_a_failover),
         TEST(the_largest_release_takes_short_steps),
         TEST(applications_and_active_releases_are_limited),
+        TEST(a_destruction_leaves_nothing_at_any_moment_of_a_release_and_across_a_failover),
+        TEST(an_application_that_never_ran_is_destroyed),
+        TEST(nothing_is_deployed_during_a_destruction),
+        TEST(a_restored_or_old_destruction_does_not_continue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

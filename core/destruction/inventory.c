@@ -1,0 +1,212 @@
+#include "core/destruction/inventory.h"
+
+#include "core/base/map.h"
+#include "core/jobs/checks.h"
+#include "core/jobs/job_configs.h"
+#include "core/record/record.h"
+#include "core/release/release_impl.h"
+#include "core/store/secret_records.h"
+#include "core/store/volume_records.h"
+#include "core/thrift/job_options.h"
+#include "core/thrift/task_routes.h"
+#include "core/volumes/directories.h"
+
+/* The certificates of further hosts stay until they expire. */
+enum { MAX_HOSTS = 1000 };
+
+/* Sets of the names that some configs have. */
+struct uses {
+    struct map directories, secrets, hosts;
+    struct arena *arena;
+};
+
+struct inventory {
+    struct sched *s;
+    const struct api_stored_application *app;
+    struct uses own, others;
+    bool has_neighbor; /* the environment has another job, release or volume */
+    struct api_destruction *plan;
+};
+
+/* ---------------- what configs name ---------------- */
+
+static void add_name(struct map *set, struct str name, struct arena *a)
+{
+    if (name.n && !map_find(set, name)) map_add(set, ARENA_NEW(a, struct map_link), arena_str(a, name));
+}
+
+static void clear_names(struct map *set)
+{
+    while (set->first) map_remove(set, set->first);
+}
+
+static void uses_release(struct uses *u)
+{
+    clear_names(&u->directories);
+    clear_names(&u->secrets);
+    clear_names(&u->hosts);
+}
+
+static void note_config(const struct api_task_config *task, void *arg)
+{
+    struct uses *u = arg;
+    struct arena a = { 0 };
+    const struct launch_plan *plan = launch_plan_make(task, &a);
+    for (uint32_t i = 0; i < storage_count(plan); i++)
+        add_name(&u->directories, storage_mount_at(plan, i).name, u->arena);
+    for (uint32_t i = 0; i < plan->secrets.n; i++) add_name(&u->secrets, plan->secrets.v[i].name, u->arena);
+
+    struct route_list routes = task_routes(task, &a);
+    for (uint32_t i = 0; i < routes.n; i++) {
+        add_name(&u->secrets, routes.v[i].secret, u->arena);
+        if (map_count(&u->hosts) < MAX_HOSTS) add_name(&u->hosts, routes.v[i].host, u->arena);
+    }
+    arena_release(&a);
+}
+
+/* ---------------- who is in the environment ---------------- */
+
+static bool is_in_environment(const struct inventory *k, const struct api_job_key *key)
+{
+    return str_eq(key->role, k->app->key->role) && str_eq(key->environment, k->app->key->environment);
+}
+
+static bool is_own_job(const struct inventory *k, const struct api_job_key *job)
+{
+    const struct api_application_member *member = member_find(k->s, job);
+    return member && job_key_eq(member->application, k->app->key);
+}
+
+/* Whether the job is what `aurora run` has left behind, which never runs again. */
+static bool is_ended_one_off(struct sched *s, const struct job *j)
+{
+    if (!j->n_tasks || job_exists(s, &j->key) || member_find(s, &j->key)) return false;
+    const struct api_task_config *task = store_job_latest_task(j)->config->api;
+    return !task->is_service && !job_is_stopped(j) && task_is_one_off(task);
+}
+
+static bool note_job(const struct job *j, void *arg)
+{
+    struct inventory *k = arg;
+    if (!is_in_environment(k, &j->key) || is_ended_one_off(k->s, j)) return true;
+
+    bool is_own = is_own_job(k, &j->key);
+    struct uses *u = is_own ? &k->own : &k->others;
+    k->has_neighbor |= !is_own;
+    job_each_config(k->s, j, note_config, u);
+
+    /* Count the stored versions too, because a revert needs their data. */
+    struct job_versions all = store_job_versions(k->s->store, &j->key);
+    for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, u);
+    return true;
+}
+
+/* Notes the newest releases of all applications, whose jobs may not exist yet. */
+static void note_releases(struct inventory *k)
+{
+    const struct api_feature_record *r = NULL;
+    while ((r = store_next_record(k->s->store, API_RECORD_KIND_APPLICATION, r))) {
+        const struct api_stored_application *app = application_of_record(r);
+        if (!app || !is_in_environment(k, app->key)) continue;
+
+        bool is_own = job_key_eq(app->key, k->app->key);
+        k->has_neighbor |= !is_own;
+        const int32_t numbers[] = { app->active, application_newest(app) };
+        for (size_t n = 0; n < sizeof(numbers) / sizeof(*numbers); n++) {
+            const struct api_release_request *request = request_find(k->s, app->key, numbers[n]);
+            for (uint32_t i = 0; request && i < request->n_jobs; i++)
+                note_config(request->jobs[i].description->task_config, is_own ? &k->own : &k->others);
+        }
+    }
+}
+
+/* ---------------- the verdicts ---------------- */
+
+const struct api_persistent_volume *inventory_find_volume(const struct sched *s, const struct api_job_key *job)
+{
+    const struct api_persistent_volume *v = store_first_job_volume(s->store, job);
+    while (v && !volume_is_kept(v)) v = store_next_volume(s->store, VOLUMES_OF_JOB, v);
+    return v;
+}
+
+static void list_volumes(struct inventory *k)
+{
+    const struct store *store = k->s->store;
+    for (const struct api_persistent_volume *v = store_first_volume(store, VOLUMES_OF_ROLE, k->app->key->role); v;
+         v = store_next_volume(store, VOLUMES_OF_ROLE, v)) {
+        if (!is_in_environment(k, v->job) || !volume_is_kept(v) || inventory_find_volume(k->s, v->job) != v) continue;
+
+        /* The volume of a forgotten job counts as a neighbor, so that the password of a kept database stays too. */
+        bool is_own = is_own_job(k, v->job);
+        k->has_neighbor |= !is_own;
+        if (!is_own && store_job(store, v->job)) continue;
+
+        struct api_environment_data *list = is_own && k->plan->with_data ? k->plan->deleted : k->plan->kept;
+        list->volumes[list->n_volumes++] = v->job->name;
+    }
+}
+
+/* The list for a directory or a secret; NULL: it concerns only other jobs. */
+static struct api_environment_data *choose_list(const struct inventory *k, struct str name, const struct map *own,
+                                                const struct map *others)
+{
+    bool is_own = map_find(own, name) != NULL;
+    if (map_find(others, name)) return is_own ? k->plan->kept : NULL;
+    if (!k->plan->with_data) return k->plan->kept;
+
+    /* Keep what no job names while there is a neighbor, whose next release may need it. */
+    if (!is_own && k->has_neighbor) return k->plan->kept;
+    return k->plan->deleted;
+}
+
+static void list_directories(struct inventory *k)
+{
+    for (const struct api_shared_directory *d = NULL; (d = directory_next(k->s->store, d));) {
+        if (!is_in_environment(k, d->key)) continue;
+        struct api_environment_data *list = choose_list(k, d->key->name, &k->own.directories, &k->others.directories);
+        if (list) list->directories[list->n_directories++] = d->key->name;
+    }
+}
+
+static void list_secrets(struct inventory *k)
+{
+    struct stored_secrets all = store_secrets(k->s->store, k->app->key->role);
+    for (uint32_t i = 0; i < all.n; i++) {
+        if (!str_eq(all.v[i]->environment, k->app->key->environment)) continue;
+        struct api_environment_data *list = choose_list(k, all.v[i]->name, &k->own.secrets, &k->others.secrets);
+        if (list) list->secrets[list->n_secrets++] = all.v[i]->name;
+    }
+}
+
+static struct api_environment_data *new_lists(const struct store *store, struct str role, struct arena *a)
+{
+    struct api_environment_data *d = ARENA_NEW(a, struct api_environment_data);
+    THRIFT_SET(d, volumes, ARENA_ARRAY(a, struct str, store_volume_count(store)));
+    THRIFT_SET(d, directories, ARENA_ARRAY(a, struct str, store_record_count(store, API_RECORD_KIND_SHARED_DIRECTORY)));
+    THRIFT_SET(d, secrets, ARENA_ARRAY(a, struct str, store_secrets(store, role).n));
+    return d;
+}
+
+struct api_destruction *inventory_take(struct sched *s, const struct api_stored_application *app, bool with_data,
+                                       struct arena *a)
+{
+    struct arena *scratch = &s->step.scratch;
+    struct api_destruction plan = { .n_job_names = app->n_job_names,
+                                    .deleted = new_lists(s->store, app->key->role, scratch),
+                                    .kept = new_lists(s->store, app->key->role, scratch) };
+    THRIFT_SET(&plan, job_names, app->job_names);
+    THRIFT_SET(&plan, with_data, with_data);
+
+    struct inventory k = { .s = s, .app = app, .own.arena = scratch, .others.arena = scratch, .plan = &plan };
+    store_each_job(s->store, app->key->role, note_job, &k);
+    note_releases(&k);
+    list_volumes(&k);
+    list_directories(&k);
+    list_secrets(&k);
+
+    THRIFT_SET(&plan, hosts, ARENA_ARRAY(scratch, struct str, map_count(&k.own.hosts)));
+    for (const struct map_link *l = k.own.hosts.first; l; l = l->next) plan.hosts[plan.n_hosts++] = l->key;
+    uses_release(&k.own);
+    uses_release(&k.others);
+    return thrift_clone(&api_destruction_desc, &plan, a);
+}
