@@ -140,6 +140,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
         certificate={"anyOf": [STRING, object_of(["secret"], secret=STRING)]}))),
     "backup": ("boolean or object", {"anyOf": [BOOLEAN, object_of(
         [], cron=STRING, time_limit=WORD, **{"while": STRING},
+        dump={"anyOf": [STRING, object_of(["save", "load"], save=STRING, load=STRING)]},
         keep=object_of([], hours=INTEGER, days=INTEGER, weeks=INTEGER, months=INTEGER))]}),
     "files": ("object", by_name(FILE)),
     "sidecars": ("object", {}),

@@ -853,6 +853,21 @@ enum BackupMode {
   RUNNING = 2
 }
 
+enum DumpKind {
+  COMMANDS = 0,
+  POSTGRES = 1,
+  /** Also for MariaDB. */
+  MYSQL = 2
+}
+
+/** The job field data.backup.dump. */
+struct DumpMethod {
+  1: DumpKind kind
+  /** Only with COMMANDS: shell commands that have the dump on standard output and input. */
+  2: optional string save
+  3: optional string load
+}
+
 /** The job field data.backup. */
 struct BackupPolicy {
   /** Unset: after each successful run. */
@@ -864,6 +879,8 @@ struct BackupPolicy {
   5: i32 keepWeeks
   6: i32 keepMonths
   7: i32 timeLimitSecs
+  /** Only with IDLE: a volume that is in use is dumped, so the copy does not wait. */
+  8: optional DumpMethod dump
 }
 
 enum OffsiteKind {
@@ -893,6 +910,8 @@ struct OffsiteItem {
   /** When a copy was last read back whole, and why the last attempt has failed. */
   11: optional i64 verifiedMs
   12: optional string verifyError
+  /** The newest copy is a dump. */
+  20: optional bool dump
 }
 
 struct OffsiteStatus {
@@ -971,6 +990,8 @@ struct VolumeTransfer {
   16: optional bool shared
   /** The leader takes the client's side, for a backup or a restore. */
   17: optional bool offsite
+  /** It carries a dump in place of an archive. */
+  18: optional bool dump
 }
 
 struct VolumesResult {
