@@ -5,10 +5,30 @@
 
 #define NIGHTLY "0 3 * * *"
 
+enum { DUMP_COMMAND_BYTES = 4096 };
+
 static const struct field while_field = { .name = "data.backup.while" };
+static const struct field dump_field = { .name = "data.backup.dump" };
 static const struct field keep_field = { .name = "data.backup.keep", .max = BACKUP_MAX_KEPT };
 static const struct field time_limit_field = { .name = "data.backup.time_limit", .min = 1, .max = BACKUP_MAX_SECS };
 static const char *const periods[] = { "hours", "days", "weeks", "months", NULL };
+
+static bool command_fits(struct str command)
+{
+    return command.n <= DUMP_COMMAND_BYTES && !(command.n && memchr(command.p, 0, command.n));
+}
+
+static bool check_dump(const struct api_task_config *task, const struct api_dump_method *dump, struct jobspec_report *r)
+{
+    if (!task->is_service)
+        return report_error(r, NULL, "field \"data.backup.dump\" requires a service, not a batch or cron job");
+    if (task->container && task->container->mesos && task->container->mesos->image)
+        return report_error(r, NULL, "field \"data.backup.dump\" cannot be used with \"image\"; use \"docker\"");
+    if (!command_fits(dump->save) || !command_fits(dump->load))
+        return report_error(r, NULL, "a command of \"data.backup.dump\" must have at most %d bytes, and no NUL",
+                            DUMP_COMMAND_BYTES);
+    return true;
+}
 
 bool check_backup(const struct api_task_config *task, struct jobspec_report *r)
 {
@@ -17,11 +37,13 @@ bool check_backup(const struct api_task_config *task, struct jobspec_report *r)
     if (!p || (p->mode != API_BACKUP_MODE_IDLE && !p->cron.p))
         return report_error(r, NULL, "metadata \"" OPTION_DATA_BACKUP "\" must be a valid BackupPolicy as JSON");
     if (!task_data_mb(task)) return report_error(r, NULL, "field \"data.backup\" requires \"data.size\"");
+    if (p->dump) return check_dump(task, p->dump, r);
 
     if (task->is_service && p->mode == API_BACKUP_MODE_IDLE)
         return report_error(r, NULL,
                             "field \"data.backup.while\" is required for a service: \"stopped\" stops each instance "
-                            "during its copy, and \"running\" copies files while they change");
+                            "during its copy, and \"running\" copies files while they change. For a database, set "
+                            "\"data.backup.dump\" instead");
     if (!task->is_service && p->mode == API_BACKUP_MODE_STOPPED)
         return report_error(r, NULL,
                             "field \"data.backup.while\" cannot be \"stopped\" in a batch or cron job; without it, the "
@@ -41,6 +63,29 @@ static void read_mode(struct draft *d, const struct node *n, struct api_backup_p
         report_mismatch(d, &while_field, n, "\"stopped\" or \"running\"");
 }
 
+static struct api_dump_method *read_dump(struct draft *d, const struct node *n)
+{
+    static const char *const known[] = { "save", "load", NULL };
+    if (n->kind == NODE_OBJECT) report_unknown_fields(d, &dump_field, n, known);
+
+    struct api_dump_method *dump = ARENA_NEW(d->arena, struct api_dump_method);
+    const struct node *save = given_field(n, "save"), *load = given_field(n, "load");
+    if (str_eq(n->string, STR("postgres"))) {
+        THRIFT_SET(dump, kind, API_DUMP_KIND_POSTGRES);
+    } else if (str_eq(n->string, STR("mysql"))) {
+        THRIFT_SET(dump, kind, API_DUMP_KIND_MYSQL);
+    } else if (save && load && str_trim(save->string).n && str_trim(load->string).n) {
+        THRIFT_SET(dump, kind, API_DUMP_KIND_COMMANDS);
+        dump->save = save->string;
+        dump->load = load->string;
+    } else {
+        report_mismatch(
+            d, &dump_field, n,
+            "\"postgres\", \"mysql\" (also for MariaDB), or an object with the commands \"save\" and \"load\"");
+    }
+    return dump;
+}
+
 static void read_keep(struct draft *d, const struct node *n, struct api_backup_policy *p)
 {
     if (n->kind == NODE_OBJECT) report_unknown_fields(d, &keep_field, n, periods);
@@ -58,14 +103,17 @@ static void read_keep(struct draft *d, const struct node *n, struct api_backup_p
 
 static void read_details(struct draft *d, const struct field *f, const struct node *object, struct api_backup_policy *p)
 {
-    static const char *const known[] = { "cron", "while", "keep", "time_limit", NULL };
+    static const char *const known[] = { "cron", "while", "dump", "keep", "time_limit", NULL };
     report_unknown_fields(d, f, object, known);
 
     const struct node *mode = given_field(object, "while"), *cron = given_field(object, "cron");
+    const struct node *dump = given_field(object, "dump");
+    if (mode && dump) report_mismatch(d, &while_field, mode, "left out, because \"dump\" takes its place");
     if (mode) read_mode(d, mode, p);
+    if (dump) p->dump = read_dump(d, dump);
     if (cron)
         p->cron = read_word(d, f, cron);
-    else if (mode)
+    else if (mode || dump)
         p->cron = STR(NIGHTLY);
 
     struct scalar secs;
@@ -92,6 +140,18 @@ static void read_backup(struct draft *d, const struct field *f, const struct nod
 
 /* ---- writing ---- */
 
+static void write_dump(const struct api_dump_method *dump, struct buf *out)
+{
+    if (dump->kind == API_DUMP_KIND_POSTGRES) json_add_string_field(out, "dump", STR("postgres"));
+    if (dump->kind == API_DUMP_KIND_MYSQL) json_add_string_field(out, "dump", STR("mysql"));
+    if (dump->kind != API_DUMP_KIND_COMMANDS) return;
+
+    json_begin_object_field(out, "dump");
+    json_add_string_field(out, "save", dump->save);
+    json_add_string_field(out, "load", dump->load);
+    json_end_object(out);
+}
+
 static void write_policy(const struct api_backup_policy *p, struct buf *out)
 {
     struct api_backup_policy usual = backup_policy_defaults();
@@ -107,6 +167,7 @@ static void write_policy(const struct api_backup_policy *p, struct buf *out)
     if (p->cron.p) json_add_string_field(out, "cron", p->cron);
     if (p->mode == API_BACKUP_MODE_STOPPED) json_add_string_field(out, "while", STR("stopped"));
     if (p->mode == API_BACKUP_MODE_RUNNING) json_add_string_field(out, "while", STR("running"));
+    if (p->dump) write_dump(p->dump, out);
     if (names_keep) {
         const int32_t counts[] = { p->keep_hours, p->keep_days, p->keep_weeks, p->keep_months };
         json_begin_object_field(out, "keep");

@@ -36,6 +36,8 @@ bool offsite_accepts_config(struct command *c, const struct api_task_config *tas
 {
     const struct api_backup_policy *p = task_backup_policy(task, c->a);
     if (!p) return true;
+    if (p->dump && !sched_group_supports(c->s, GROUP_FEATURES_0_8))
+        return REJECT(c, "Field \"data.backup.dump\" needs version 0.8.0 or later on all schedulers.");
 
     struct schedule schedule;
     struct api_job_configuration job = job_of_tasks(task, 1);

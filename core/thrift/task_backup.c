@@ -9,12 +9,21 @@ struct api_backup_policy backup_policy_defaults(void)
     return p;
 }
 
+static bool dump_is_valid(const struct api_backup_policy *p)
+{
+    if (p->mode != API_BACKUP_MODE_IDLE || !p->cron.p) return false;
+    if (p->dump->kind == API_DUMP_KIND_COMMANDS) return p->dump->save.n && p->dump->load.n;
+    if (p->dump->save.p || p->dump->load.p) return false;
+    return p->dump->kind == API_DUMP_KIND_POSTGRES || p->dump->kind == API_DUMP_KIND_MYSQL;
+}
+
 struct api_backup_policy *backup_policy_decode(struct str stored, struct arena *a)
 {
     if (!stored.n) return NULL;
     struct api_backup_policy *p = ARENA_NEW(a, struct api_backup_policy);
     if (json_read(stored.p, stored.n, &api_backup_policy_desc, p, a, JSON_STRICT, NULL) != 0) return NULL;
     if (p->time_limit_secs < 1 || p->time_limit_secs > BACKUP_MAX_SECS) return NULL;
+    if (p->dump && !dump_is_valid(p)) return NULL;
 
     const int32_t counts[] = { p->keep_hours, p->keep_days, p->keep_weeks, p->keep_months };
     int32_t kept = 0;

@@ -21,4 +21,11 @@ static inline struct api_backup_policy *task_backup_policy(const struct api_task
     return backup_policy_decode(task_option(task, OPTION_DATA_BACKUP), a);
 }
 
+/* The field data.backup.dump, or NULL. */
+static inline const struct api_dump_method *task_dump_method(const struct api_task_config *task, struct arena *a)
+{
+    const struct api_backup_policy *p = task_backup_policy(task, a);
+    return p ? p->dump : NULL;
+}
+
 #endif
