@@ -358,6 +358,13 @@ struct str script_of_reaper(const char *mark, struct arena *a)
     return arena_strf(a, "%saurora_reap %s", SCRIPT_REAPER, mark);
 }
 
+const char *script_launch_word(const struct launch_plan *plan)
+{
+    if (plan->kind == LAUNCH_EXECUTOR) return NULL;
+    if (plan->in_docker) return "docker";
+    return plan->kind == LAUNCH_GROUP ? "group" : "command";
+}
+
 struct str script_of_group_executor(void)
 {
     return STR(SCRIPT_GROUP_EXECUTOR);

@@ -48,6 +48,9 @@ struct str script_with_mark(struct str script, const char *mark, struct arena *a
 #define REAPER_RESUME "resume\n"
 struct str script_of_reaper(const char *mark, struct arena *a);
 
+/* The kind of launch for enter_task.sh. NULL: only the task's executor knows its processes. */
+const char *script_launch_word(const struct launch_plan *plan);
+
 /* The command of a task group's executor. */
 struct str script_of_group_executor(void);
 /* Opens the volume in its sandbox to VOLUME_GROUP_ID. */

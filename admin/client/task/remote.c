@@ -126,14 +126,6 @@ static const struct launch_process *find_process(const struct launch_plan *plan,
     return NULL;
 }
 
-/* For enter_container.sh. NULL: only the task's executor knows its processes. */
-static const char *launch_word(const struct launch_plan *plan)
-{
-    if (plan->kind == LAUNCH_EXECUTOR) return NULL;
-    if (plan->in_docker) return "docker";
-    return plan->kind == LAUNCH_GROUP ? "group" : "command";
-}
-
 enum status remote_container_command(const struct cluster *c, const struct api_scheduled_task *t, const char *sidecar,
                                      const char *command, const char **ret)
 {
@@ -141,17 +133,19 @@ enum status remote_container_command(const struct cluster *c, const struct api_s
     struct str id = t->assigned_task->task_id;
     const struct launch_plan *plan = launch_plan_make(t->assigned_task->task, a);
     const struct launch_process *process = find_process(plan, sidecar);
-    if (!launch_word(plan)) return fail(STATUS_PARAMETER, "--container does not work for a job with its own executor.");
+    if (!script_launch_word(plan))
+        return fail(STATUS_PARAMETER, "--container does not work for a job with its own executor.");
     if (!process) return fail(STATUS_PARAMETER, "Task %.*s has no sidecar named %s", STR_ARG(id), sidecar);
 
     struct str words[] = { STR("/bin/sh"), STR("-c"), str_c(replace_variables(t, command ? command : "")) };
     uint32_t n_words = command ? sizeof(words) / sizeof(*words) : 0;
 
     struct buf out = { 0 };
-    add_shell_word(&out, "exec $(test \"$(id -u)\" = 0 || echo sudo) bash -c ", STR(SCRIPT_ENTER_CONTAINER));
+    add_shell_word(&out, "exec $(test \"$(id -u)\" = 0 || echo sudo) bash -c ",
+                   STR(SCRIPT_ENTER_TASK SCRIPT_ENTER_CONTAINER));
     add_shell_word(&out, " aurora ", id);
     add_shell_word(&out, " ", member_task_id(id, process->sidecar, a));
-    add_shell_word(&out, " ", str_c(launch_word(plan)));
+    add_shell_word(&out, " ", str_c(script_launch_word(plan)));
     add_shell_word(&out, " ", script_of_session(plan, process, words, n_words, (struct str){ 0 }, a));
     if (c->slave_root)
         add_shell_word(&out, " ", str_c(c->slave_root));
