@@ -120,6 +120,14 @@ static void add_blocks(struct archive_sum *s, const uint8_t *blocks, size_t n)
 
 void archive_sum_add(struct archive_sum *s, const void *bytes, size_t n)
 {
+    if (!s->bytes && !s->n_partial) s->is_dump = dump_begins(bytes, n);
+    if (s->is_dump) {
+        dump_sum_add(&s->dump, bytes, n);
+        s->bytes += (int64_t)n;
+        s->has_files = true;
+        return;
+    }
+
     for (size_t at = 0, taken; at < n; at += taken) {
         const uint8_t *rest = (const uint8_t *)bytes + at;
         if (!s->n_partial && n - at >= TAR_BLOCK_BYTES) {
@@ -137,6 +145,9 @@ void archive_sum_add(struct archive_sum *s, const void *bytes, size_t n)
 
 enum archive_verdict archive_sum_verdict(const struct archive_sum *s)
 {
+    if (s->is_dump && !dump_sum_has_tail(&s->dump)) return ARCHIVE_SUM_NO_END;
+    if (s->is_dump) return dump_sum_matches(&s->dump) ? ARCHIVE_SUM_MATCHES : ARCHIVE_SUM_DIFFERS;
+
     uint8_t expected[TAR_BLOCK_BYTES];
     memcpy(expected, s->last, sizeof(expected));
     write_mark(expected, s->content_end - TAR_BLOCK_BYTES, s->crc_before_last);

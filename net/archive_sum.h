@@ -7,6 +7,8 @@
 #ifndef AURORA_NET_ARCHIVE_SUM_H
 #define AURORA_NET_ARCHIVE_SUM_H
 
+#include "net/dump_frame.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -19,8 +21,10 @@ struct archive_sum {
     int64_t content_end; /* of the last block that is not all zeros */
     bool has_files;      /* some entry is no directory; also known without a checksum */
     bool is_promised;    /* the first header says that there is a checksum */
+    bool is_dump;        /* and no tar archive; `bytes` is then exact */
 
     /* private */
+    struct dump_sum dump;
     bool is_tar;
     int64_t next_header; /* until has_files */
     uint64_t crc, crc_before_last;

@@ -63,12 +63,32 @@ static void every_missing_or_zeroed_end_is_found(void **state)
     }
 }
 
+static void a_dump_is_whole_only_with_every_byte(void **state)
+{
+    (void)state;
+    const char text[] = DUMP_HEAD "a row" DUMP_TAIL "0123456789abcdef\nanother row";
+    struct dump_sum sum = { 0 };
+    dump_sum_add(&sum, text, strlen(text));
+    memcpy(tar, text, sizeof(text));
+    dump_sum_make_tail(&sum, (char *)tar + strlen(text));
+
+    size_t total = strlen(text) + DUMP_TAIL_BYTES;
+    for (size_t n = 0; n < total; n++) {
+        assert_int_equal(verdict_of(total, n + 1), ARCHIVE_SUM_MATCHES);
+        assert_non_null(archive_verdict_problem(verdict_of(n, total)));
+        tar[n] ^= 1;
+        assert_non_null(archive_verdict_problem(verdict_of(total, total)));
+        tar[n] ^= 1;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(pieces_may_have_any_size, make_archive),
         cmocka_unit_test_setup(every_flipped_bit_is_found, make_archive),
         cmocka_unit_test_setup(every_missing_or_zeroed_end_is_found, make_archive),
+        cmocka_unit_test(a_dump_is_whole_only_with_every_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,33 @@
+/* A dump as it is transferred and stored: a first line, the output of the job's command, and a last line with the CRC
+ * of both. Those lines are comments in SQL. It is no tar archive, because that needs the size in advance, and because
+ * version 0.7.0 would unpack it and start an empty database. No function here does I/O or allocates. */
+#ifndef AURORA_NET_DUMP_FRAME_H
+#define AURORA_NET_DUMP_FRAME_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define DUMP_HEAD "-- aurora dump 1\n"
+#define DUMP_TAIL "\n-- end of aurora dump "
+
+/* The tail ends with 16 digits and a newline. */
+enum { DUMP_HEAD_BYTES = sizeof(DUMP_HEAD) - 1, DUMP_TAIL_BYTES = sizeof(DUMP_TAIL) - 1 + 16 + 1 };
+
+/* A zeroed one is at the start of a dump. */
+struct dump_sum {
+    uint64_t crc; /* of all before `last` */
+    uint8_t last[DUMP_TAIL_BYTES];
+    size_t n_last;
+};
+
+/* Whether a stream with this first piece, which may be shorter than the head, is a dump. */
+bool dump_begins(const void *piece, size_t n);
+void dump_sum_add(struct dump_sum *s, const void *bytes, size_t n);
+/* For a reader, after the last byte: whether there was a tail, and whether its CRC is right. */
+bool dump_sum_has_tail(const struct dump_sum *s);
+bool dump_sum_matches(const struct dump_sum *s);
+/* For the writer: the tail that follows the bytes so far, with a NUL. */
+void dump_sum_make_tail(const struct dump_sum *s, char ret[DUMP_TAIL_BYTES + 1]);
+
+#endif
