@@ -4,6 +4,7 @@
 #include "core/thrift/job_key.h"
 #include "core/tokens/token_text.h"
 #include "core/tokens/tokens.h"
+#include "core/thrift/task_backup.h"
 #include "core/transfer/transfer.h"
 
 #include <assert.h>
@@ -276,6 +277,19 @@ static enum auth_verdict check_copy(struct auth *a, struct str user, const struc
     return require(a, user, permission_for(PERMISSION_JOBS, "copySecrets", source), why);
 }
 
+/* A restore runs and deploys a description that has data.backup.dump. */
+static enum auth_verdict check_restore(struct auth *a, const struct subject *who,
+                                       const struct api_restore_volume_args *restore, struct denial *why)
+{
+    struct arena scratch = { 0 };
+    bool deploys = restore->description && task_dump_method(restore->description->task_config, &scratch);
+    arena_release(&scratch);
+
+    const struct method *m = &method_table[API_METHOD_APPLY_JOB];
+    if (deploys && !may_call(a, who, m, *restore->job)) return deny_call(a, who, m, *restore->job, why);
+    return check_source(a, who, restore, why);
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args,
                             struct denial *why)
 {
@@ -292,7 +306,7 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
 
     struct api_job_key scope = method_scope(m, args);
     if (!may_call(a, &who, m, scope) && !is_implied_drain(&who, m, args)) return deny_call(a, &who, m, scope, why);
-    if (method_id(m) == API_METHOD_RESTORE_VOLUME) return check_source(a, &who, args, why);
+    if (method_id(m) == API_METHOD_RESTORE_VOLUME) return check_restore(a, &who, args, why);
     if (method_id(m) == API_METHOD_DESTROY_APPLICATION) return check_data(a, user, args, why);
     if (method_id(m) == API_METHOD_COPY_SECRETS) return check_copy(a, user, args, why);
     if (method_id(m) != API_METHOD_CREATE_TOKEN) return AUTH_ALLOWED;
