@@ -8,6 +8,7 @@
 #include "mesos/task_names.h"
 
 #include "core/base/err.h"
+#include "core/launch/transfer_task.h"
 #include "core/store/task.h"
 
 #include <assert.h>
@@ -298,6 +299,20 @@ static void set_identity(struct builder *b)
     b->info->slave_id = b->offer->slave_id;
 }
 
+static void set_network(struct builder *b)
+{
+    if (!str_has_prefix(b->task->id, LOADER_TASK_PREFIX)) {
+        task_names_add(b->info, b->plan, b->offer, b->c->dns_domain, b->a);
+        if (b->c->populate_discovery_info) set_discovery(b);
+        return;
+    }
+
+    /* No client may reach a database while its dump is loaded. */
+    if (!b->plan->in_docker) return;
+    b->info->container->docker->has_network = true;
+    b->info->container->docker->network = MESOS__CONTAINER_INFO__DOCKER_INFO__NETWORK__NONE;
+}
+
 int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, const struct task_info_config *c,
                     struct arena *a, Mesos__TaskInfo **ret, const char **ret_why)
 {
@@ -316,8 +331,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     if (err) return err;
     *ret_why = locked_agent_adapt(b.info, b.plan, offer, a);
     if (*ret_why) return ERR_UNSUPPORTED;
-    task_names_add(b.info, b.plan, offer, c->dns_domain, a);
-    if (c->populate_discovery_info) set_discovery(&b);
+    set_network(&b);
     *ret = b.info;
     return 0;
 }

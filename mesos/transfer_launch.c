@@ -11,8 +11,8 @@
 
 #define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
 
-enum { MAX_VARIABLES = 9 };
-enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota */
+enum { MAX_VARIABLES = 12 };
+enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota, and Mesos enforces that of a loader */
 
 struct str transfer_ticket(struct str key, struct str transfer_id, enum transfer_side side, struct arena *a)
 {
@@ -44,7 +44,7 @@ static struct str roots_of_disks(const Mesos__Offer *offer, struct arena *a)
 Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resource *volume, const Mesos__Offer *offer,
                                     struct task_files_source scheduler, struct arena *a)
 {
-    assert((volume != NULL) == (t->side == SIDE_RECEIVER && !t->directory.p));
+    assert((volume != NULL) == (t->side == SIDE_RECEIVER && !t->directory.p && !t->dump.script.p));
     Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
     info->task_id = proto_new(&mesos__task_id__descriptor, a);
     info->name = info->task_id->value = proto_str(transfer_task_id(t->transfer_id, t->side, a), a);
@@ -68,10 +68,14 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (volume) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%.0f", volume->scalar->value), a);
     if (!volume) set_variable(e, TRANSFER_DISKS, roots_of_disks(offer, a), a);
     if (t->directory.p) set_variable(e, TRANSFER_DIRECTORY, t->directory, a);
-    if (t->directory.p && t->side == SIDE_RECEIVER)
-        set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%d", UNLIMITED_MB), a);
+    if (!volume && t->side == SIDE_RECEIVER) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%d", UNLIMITED_MB), a);
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
+    if (t->dump.script.p) {
+        set_variable(e, TRANSFER_SCRIPT, t->dump.script, a);
+        set_variable(e, TRANSFER_TASK, t->dump.task_id, a);
+        set_variable(e, TRANSFER_LAUNCH, str_c(t->dump.launch), a);
+    }
     return info;
 }

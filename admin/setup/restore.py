@@ -128,6 +128,10 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
 
 def changed_owners(local: Machine, plan: Plan, repository: Repository, copy: Copy) -> tuple[Ids, Ids] | None:
     """The ids that the role has in the copy and on this machine, if the files must follow."""
+    # The job itself writes the files of a dump.
+    if "dump" in copy.tags:
+        return None
+
     # Only on one server are the scheduler's accounts those of the tasks.
     if is_on_mesos(local):
         return None

@@ -5,7 +5,9 @@
 #include "core/launch/task_members.h"
 
 #define TRANSFER_TASK_PREFIX VOLUME_OPENER_PREFIX "transfer."
-/* Its script ends with this. The arguments are variables: mesos/transfer/program.h. */
+/* The task in which a dump is loaded. Unlike all others with VOLUME_OPENER_PREFIX, it runs the code of a job. */
+#define LOADER_TASK_PREFIX VOLUME_OPENER_PREFIX "load."
+/* A transfer's script ends with this. The arguments are variables: mesos/transfer/program.h. */
 #define TRANSFER_COMMAND "exec aurora-volume"
 
 enum transfer_side { SIDE_SENDER, SIDE_RECEIVER, TRANSFER_SIDES };
@@ -19,6 +21,12 @@ struct transfer_task {
     bool is_live;  /* files may change while they are read */
     bool verifies; /* it reports a checksum of the files on its disk */
     bool for_docker;
+
+    /* If this is set, the task copies no files, but runs the script inside another task. */
+    struct {
+        struct str task_id, script;
+        const char *launch; /* script_launch_word() */
+    } dump;
 };
 
 static inline struct str transfer_task_id(struct str transfer_id, enum transfer_side side, struct arena *a)

@@ -30,6 +30,7 @@ struct transfer_request offsite_export_of(const struct item *it, enum api_backup
                                   .is_offsite = true };
     if (mode == API_BACKUP_MODE_STOPPED) r.access = ACCESS_STOP;
     if (mode == API_BACKUP_MODE_RUNNING) r.access = ACCESS_LIVE;
+    if (mode == API_BACKUP_MODE_IDLE && it->policy.dump) r.access = ACCESS_DUMP;
     return r;
 }
 
@@ -91,12 +92,12 @@ static struct str find_obstacle(struct sched *s, const struct item *it, enum api
     if (!it->series.p) return STR("its data is gone");
     if (!s->connected) return STR("the scheduler is not connected to Mesos");
 
-    /* Postpone a backup that stops the instance, because a stopped database would fail the release. */
-    if (mode == API_BACKUP_MODE_STOPPED && release_is_at_work_for(s, it->api->job))
+    /* Postpone a backup that stops the instance, because a stopped database would fail the release. Postpone a dump too: a migration would wait for its locks, and all queries for the migration. */
+    struct transfer_request request = offsite_export_of(it, mode);
+    if ((request.access == ACCESS_STOP || request.access == ACCESS_DUMP) && release_is_at_work_for(s, it->api->job))
         return STR("a release of its application is in progress");
 
     struct transfer_refusal refusal;
-    struct transfer_request request = offsite_export_of(it, mode);
     return transfer_is_possible(s, &request, &refusal) ? (struct str){ 0 } : refusal.why;
 }
 
@@ -190,7 +191,10 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     struct api_stored_offsite_item *r = &it->stored;
     bool begins_series = !str_eq(r->series, lane->work->series);
     if (begins_series && it->api->job) copy_state_soon(s);
-    if (!begins_series && it->api->job) offsite_compare_sizes(s, it, result->bytes);
+
+    /* Compare only copies of the same kind: a dump is much smaller than the files of its database. */
+    if (!begins_series && it->api->job && it->api->dump == result->is_dump) offsite_compare_sizes(s, it, result->bytes);
+    it->api->dump = it->api->has_dump = result->is_dump;
 
     r->is_running = false;
     r->failures = 0;

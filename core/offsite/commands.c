@@ -207,7 +207,9 @@ void cmd_restore_volume(struct command *c)
                                         .instance = args->shared ? SHARED_DIRECTORY : args->instance,
                                         .access = args->stop ? ACCESS_STOP : ACCESS_IDLE,
                                         .is_offsite = true };
-    const struct api_volume_transfer *t = transfer_start_for(c, &request, args->description);
+    bool deploys = args->description && task_dump_method(args->description->task_config, c->a);
+    if (deploys && !offsite_take_new_version(c, args->description, &request)) return;
+    const struct api_volume_transfer *t = transfer_start_for(c, &request, deploys ? NULL : args->description);
     if (!t) return;
 
     /* Cancel a running cleanup, which could remove the data that the restore reads. */
@@ -233,6 +235,7 @@ static struct api_offsite_item show_item(struct command *c, const struct api_job
     struct api_offsite_item item = *r->offsite_item->item;
     item.has_instance = item.kind == API_OFFSITE_KIND_VOLUME;
     item.has_copied_ms = item.has_bytes = item.copy_id.p != NULL;
+    item.has_dump = item.dump;
     item.has_verified_ms = item.verified_ms != 0;
     return item;
 }

@@ -56,6 +56,7 @@ struct offsite_result {
     struct str repository_id, location; /* OPEN */
     struct str copy_id;                 /* of a new copy; it may be abbreviated */
     int64_t bytes;                      /* that were copied or verified */
+    bool is_dump;                       /* of a new copy */
     struct api_offsite_copies list;
 };
 

@@ -165,6 +165,12 @@ void offsite_forget_shrinkage(struct sched *s, const struct item *it);
 /* Whether the record with this key belongs to a shrinkage that still applies. */
 bool offsite_is_shrinkage(struct sched *s, struct str key);
 
+/* ---- new_version.c ---- */
+
+/* Makes the description the job that a restore runs and deploys. Returns false with an error in the response. */
+bool offsite_take_new_version(struct command *c, const struct api_job_configuration *description,
+                              struct transfer_request *r);
+
 /* ---- problem.c ---- */
 
 void offsite_note_problems(struct sched *s, const struct item *it);

@@ -36,3 +36,8 @@ void new_tasks_release(struct new_tasks *t)
     free(t->slots);
     *t = (struct new_tasks){ 0 };
 }
+
+const struct task *new_task_unstored(struct store *s, const struct api_scheduled_task *api, struct config *config)
+{
+    return task_version_new(&s->strings, config, api, NULL);
+}

@@ -19,4 +19,7 @@ void new_tasks_add(struct new_tasks *t, struct store *s, const struct api_schedu
 void new_tasks_store(struct new_tasks *t, struct store *s);
 void new_tasks_release(struct new_tasks *t);
 
+/* A task that never enters the store. The caller has its only reference. */
+const struct task *new_task_unstored(struct store *s, const struct api_scheduled_task *api, struct config *config);
+
 #endif

@@ -42,7 +42,7 @@ bool download_of_secrets_take(struct sched *s, struct str task_id)
     return true;
 }
 
-static void open_download(struct sched *s, struct str task_id)
+void download_open(struct sched *s, struct str task_id)
 {
     struct open_download *d = xcalloc(1, sizeof(*d) + task_id.n + 1);
     memcpy(d->id, task_id.p, task_id.n);
@@ -147,7 +147,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
     download_store_key(s);
     bool is_launched_now = c->from == API_SCHEDULE_STATUS_PENDING;
-    if (is_launched_now && task_downloads_secrets(t)) open_download(s, t->id);
+    if (is_launched_now && task_downloads_secrets(t)) download_open(s, t->id);
 }
 
 static void init(struct sched *s)

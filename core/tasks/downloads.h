@@ -16,6 +16,8 @@ struct config;
 /* Stores the key unless there is one. For the launch of a task that is not stored. */
 void download_store_key(struct sched *s);
 
+/* Opens the URL of the secrets of a task that is not stored. The caller must close it. */
+void download_open(struct sched *s, struct str task_id);
 /* Whether the URL of the task's secrets would work. Once false, it stays false. */
 bool download_of_secrets_is_open(const struct sched *s, struct str task_id);
 /* Closes that URL, and returns whether it was open. */

@@ -7,6 +7,7 @@
 #include "core/tasks/creation.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_backup.h"
 #include "core/transfer/transfer_impl.h"
 
 struct admission {
@@ -140,12 +141,35 @@ static bool admit_copy(struct admission *q, const struct api_task_config *task)
 
 /* ---------------- the kinds ---------------- */
 
+/* An older leader stores data.backup without checking it. */
+static bool can_dump(const struct api_task_config *task, struct arena *a)
+{
+    if (!task_dump_method(task, a)) return false;
+    const struct launch_plan *plan = launch_plan_make(task, a);
+    return launch_runs_command(plan) && !plan->is_unreadable && (plan->in_docker || !plan->has_image);
+}
+
+static bool admit_dump(struct admission *q, const struct task *t)
+{
+    if (t->status != API_SCHEDULE_STATUS_RUNNING)
+        return POSTPONE(q, "A dump needs a running instance, but it is %s.", status_name(t->status));
+    if (!can_dump(t->config->api, q->a)) return POSTPONE(q, "The instance does not have \"data.backup.dump\" yet.");
+
+    THRIFT_SET(&q->order->api, dump, true);
+    q->order->spares_instance = true;
+    return true;
+}
+
 static bool admit_export(struct admission *q)
 {
     const struct api_persistent_volume *v = find_volume(q);
     if (!v || !source_ok(q, v)) return false;
 
     q->order->api.source_id = v->id;
+    const struct job *j = store_job(q->s->store, v->job);
+    const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
+    if (t && q->request->access == ACCESS_DUMP) return admit_dump(q, t);
+
     q->order->spares_instance = q->order->is_live || v != store_instance_volume(q->s->store, v->job, v->instance);
     return may_stop(q);
 }
@@ -157,6 +181,10 @@ static bool admit_import(struct admission *q)
     if (!task || !task_data_mb(task) || !job_key_eq(task->job, r->job))
         return REJECT(q, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
                       job_key_text(r->job, q->a).p);
+
+    q->order->can_load = (!r->task || r->new_job) && can_dump(task, q->a);
+    q->order->new_job = r->new_job;
+    q->order->deploy = r->deploy;
     return may_stop(q) && admit_copy(q, task);
 }
 

@@ -119,6 +119,19 @@ static bool side_is_needed(const struct transfer *t, enum transfer_side side)
     return t->sides[side].state != SIDE_DONE;
 }
 
+static const char *find_obstacle_to_dump(const struct sched *s, const struct transfer *t)
+{
+    const struct api_volume_transfer *api = &t->listed.api;
+    if (api->kind == API_TRANSFER_KIND_IMPORT && t->content == CONTENT_DUMP && !t->can_load)
+        return "the copy is a dump, which only a deployed job with \"data.backup.dump\" can load";
+    if (!api->dump) return NULL;
+
+    /* An older aurora-volume ignores the script, and packs the files of the running database. */
+    if (t->content == CONTENT_FILES) return "a dump needs aurora-volume 0.8.0 or later on the volume's agent";
+    if (api->target_id.p && !store_volume(s->store, api->target_id)) return "the new volume is gone";
+    return NULL;
+}
+
 /* A transfer that cannot succeed fails as early as possible: before the stop, or else before the rest of the copy. */
 static const char *find_obstacle(struct sched *s, struct operation *op)
 {
@@ -130,7 +143,8 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
             s->mono_ms - t->sides[side].heard_ms > SILENCE_MS)
             return arena_strf(a, "%s has been silent for %d seconds", side_name(api, side), SILENCE_MS / 1000).p;
 
-    if (api->shared) return NULL;
+    const char *of_dump = find_obstacle_to_dump(s, t);
+    if (of_dump || api->shared) return of_dump;
 
     /* An unreachable volume cannot be read, and its task may be serving. */
     const struct task *writer = transfer_writer(s, api->job, api->instance);
@@ -166,7 +180,8 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
                                    .for_docker = v->for_docker };
 }
 
-static bool launch_receiver(struct sched *s, struct operation *op)
+/* With its receiver, unless it is for a dump. */
+static bool create_volume(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
@@ -186,7 +201,10 @@ static bool launch_receiver(struct sched *s, struct operation *op)
     api->target_id = api->id;
     api->target_host = arena_str(&op->arena, o->hostname);
     download_store_key(s);
-    copy_launch_receiver(s, op, &t->wish, o, task_for(t, SIDE_RECEIVER, &t->wish.volume));
+    if (api->dump)
+        copy_create_volume(s, &t->wish, o);
+    else
+        copy_launch_receiver(s, op, &t->wish, o, task_for(t, SIDE_RECEIVER, &t->wish.volume));
     return true;
 }
 
@@ -200,7 +218,7 @@ static bool launch_sender(struct sched *s, struct operation *op)
     if (volume_busy_ms(s, v)) op->progress_ms = s->mono_ms;
 
     download_store_key(s);
-    const char *obstacle = copy_launch_sender(s, op, v, task_for(t, SIDE_SENDER, v));
+    const char *obstacle = copy_launch_beside(s, op, v, task_for(t, SIDE_SENDER, v));
     return !obstacle || operation_wait(op, obstacle);
 }
 
@@ -281,8 +299,9 @@ static bool verify(struct sched *s, struct operation *op)
     if (sender->files_sum != receiver->files_sum)
         return operation_fail(s, op, "the copied files differ from their source");
 
+    /* The volume of a dump is complete only when its loader has stopped. */
     const struct api_persistent_volume *target = store_volume(s->store, op->record.id);
-    if (target) volume_complete_copy(s, target);
+    if (target && !op->record.transfer->dump) volume_complete_copy(s, target);
     return true;
 }
 
@@ -320,6 +339,15 @@ static bool switch_volume(struct sched *s, struct operation *op)
     return true;
 }
 
+static bool deploy_new_job(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    const char *rejection = t->new_job ? t->deploy(s, &t->listed.api, t->new_job) : NULL;
+    return !rejection || operation_fail(s, op, rejection);
+}
+
+static bool choose_steps(struct sched *s, struct operation *op);
+
 /* The instance is stopped as late as possible. */
 /* clang-format off */
 #define STEP(run, phase, limit_ms) { run, API_TRANSFER_PHASE_##phase, limit_ms }
@@ -334,7 +362,8 @@ static const struct operation_step steps[][10] = {
     },
     [API_TRANSFER_KIND_IMPORT] = {
         STEP(await_sender, PREPARING, SILENCE_MS),
-        STEP(launch_receiver, PREPARING, OFFER_MS),
+        STEP(choose_steps, PREPARING, STALL_MS),
+        STEP(create_volume, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
         STEP(await_delivery, COPYING, STALL_MS),
         STEP(verify, VERIFYING, VERIFY_MS),
@@ -343,7 +372,7 @@ static const struct operation_step steps[][10] = {
         STEP(switch_volume, STOPPING, 0),
     },
     [API_TRANSFER_KIND_MOVE] = {
-        STEP(launch_receiver, PREPARING, OFFER_MS),
+        STEP(create_volume, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
         STEP(stop_instance, STOPPING, STALL_MS),
         STEP(launch_sender, COPYING, OFFER_MS),
@@ -389,7 +418,55 @@ static const struct operation_step directory_steps[][11] = {
         STEP(directory_switch, STOPPING, OFFER_MS),
     },
 };
+
+/* A database may work for hours without reading or writing its dump. A backup has a time limit of its own. */
+static const struct operation_step dump_steps[][15] = {
+    [API_TRANSFER_KIND_EXPORT] = {
+        STEP(await_receiver, PREPARING, SILENCE_MS),
+        STEP(dump_launch_sender, COPYING, OFFER_MS),
+        STEP(await_sender, COPYING, START_MS),
+        STEP(await_delivery, COPYING, VERIFY_MS),
+        STEP(verify, VERIFYING, STALL_MS),
+    },
+    [API_TRANSFER_KIND_IMPORT] = {
+        STEP(choose_steps, PREPARING, STALL_MS),
+        STEP(dump_read_secrets, PREPARING, START_MS),
+        STEP(create_volume, PREPARING, OFFER_MS),
+        STEP(dump_await_volume, PREPARING, START_MS),
+        STEP(stop_instance, STOPPING, STALL_MS),
+        STEP(dump_launch_loader, COPYING, START_MS),
+        STEP(dump_await_loader, COPYING, STALL_MS),
+        STEP(dump_launch_receiver, COPYING, OFFER_MS),
+        STEP(await_receiver, COPYING, START_MS),
+        STEP(await_delivery, COPYING, VERIFY_MS),
+        STEP(verify, COPYING, VERIFY_MS),
+        STEP(dump_stop_loader, VERIFYING, STALL_MS),
+        STEP(deploy_new_job, VERIFYING, 0),
+        STEP(switch_volume, VERIFYING, 0),
+    },
+};
 /* clang-format on */
+
+/* A job with dumps may also have copies of its files, so the first bytes decide how its import goes on. */
+static bool choose_steps(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    struct api_volume_transfer *api = &t->listed.api;
+    if (!t->can_load) return true;
+    if (t->content == CONTENT_UNKNOWN && t->sides[SIDE_SENDER].state != SIDE_DONE)
+        return operation_wait(op, "nothing has been sent yet");
+
+    if (t->content == CONTENT_DUMP) {
+        THRIFT_SET(api, dump, true);
+        op->step = dump_steps[API_TRANSFER_KIND_IMPORT];
+        return true;
+    }
+    if (t->new_job && transfer_next_config(s, api->job, api->instance))
+        return operation_fail(
+            s, op,
+            "the copy has files, which another version cannot load; choose a dump with --id, or leave out --job-file");
+    return true;
+}
 
 /* ---------------- the operation ---------------- */
 
@@ -447,6 +524,8 @@ static void on_end(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     const struct api_volume_transfer *api = &t->listed.api;
     gate_withdraw(s, gate_waiting(s, transfer_writer(s, api->job, api->instance), PARTY_TRANSFER));
+    if (t->load.loader) (void)download_of_secrets_take(s, t->load.loader->id);
+    dump_release(&t->load);
     config_unref(t->wish.config);
     t->wish.config = NULL;
 
@@ -468,6 +547,10 @@ static const char *explain_exit(const struct status_update *u, struct arena *a)
 
 static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
 {
+    if (str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) {
+        dump_on_loader_exit(s, op, u);
+        return;
+    }
     if (!str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX)) {
         directory_on_script_exit(s, op, u);
         return;
@@ -494,6 +577,7 @@ static struct str describe(const struct operation *op, struct arena *a)
 
 static void free_transfer(struct operation *op)
 {
+    dump_release(&transfer_of(op)->load);
     config_unref(transfer_of(op)->wish.config);
     directory_end_search(&transfer_of(op)->directory);
     free(op);
@@ -540,6 +624,9 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->is_live = order->is_live;
     t->spares_instance = order->spares_instance;
     t->may_stop = order->may_stop;
+    t->can_load = order->can_load;
+    if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
+    t->deploy = order->deploy;
     t->on_end = order->on_end;
 
     /* Without this, a task could start that the user has not agreed to stop. */
@@ -549,6 +636,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     if (api->source_id.p && !api->shared)
         op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);
     op->step = api->shared ? directory_steps[api->kind] : steps[api->kind];
+    if (api->dump) op->step = dump_steps[api->kind];
     operation_begin(s, op);
     return api;
 }
@@ -609,6 +697,7 @@ static void on_report(struct sched *s, const struct transfer_report *r)
 
     if (r->bytes > api->bytes) op->progress_ms = s->mono_ms;
     api->bytes = r->bytes;
+    t->content = r->content;
     if (r->expected_bytes) api->expected_bytes = r->expected_bytes;
     if (r->is_delivered && !t->is_delivered) operation_wake(s, op);
     t->is_delivered = r->is_delivered;
@@ -629,7 +718,7 @@ static void on_offers(struct sched *s)
 {
     for (struct operation *op = s->operations->active, *next; op; op = next) {
         next = op->next;
-        if (op->step->run == await_target)
+        if (op->step->run == await_target || op->step->run == dump_launch_loader || op->step->run == dump_stop_loader)
             operation_advance(s, op);
         else if (op->record.transfer)
             operation_wake(s, op);
@@ -641,6 +730,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_LEADING) inherit_transfers(s);
     if (ev->type == EV_TRANSFER) on_report(s, ev->transfer);
     if (ev->type == EV_OFFERS) on_offers(s);
+    for (uint32_t i = 0; ev->type == EV_STATUS && s->operations->active && i < s->step.update->statuses_taken; i++)
+        dump_on_status(s, &ev->status.v[i]);
 }
 
 const struct sched_feature transfer_feature = { .on_event = on_event };

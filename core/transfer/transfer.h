@@ -9,16 +9,20 @@
 
 struct command;
 struct sched;
+struct task;
 
 extern const struct sched_feature transfer_feature;
 
 enum report_kind { REPORT_ALIVE, REPORT_DONE, REPORT_FAILED };
+/* What the sender's first bytes have shown. */
+enum transfer_content { CONTENT_UNKNOWN, CONTENT_FILES, CONTENT_DUMP };
 
 /* EV_TRANSFER */
 struct transfer_report {
     struct str id;
     enum transfer_side side;
     enum report_kind kind;
+    enum transfer_content content;
     int64_t bytes;                 /* that the receiver has taken */
     int64_t expected_bytes;        /* 0: unknown */
     int64_t stream_sum, files_sum; /* with REPORT_DONE */
@@ -42,6 +46,9 @@ static inline bool transfer_side_is_client(const struct api_volume_transfer *t, 
 /* The config with which the instance will start next, if that has `data`; else NULL. */
 const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
 
+/* The task with this id in which a dump will be loaded, for as long as it may fetch its files; else NULL. */
+const struct task *transfer_starting_loader(const struct sched *s, struct str task_id);
+
 /* ---- beginning and ending one ---- */
 
 /* What becomes of the tasks that use the data. */
@@ -49,7 +56,12 @@ enum transfer_access {
     ACCESS_IDLE, /* there must be none */
     ACCESS_STOP,
     ACCESS_LIVE, /* they keep running; only for an export */
+    ACCESS_DUMP, /* likewise, and the instance writes a dump. Without an instance, its files are copied. */
 };
+
+/* Deploys the job that has loaded a dump, just before the switch. Returns NULL, or why it was rejected. */
+typedef const char *transfer_deployer(struct sched *s, const struct api_volume_transfer *t,
+                                      struct api_job_configuration *job);
 
 struct transfer_request {
     enum api_transfer_kind kind;
@@ -66,6 +78,9 @@ struct transfer_request {
     bool accepts_incomplete;            /* of a switch */
     struct str host;                    /* the target of a move */
     const struct api_task_config *task; /* of an import: a validated config in place of the stored one */
+    /* The job of `task`, if the user may deploy it. Only then can that config load a dump. */
+    const struct api_job_configuration *new_job;
+    transfer_deployer *deploy;
 };
 
 struct transfer_refusal {

@@ -2,6 +2,7 @@
 #ifndef AURORA_CORE_TRANSFER_TRANSFER_IMPL_H
 #define AURORA_CORE_TRANSFER_TRANSFER_IMPL_H
 
+#include "core/placement/queue/secrets.h"
 #include "core/placement/volumes/transfer_tasks.h"
 #include "core/transfer/transfer.h"
 #include "core/volumes/copies.h"
@@ -15,6 +16,9 @@ struct transfer_order {
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
     bool may_stop;
+    bool can_load; /* wish.config may run, and has data.backup.dump */
+    const struct api_job_configuration *new_job;
+    transfer_deployer *deploy;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
 };
 
@@ -38,14 +42,28 @@ struct directory_work {
     uint32_t n_users;
 };
 
+/* What only the import of a dump has. */
+struct load_work {
+    struct sched *sched; /* that has got the request */
+    struct secret_request request;
+    struct secret_list secrets; /* from their read until the loader's launch */
+    struct arena arena;         /* of the secrets */
+    const struct task *loader;  /* a counted reference, or NULL */
+    bool is_running;
+};
+
 struct transfer {
     struct listed_transfer listed; /* first member */
     struct copy_wish wish;
     struct side sides[TRANSFER_SIDES];
     struct directory_work directory;
+    struct load_work load;
+    struct api_job_configuration *new_job; /* may be NULL */
+    transfer_deployer *deploy;
+    enum transfer_content content;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
-    bool is_live, spares_instance, may_stop, is_delivered;
+    bool is_live, spares_instance, may_stop, can_load, is_delivered;
     bool receiver_has_failed;
 };
 
@@ -73,6 +91,20 @@ bool directory_switch(struct sched *s, struct operation *op);
 void directory_on_script_exit(struct sched *s, struct operation *op, const struct status_update *u);
 void directory_on_end(struct sched *s, struct operation *op);
 void directory_end_search(struct directory_work *w);
+
+/* ---- dump_steps.c ---- */
+
+bool dump_launch_sender(struct sched *s, struct operation *op);
+bool dump_read_secrets(struct sched *s, struct operation *op);
+bool dump_await_volume(struct sched *s, struct operation *op);
+bool dump_launch_loader(struct sched *s, struct operation *op);
+bool dump_await_loader(struct sched *s, struct operation *op);
+bool dump_launch_receiver(struct sched *s, struct operation *op);
+bool dump_stop_loader(struct sched *s, struct operation *op);
+
+void dump_on_status(struct sched *s, const struct status_update *u);
+void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u);
+void dump_release(struct load_work *w);
 
 /* ---- transfer.c ---- */
 

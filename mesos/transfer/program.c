@@ -1,6 +1,7 @@
 #include "mesos/transfer/program.h"
 
 #include "mesos/output/paths.h"
+#include "mesos/transfer/dump.h"
 #include "mesos/transfer/files.h"
 #include "net/relay_end.h"
 
@@ -120,6 +121,7 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     const struct copy_options *o = &c->options;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(S_IWGRP | S_IWOTH);
+    if (getenv(TRANSFER_SCRIPT)) return o->size_mb ? dump_load(fd, c->result) : dump_save(fd, c->result);
     open_outside_files(&c->options);
 
     /* In this locale libarchive writes standard names. It would normalize those that it reads. */
@@ -201,6 +203,7 @@ static bool report_success(struct copier *c)
     const struct copy_result *r = c->result;
     struct buf text = { 0 };
     copy_write_warning(r, &text);
+    buf_adds(&text, r->dump_warning);
     bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;

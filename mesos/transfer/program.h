@@ -13,6 +13,11 @@
 #define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
+/* Only for a dump: the script, and the id and the kind of launch of the task in which it runs. mesos-local adds that
+ * task's AURORA_TRANSFER_PID, or its AURORA_TRANSFER_CONTAINER and AURORA_TRANSFER_ENGINE. */
+#define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"
+#define TRANSFER_TASK "AURORA_TRANSFER_TASK"
+#define TRANSFER_LAUNCH "AURORA_TRANSFER_LAUNCH"
 
 /* An argument is the volume's directory, which is otherwise where a Mesos agent keeps it. Returns the exit status:
  * EX_UNAVAILABLE if the leader could not be told of a failure. */

@@ -20,7 +20,7 @@ struct writer {
     bool has_begun, has_ended;
 };
 
-static bool write_all(int fd, const uint8_t *bytes, size_t n)
+bool write_all(int fd, const uint8_t *bytes, size_t n)
 {
     for (size_t at = 0; at < n;) {
         ssize_t written = write(fd, bytes + at, n - at);

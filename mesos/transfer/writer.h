@@ -14,4 +14,7 @@ bool writer_finish(struct writer *w);
 /* Writes nothing, so only a whole archive has an end. `w` may be NULL. */
 void writer_free(struct writer *w);
 
+/* False after an error in errno. */
+bool write_all(int fd, const uint8_t *bytes, size_t n);
+
 #endif

@@ -1,5 +1,5 @@
 /* The relay between the two sides of a volume's transfer (docs/reference/transfers.md). It keeps a few pieces of the
- * archive in memory, and reads none of them. The core decides everything else. */
+ * archive in memory, and reads only whether it is a dump. The core decides everything else. */
 #include "admin/api/http/endpoints.h"
 
 #include "admin/api/http/relay.h"
@@ -7,6 +7,7 @@
 #include "core/base/limits.h"
 #include "core/transfer/transfer.h"
 #include "mesos/transfer_launch.h"
+#include "net/dump_frame.h"
 #include "net/relay_end.h"
 
 #include <openssl/crypto.h>
@@ -29,6 +30,7 @@ struct relay {
     struct relay_side sides[TRANSFER_SIDES];
     struct buf pieces[QUEUED_PIECES];
     uint32_t n_pieces;
+    enum transfer_content content;
     bool is_sent; /* no further piece will come */
     struct arena arena;
     struct relay *next;
@@ -63,12 +65,19 @@ static bool waits_to(const struct relay_side *side, enum action action)
     return side->x.request && side->action == action;
 }
 
+static void note_content(struct relay *r, const struct buf *piece)
+{
+    if (r->content != CONTENT_UNKNOWN || !piece->len) return;
+    r->content = dump_begins(piece->data, piece->len) ? CONTENT_DUMP : CONTENT_FILES;
+}
+
 static bool accept_piece(struct relay *r)
 {
     struct relay_side *sender = &r->sides[SIDE_SENDER];
     if (!waits_to(sender, ACTION_PUT) || r->n_pieces == QUEUED_PIECES) return false;
     sender->offset += sender->x.request->body.n;
-    http_request_take_body(sender->x.request, &r->pieces[r->n_pieces++]);
+    http_request_take_body(sender->x.request, &r->pieces[r->n_pieces]);
+    note_content(r, &r->pieces[r->n_pieces++]);
     respond_empty(sender, RELAY_OK);
     return true;
 }
@@ -286,6 +295,7 @@ enum relay_status relay_put(struct site *s, struct str id, struct buf *piece)
 {
     struct relay *r = relay_of(s, id);
     if (r->n_pieces == QUEUED_PIECES) return RELAY_RETRY;
+    note_content(r, piece);
     r->pieces[r->n_pieces++] = *piece;
     *piece = (struct buf){ 0 };
     (void)deliver_piece(r);
@@ -297,6 +307,7 @@ void relay_report(struct site *s, struct transfer_report report)
     struct relay *r = relay_of(s, report.id);
     if (report.kind == REPORT_DONE) r->is_sent = true;
     report.bytes = r->sides[SIDE_RECEIVER].offset;
+    report.content = r->content;
     report.is_delivered = r->is_sent && !r->n_pieces;
     s->c.report_transfer(&report, s->c.arg);
     (void)deliver_piece(r);

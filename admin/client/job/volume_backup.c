@@ -308,7 +308,7 @@ static const struct option restore_options[] = {
     VALUE("from", 0, "INSTANCE", parse_instances_key, &o.from, "take a copy of another instance or directory"),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
-    VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
+    VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it is not deployed yet, or is to load a dump"),
     GROUP(jobfile_options),
     OPTIONS_END,
 };
@@ -317,7 +317,8 @@ const struct verb volume_restore = {
     .name = "restore",
     .summary = "Give an instance a new volume with the files of an off-site copy",
     .description = "The present volume stays as a spare; if it is in use, --stop is required. A damaged copy changes "
-                   "nothing.",
+                   "nothing. The instance is down while a dump is loaded. The job of --job-file, such as a new major "
+                   "version, is deployed when it has loaded the dump.",
     .options = restore_options,
     .run = restore,
 };

@@ -170,11 +170,13 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
         buf_add(head, h->piece.data, h->piece.len);
     }
     if (status == RELAY_FAILED) return INTERRUPTED;
-    long long bytes = status == RELAY_EOF ? (long long)head->len : (long long)h->expected_bytes;
-    if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld", bytes).p)) return r->error.p;
-
     struct archive_sum sum = { 0 };
     archive_sum_add(&sum, head->data, head->len);
+    run->result.is_dump = sum.is_dump;
+
+    long long bytes = status == RELAY_EOF ? (long long)head->len : (long long)h->expected_bytes;
+    if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld%s", bytes, sum.is_dump ? ",dump=1" : "").p))
+        return r->error.p;
     if (!restic_begin_input(r, head)) return r->error.p;
     bool is_fed = true;
     while (is_fed && (status = handover_ask(h, HANDOVER_GET, &r->child)) == RELAY_OK) is_fed = feed(r, &h->piece, &sum);

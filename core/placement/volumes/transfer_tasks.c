@@ -6,6 +6,7 @@
 #include "core/store/config_ports.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
+#include "core/volumes/volume_check.h"
 
 #include <assert.h>
 
@@ -212,6 +213,16 @@ static void raise_to(struct request *r, enum resource_kind kind, milli wanted, m
     if (r->task[kind] < wanted) r->task[kind] = wanted;
 }
 
+static void record_task(struct sched *s, struct operation *owner, struct str id, const struct offer *o,
+                        const struct request *r)
+{
+    struct api_operation_task stored = { .id = id, .agent_id = o->agent_id, .host = o->hostname };
+    THRIFT_SET(&stored, milli_cpus, r->task[RES_CPUS]);
+    THRIFT_SET(&stored, ram_mb, r->task[RES_RAM_MB] / MILLI);
+    THRIFT_SET(&stored, disk_mb, r->task[RES_DISK_MB] / MILLI);
+    operation_add_task(s, owner, &stored);
+}
+
 /* The task also takes the resources and the fixed ports of `kept`, unless that is NULL. */
 static void launch(struct sched *s, struct operation *owner, struct held_offer *o, struct volume_operation *op,
                    struct transfer_task task, const struct api_persistent_volume *v, const struct config *kept)
@@ -236,29 +247,23 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.transfer_id = arena_str(a, task.transfer_id);
     task.volume_id = arena_str(a, task.volume_id);
     task.directory = arena_str(a, task.directory);
+    task.dump.task_id = arena_str(a, task.dump.task_id);
+    task.dump.script = arena_str(a, task.dump.script);
     op->transfer = memcpy(ARENA_NEW(a, struct transfer_task), &task, sizeof(task));
 
-    struct api_operation_task stored = { .id = transfer_task_id(task.transfer_id, task.side, a),
-                                         .agent_id = o->offer.agent_id,
-                                         .host = o->offer.hostname };
-    THRIFT_SET(&stored, milli_cpus, r.task[RES_CPUS]);
-    THRIFT_SET(&stored, ram_mb, r.task[RES_RAM_MB] / MILLI);
-    THRIFT_SET(&stored, disk_mb, r.task[RES_DISK_MB] / MILLI);
-    operation_add_task(s, owner, &stored);
+    record_task(s, owner, transfer_task_id(task.transfer_id, task.side, a), &o->offer, &r);
     offer_accept(s, o, op, 1);
 }
 
-void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_wish *w, const struct offer *offer,
-                          struct transfer_task task)
+static struct volume_operation *begin_creation(struct sched *s, const struct api_persistent_volume *v,
+                                               struct held_offer *o)
 {
     struct arena *a = &s->step.update->arena;
-    const struct api_persistent_volume *v = &w->volume;
-    struct held_offer *o = offer_of_agent(s, offer->agent_id);
     assert(o);
     struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
     assert(disk);
     disk->res.amount -= v->size_mb * MILLI;
-    volume_begin_copy(s, *v, offer);
+    volume_begin_copy(s, *v, &o->offer);
 
     struct volume_operation *creation = ARENA_NEW(a, struct volume_operation);
     creation->creates = true;
@@ -269,6 +274,15 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
                                .instance = arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance),
                                .cluster = s->config.cluster_name,
                                .is_copy = true };
+    return creation;
+}
+
+void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_wish *w, const struct offer *offer,
+                          struct transfer_task task)
+{
+    const struct api_persistent_volume *v = &w->volume;
+    struct held_offer *o = offer_of_agent(s, offer->agent_id);
+    struct volume_operation *creation = begin_creation(s, v, o);
 
     /* The receiver keeps room for the instance, unless that has its room there and may need it during the copy. */
     const struct hold *h = hold_of(s, v->job, v->instance);
@@ -276,7 +290,7 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
     launch(s, op, o, creation, task, v, has_room ? NULL : w->config);
 }
 
-const char *copy_launch_sender(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+const char *copy_launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                struct transfer_task task)
 {
     struct held_offer *o = data_agent(s, v);
@@ -287,6 +301,70 @@ const char *copy_launch_sender(struct sched *s, struct operation *op, const stru
         return "the volume's last task has not released it yet";
 
     launch(s, op, o, ARENA_NEW(&s->step.update->arena, struct volume_operation), task, v, NULL);
+    return NULL;
+}
+
+void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer)
+{
+    struct held_offer *o = offer_of_agent(s, offer->agent_id);
+    struct volume_operation *creation = begin_creation(s, &w->volume, o);
+    creation->opens = w->volume.for_docker;
+    offer_accept(s, o, creation, 1);
+}
+
+const char *copy_prepare_volume(struct sched *s, const struct api_persistent_volume *v, const struct config *config)
+{
+    struct str obstacle = volume_check_obstacle(s, v, config);
+    if (obstacle.p) return obstacle.p;
+
+    struct held_offer *o = data_agent(s, v);
+    const struct offer_volume *offered = o && o->is_held ? volume_in_offer(v, &o->offer) : NULL;
+    if (!offered) return "Mesos has not offered the new volume";
+    if (volume_busy_ms(s, v)) return "the new volume waits for -volume_reuse_delay";
+    if (volume_is_checked(s, v, config)) return NULL;
+
+    offer_accept(s, o, volume_check_begin(s, offered, config), 1);
+    return "the new volume's directories are being created";
+}
+
+static bool has_room_for_loader(const struct sched *s, struct held_offer *o, const struct api_persistent_volume *v,
+                                const struct request *r)
+{
+    for (enum resource_kind kind = 0; kind < RES_KINDS; kind++)
+        if (bag_available(&o->bag, kind, r->revocable, &s->config) < r->total[kind]) return false;
+    return spare_for_task(s, o, v, RES_CPUS, r->revocable) >= r->total[RES_CPUS] &&
+           spare_for_task(s, o, v, RES_RAM_MB, r->revocable) >= r->total[RES_RAM_MB];
+}
+
+const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                               const struct task *loader, struct secret_list secrets)
+{
+    const char *obstacle = copy_prepare_volume(s, v, loader->config);
+    if (obstacle) return obstacle;
+
+    /* The loader's ports are in a network of its own. */
+    struct request r;
+    request_init(&r, loader->config->api, &s->config);
+    r.task[RES_PORTS] = r.total[RES_PORTS] = 0;
+    struct held_offer *o = data_agent(s, v);
+    if (!has_room_for_loader(s, o, v, &r)) return "the new volume's agent has no room for the job";
+
+    const struct offer_volume *offered = volume_in_offer(v, &o->offer);
+    struct carve *whole = ARENA_NEW(&o->arena, struct carve);
+    *whole = (struct carve){ .index = offered->index, .kind = RES_DISK_MB, .amount = offered->size };
+    volume_on_launch(s, v, loader->config);
+
+    struct carves taken = { 0 }, of_executor = { 0 };
+    bag_take(&o->bag, &r, NULL, 0, &s->config, &o->arena, &taken, &of_executor);
+    record_task(s, op, loader->id, &o->offer, &r);
+    offer_use(s, o,
+              &(struct launch_task){ .task = loader,
+                                     .tier = r.tier,
+                                     .volume = whole,
+                                     .secrets = secret_list_copy(secrets, &o->arena),
+                                     .task_resources = taken.v,
+                                     .n_task_resources = taken.n });
+    offer_launch(s, o);
     return NULL;
 }
 

@@ -27,8 +27,15 @@ const struct offer *copy_find_agent(struct sched *s, const struct copy_wish *w, 
  * that agent, the task takes all that the instance will need, and so keeps it from others. */
 void copy_launch_receiver(struct sched *s, struct operation *op, const struct copy_wish *w, const struct offer *offer,
                           struct transfer_task task);
-/* Launches the task on the volume's agent. Returns NULL, or why it cannot start yet. */
-const char *copy_launch_sender(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+/* Creates the volume on that offer, and leaves it empty. */
+void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer);
+/* Has the mount points of the config created in such a volume. Returns NULL when it is ready, or else why it is not. */
+const char *copy_prepare_volume(struct sched *s, const struct api_persistent_volume *v, const struct config *config);
+/* Launches a task that is not stored on that volume, in the instance's room. Returns NULL, or why it cannot start. */
+const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                               const struct task *loader, struct secret_list secrets);
+/* Launches the task on the volume's agent, without the volume. Returns NULL, or why it cannot start yet. */
+const char *copy_launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                struct transfer_task task);
 /* For a shared directory: whether the offer, which may be NULL, has room for the task, and the launch on such an
  * offer. */

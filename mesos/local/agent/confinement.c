@@ -3,7 +3,7 @@
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/volumes.h"
 
-#include "core/launch/task_members.h"
+#include "core/launch/transfer_task.h"
 
 #include <grp.h>
 #include <limits.h>
@@ -124,8 +124,9 @@ bool confinement_choose(const struct runner_config *config, const struct task *t
     if (config->switch_user) ret->owner = named ? named : task_framework_user(t);
     if (!config->is_private) return true;
 
-    /* The scheduler's own script on a volume. The id of a job's task has no dot. */
-    bool is_schedulers = !named && str_has_prefix(str_c(info->task_id->value), VOLUME_OPENER_PREFIX);
+    /* The scheduler's own script on a volume. The id of a job's task has no dot, and a loader runs a job's code. */
+    struct str id = str_c(info->task_id->value);
+    bool is_schedulers = !named && str_has_prefix(id, VOLUME_OPENER_PREFIX) && !str_has_prefix(id, LOADER_TASK_PREFIX);
     bool is_docker = task_info_is_docker(info);
     ret->is_isolated = config->is_server && !is_schedulers;
     ret->seals_volumes = is_schedulers || task_info_image(info);

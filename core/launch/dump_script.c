@@ -1,0 +1,136 @@
+#include "core/launch/dump_script.h"
+
+#include "core/launch/sandbox.h"
+#include "core/launch/script.h"
+#include "core/thrift/value.h"
+
+#include "scripts.gen.h"
+
+#include <assert.h>
+#include <math.h>
+
+#define READY_FILE HIDDEN_FILE_PREFIX "ready"
+
+/* A server has more to write after a load than at a usual stop. */
+enum { LEAST_STOP_SECS = 120, HEALTH_ATTEMPTS = 60 };
+
+static double stop_secs(const struct launch_plan *plan)
+{
+    return fmax(launch_command(plan)->kill_grace_secs, LEAST_STOP_SECS);
+}
+
+/* ---------------- the scripts ---------------- */
+
+/* Defines aurora_save and aurora_load. */
+static struct buf begin_script(const struct launch_plan *plan, const struct api_dump_method *dump)
+{
+    struct buf script = { 0 };
+    buf_addf(&script, "aurora_in_docker=%s aurora_warning='" DUMP_WARNING "'\n", plan->in_docker ? "yes" : "");
+    buf_adds(&script, SCRIPT_DUMP);
+    if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_POSTGRES);
+    if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_MYSQL);
+    if (dump->kind == API_DUMP_KIND_COMMANDS) {
+        add_shell_word(&script, "aurora_save() { /bin/sh -c -- ", dump->save);
+        add_shell_word(&script, "; }\naurora_load() { /bin/sh -c -- ", dump->load);
+        buf_adds(&script, "; }\n");
+    }
+    return script;
+}
+
+static struct str finish_script(struct buf *script, const struct launch_plan *plan, struct arena *a)
+{
+    buf_adds(script, " && printf " DUMP_SUCCESS);
+    const struct str words[] = { STR("/bin/sh"), STR("-c"), str_c(buf_cstr(script)) };
+    struct str session = script_of_session(plan, plan->processes, words, 3, (struct str){ 0 }, a);
+    buf_release(script);
+    return session;
+}
+
+static bool is_official_image(const struct launch_plan *plan, const struct api_dump_method *dump)
+{
+    return plan->in_docker && dump->kind != API_DUMP_KIND_COMMANDS;
+}
+
+struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
+{
+    struct buf script = begin_script(plan, dump);
+    if (is_official_image(plan, dump))
+        buf_adds(&script, "aurora_retry 30 aurora_listens || aurora_fail 'the database has opened no TCP port'\n");
+    buf_adds(&script, SCRIPT_DUMP_SAVE "aurora_run_save");
+    return finish_script(&script, plan, a);
+}
+
+static bool has_tcp_port(const struct launch_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->task->n_resources; i++) {
+        struct str name = plan->task->resources[i].named_port;
+        if (!name.p) continue;
+        const struct api_port_details *details = command_task_port_details(launch_command(plan), name);
+        if (!details || !str_eq(details->protocol, STR("udp"))) return true;
+    }
+    return false;
+}
+
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
+{
+    const struct api_command_task *command = launch_command(plan);
+    struct buf script = begin_script(plan, dump);
+    buf_adds(&script, SCRIPT_DUMP_LOAD);
+    if (!plan->in_docker) add_shell_word(&script, "aurora_start_server " READY_FILE " ", command->command);
+    if (has_tcp_port(plan) || is_official_image(plan, dump)) buf_adds(&script, "\naurora_await_port");
+
+    /* Load the dump even if the check keeps failing: it may need the data. A preset asks its server itself. */
+    if (dump->kind == API_DUMP_KIND_COMMANDS && command->health_check && command->health_check->command.p) {
+        buf_addf(&script, "\naurora_retry %d", HEALTH_ATTEMPTS);
+        add_shell_word(&script, " /bin/sh -c -- ", command->health_check->command);
+    }
+    buf_adds(&script, "\naurora_run_load\n");
+
+    int signal = plan->stop_signal ? plan->stop_signal->number : STOP_SIGNAL_TERM;
+    if (!plan->in_docker) buf_addf(&script, "aurora_stop_server %d %.0f\n", signal, stop_secs(plan));
+    buf_adds(&script, "aurora_sync");
+    return finish_script(&script, plan, a);
+}
+
+/* ---------------- the loader ---------------- */
+
+static bool concerns_network(struct str parameter)
+{
+    static const char *const prefixes[] = { "net", "publish", "expose", "link", "dns", "mac-address", "ip6" };
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+        if (str_has_prefix(parameter, prefixes[i])) return true;
+    return str_eq(parameter, STR("ip"));
+}
+
+static void remove_network(struct api_docker_container *docker)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < docker->n_parameters; i++)
+        if (!concerns_network(docker->parameters[i].name)) docker->parameters[n++] = docker->parameters[i];
+    docker->n_parameters = n;
+}
+
+const struct api_task_config *dump_loader_config(const struct launch_plan *plan, struct arena *a)
+{
+    assert(launch_runs_command(plan));
+    struct api_task_config *task = thrift_clone(&api_task_config_desc, plan->task, a);
+    struct api_command_task command = *launch_command(plan);
+    command.health_check = NULL;
+    command.n_ports = command.n_sidecars = command.n_storage = 0;
+
+    /* Mesos cannot give a plain command a network without a way in. So its loader only waits, and the load script runs
+     * the command. */
+    if (plan->in_docker) {
+        remove_network(task->container->docker);
+        THRIFT_SET(&command, kill_grace_secs, stop_secs(plan));
+    } else {
+        command.command = STR(": >" READY_FILE "; while command -p sleep 1; do :; done");
+        THRIFT_SET(&command, kill_grace_secs, 1);
+    }
+
+    struct buf json = { 0 };
+    json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
+    task->executor_config->data = arena_str(a, str_c(buf_cstr(&json)));
+    buf_release(&json);
+    return task;
+}

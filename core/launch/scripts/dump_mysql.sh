@@ -1,0 +1,144 @@
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker and aurora_warning
+# The preset `mysql`, also for MariaDB. Needs dump.sh.
+#
+# Accounts are saved as statements, because the tables of the database `mysql` differ between major versions. Those of
+# the server and of the image's health check belong to each volume, and are left out.
+
+aurora_accounts="from mysql.user where user not in
+    ('mysql.sys', 'mysql.session', 'mysql.infoschema', 'mariadb.sys', 'healthcheck')"
+aurora_databases="from information_schema.schemata where schema_name not in
+    ('mysql', 'sys', 'information_schema', 'performance_schema') and schema_name not like '#mysql50#%'"
+aurora_account_name="quote(user), '@', quote(host)"
+aurora_is_other="concat(user, '@', host) <> current_user()"
+aurora_whole='-- all databases and accounts'
+
+# Runs the program $1 of MariaDB, or else $2 of MySQL.
+aurora_client() {
+    aurora_program=$(command -v "$1") || aurora_program=$2
+    shift 2
+    "$aurora_program" ${aurora_socket:+"--socket=$aurora_socket"} ${aurora_port:+--host=127.0.0.1 "--port=$aurora_port"} \
+        --user="$aurora_login" --default-character-set=utf8mb4 --max-allowed-packet=1G "$@"
+}
+
+aurora_sql() {
+    aurora_client mariadb mysql --batch --raw --skip-column-names --binary-mode --comments "$@"
+}
+
+aurora_ask() {
+    aurora_sql --execute="$*" </dev/null
+}
+
+# Outside a container, the default socket may lead to another server of the host.
+aurora_find_server() {
+    aurora_socket=${MYSQL_UNIX_PORT-} aurora_port=
+    if [ -z "$aurora_in_docker$aurora_socket" ]; then
+        aurora_socket=$(find . data/ -maxdepth 3 -type s ! -name 'mysqlx*' | head -n 1)
+        [ -n "$aurora_socket" ] || aurora_port=${MYSQL_TCP_PORT:-${PORT0-}}
+        [ -n "$aurora_socket$aurora_port" ] || { echo "the job has neither a socket nor a port" >&2 && return 1; }
+    fi
+    aurora_client mariadb-admin mysqladmin ping
+}
+
+# $1: how many seconds the server may take to start. $2: root's generated password, if that is known.
+aurora_connect() {
+    aurora_login=root
+    MYSQL_PWD=$(aurora_setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD MYSQL_PWD)
+    MYSQL_PWD=${2:-$MYSQL_PWD}
+    export MYSQL_PWD
+    unset MYSQL_HOST
+    aurora_retry "$1" aurora_find_server || exit
+    ! aurora_ask 'do 0' 2>/dev/null || return 0
+
+    # Settle for the job's user only if the job cannot know root's password. A wrong one must fail.
+    if [ -n "$(aurora_setting MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD MARIADB_ROOT_PASSWORD_HASH)" ]; then
+        aurora_login=$(aurora_setting MARIADB_USER MYSQL_USER) MYSQL_PWD=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
+        [ -n "$aurora_login" ] || aurora_fail "root's password is unknown, and the job has no MYSQL_USER"
+    fi
+    aurora_ask 'do 0' || exit
+}
+
+# MariaDB lists roles among the users, but has other statements for them.
+aurora_find_dialect() {
+    case $(aurora_ask 'select version()') in
+    *MariaDB*) aurora_is_role="is_role = 'Y'" aurora_order=user aurora_options= ;;
+    *) aurora_is_role=false aurora_order='account_locked desc' aurora_options=--set-gtid-purged=OFF ;;
+    esac
+}
+
+# Runs the statements that this query returns, and prints their results as statements.
+aurora_show() {
+    aurora_queries=$(aurora_ask "$@") || exit
+    aurora_rows=$(printf '%s\n' '/*!80017 set print_identified_with_as_hex = on */;' "$aurora_queries" | aurora_sql) || exit
+    [ -z "$aurora_rows" ] || printf '%s\n' "$aurora_rows" | sed 's/$/;/'
+}
+
+aurora_save_accounts() {
+    aurora_ask "select concat('CREATE ROLE ', quote(user), ';') $aurora_accounts and $aurora_is_role" \
+        "and user <> 'PUBLIC'" || exit
+    aurora_users=$(aurora_show "select concat('show create user ', $aurora_account_name, ';') $aurora_accounts" \
+        "and not ($aurora_is_role) order by $aurora_order") || exit
+    printf '%s\n' "$aurora_users" | sed 's/^CREATE USER/& IF NOT EXISTS/'
+}
+
+# The account that loads the dump exists, with the privileges of its own version. It only gets its old password.
+aurora_save_grants() {
+    aurora_grants=$(aurora_show "select concat('show grants for ', if($aurora_is_role, quote(user)," \
+        "concat($aurora_account_name)), ';') $aurora_accounts and $aurora_is_other") || exit
+    aurora_own=$(aurora_show "select 'show create user current_user();'") || exit
+
+    # MySQL 8.2 has replaced SET_USER_ID, which every account with all privileges has.
+    printf '%s\n' "$aurora_grants" | sed 's/,SET_USER_ID,/,/'
+    printf '%s\n' "$aurora_own" | sed 's/^CREATE/ALTER/'
+}
+
+aurora_save_databases() {
+    aurora_names=$(aurora_ask "select schema_name $aurora_databases order by 1") || exit
+    [ -n "$aurora_names" ] || return 0
+    set -f
+    IFS=$(printf '\n\t')
+    # shellcheck disable=SC2086 # one argument for each line
+    aurora_client mariadb-dump mysqldump --single-transaction --routines --events --hex-blob --no-tablespaces \
+        --add-drop-database $aurora_options --databases -- $aurora_names
+}
+
+aurora_save() {
+    aurora_connect 30
+    aurora_find_dialect
+    if [ "$aurora_login" != root ]; then
+        echo '-- the databases of one user'
+        (aurora_save_databases) || exit
+        echo "${aurora_warning}root's password is unknown, so it has only the databases of $aurora_login, and no accounts" >&2
+        return
+    fi
+
+    echo "$aurora_whole"
+    aurora_save_accounts
+    (aurora_save_databases) || exit
+    aurora_save_grants
+}
+
+# Removes what the job's first start has created, such as MYSQL_DATABASE and MYSQL_USER.
+aurora_clear() {
+    aurora_show "select concat('drop database \`', replace(schema_name, '\`', '\`\`'), '\`;') $aurora_databases"
+    aurora_show "select if($aurora_is_role, concat('drop role ', quote(user), ';')," \
+        "concat('drop user ', $aurora_account_name, ';')) $aurora_accounts and $aurora_is_other and user <> 'PUBLIC'"
+}
+
+aurora_load() {
+    aurora_connect 600 "$(sed -n 's/.*GENERATED ROOT PASSWORD: //p' "$MESOS_SANDBOX/stdout" 2>/dev/null)"
+    aurora_find_dialect
+    read -r aurora_line
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_clear
+
+    # The server stops after the load. Until then it takes rows of any size, and runs no event on half of the data.
+    aurora_start='do 0'
+    if [ "$aurora_login" = root ]; then
+        aurora_ask 'set global max_allowed_packet = 1073741824, global log_bin_trust_function_creators = 1' || exit
+        aurora_ask 'set global event_scheduler = off' 2>/dev/null
+        aurora_start='set sql_log_bin = 0'
+    fi
+
+    # The client would also print the statement that has failed, with its data.
+    aurora_errors=$(aurora_sql --init-command="$aurora_start" 2>&1 >/dev/null) ||
+        aurora_fail "$(printf '%s\n' "$aurora_errors" | tail -n 1)"
+}

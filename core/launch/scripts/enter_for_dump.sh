@@ -1,0 +1,22 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # enter_task.sh has the other half of these variables
+# How aurora-volume runs a script in a task. mesos/transfer/program.h describes the variables.
+task=$AURORA_TRANSFER_TASK member=$AURORA_TRANSFER_TASK launch=$AURORA_TRANSFER_LAUNCH script=$AURORA_TRANSFER_SCRIPT
+pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-}
+PATH=$PATH:/usr/sbin:/sbin
+
+if [[ ! $pid$container ]]; then
+    find_run "${MESOS_SANDBOX%/slaves/*}"
+    if [[ $launch == docker ]]; then container=mesos-${run##*/}; else find_process; fi
+fi
+[[ ! $container ]] || exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "$container" /bin/sh -c "$script"
+
+# Mesos reports a task as running before its first process has the task's user, namespaces and variables.
+for ((attempt = 0; ; attempt++)); do
+    mapfile -d '' -n 3 words <"/proc/$pid/cmdline" || fail "the task's process is not running"
+    [[ ${words[1]-} != -c ]] || break
+    ((attempt < 300)) || fail "the task's process has not started"
+    sleep 0.1
+done
+
+join_cgroups
+if [[ ${AURORA_TRANSFER_FILL_MB-} ]]; then enter_process private; else enter_process shared; fi

@@ -1,0 +1,215 @@
+/* The steps that only a dump has: README.md. */
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/launch/dump_script.h"
+#include "core/launch/script.h"
+#include "core/store/new_tasks.h"
+#include "core/tasks/downloads.h"
+#include "core/tasks/status.h"
+#include "core/thrift/task_backup.h"
+#include "core/transfer/transfer_impl.h"
+#include "core/volumes/volume_use.h"
+
+/* Every port is free in a loader's network. These are below the range for outgoing connections. */
+enum { FIRST_LOADER_PORT = 30000 };
+
+static bool launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                          const struct task *entered, enum transfer_side side, struct str script)
+{
+    struct transfer_task task = { .transfer_id = op->record.id,
+                                  .volume_id = v->id,
+                                  .side = side,
+                                  .is_live = true,
+                                  .dump = { entered->id, script, script_launch_word(config_plan(entered->config)) } };
+    download_store_key(s);
+    const char *obstacle = copy_launch_beside(s, op, v, task);
+    return !obstacle || operation_wait(op, obstacle);
+}
+
+/* ---------------- saving ---------------- */
+
+bool dump_launch_sender(struct sched *s, struct operation *op)
+{
+    struct api_volume_transfer *api = op->record.transfer;
+    const struct task *writer = transfer_writer(s, api->job, api->instance);
+    if (!writer || writer->status != API_SCHEDULE_STATUS_RUNNING)
+        return operation_fail(s, op, "the instance has stopped");
+
+    struct arena *a = &s->step.scratch;
+    const struct api_dump_method *dump = task_dump_method(writer->config->api, a);
+    if (!dump) return operation_fail(s, op, "the instance no longer has \"data.backup.dump\"");
+
+    const struct api_persistent_volume *v = store_instance_volume(s->store, api->job, api->instance);
+    if (volume_used_bytes(s, v) > 0) api->expected_bytes = volume_used_bytes(s, v);
+    return launch_beside(s, op, v, writer, SIDE_SENDER, dump_save_script(config_plan(writer->config), dump, a));
+}
+
+/* ---------------- the loader's secrets ---------------- */
+
+static void on_secrets(struct sched *s, struct secret_request *r, const struct secret_read *result)
+{
+    struct transfer *t = container_of(r, struct transfer, load.request);
+    if (result->error.p) {
+        (void)operation_fail(s, &t->listed.op, arena_str(&s->step.scratch, result->error).p);
+        return;
+    }
+    t->load.secrets = secret_list_copy(result->secrets, &t->load.arena);
+    operation_wake(s, &t->listed.op);
+}
+
+bool dump_read_secrets(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    struct str obstacle = download_obstacle(s, t->wish.config, 0, &s->step.scratch);
+    if (obstacle.p) return operation_fail(s, op, obstacle.p);
+    if (!config_plan(t->wish.config)->secrets.n || t->load.secrets.n) return true;
+
+    t->load.sched = s;
+    t->load.request.task = t->wish.config->api;
+    t->load.request.done = on_secrets;
+    secrets_request(s, &t->load.request);
+    return operation_wait(op, "the job's secrets are being read");
+}
+
+void dump_release(struct load_work *w)
+{
+    if (w->sched) secrets_cancel(w->sched, &w->request);
+    if (w->loader) task_unref(w->loader);
+    arena_release(&w->arena);
+    *w = (struct load_work){ 0 };
+}
+
+/* ---------------- the loader ---------------- */
+
+/* find_obstacle() fails the transfer before any step could miss it. */
+static const struct api_persistent_volume *target_of(const struct sched *s, const struct operation *op)
+{
+    const struct api_persistent_volume *v = store_volume(s->store, op->record.id);
+    assert(v);
+    return v;
+}
+
+bool dump_await_volume(struct sched *s, struct operation *op)
+{
+    /* The wait for -volume_reuse_delay does not count toward the limit. */
+    if (volume_busy_ms(s, target_of(s, op))) op->progress_ms = s->mono_ms;
+
+    const char *obstacle = copy_prepare_volume(s, target_of(s, op), transfer_of(op)->wish.config);
+    return !obstacle || operation_wait(op, obstacle);
+}
+
+/* The server listens on the ports on which it would in the job, as far as the job names them. */
+static void choose_ports(const struct launch_plan *plan, struct api_assigned_task *ret, struct arena *a)
+{
+    ret->assigned_ports_keys = ARENA_ARRAY(a, struct str, plan->task->n_resources);
+    ret->assigned_ports = ARENA_ARRAY(a, int32_t, plan->task->n_resources);
+    for (uint32_t i = 0; i < plan->task->n_resources; i++) {
+        struct str name = plan->task->resources[i].named_port;
+        if (!name.p) continue;
+
+        const struct api_port_details *details = command_task_port_details(launch_command(plan), name);
+        int32_t port = details && details->host ? details->host : FIRST_LOADER_PORT + (int32_t)i;
+        ret->assigned_ports_keys[ret->n_assigned_ports] = name;
+        ret->assigned_ports[ret->n_assigned_ports++] = command_task_listen_port(launch_command(plan), name, port);
+    }
+}
+
+/* NULL if its config is too large. */
+static const struct task *new_loader(struct sched *s, const struct transfer *t)
+{
+    struct arena *a = &s->step.scratch;
+    const struct launch_plan *plan = config_plan(t->wish.config);
+    struct config *config = store_intern_config(s->store, dump_loader_config(plan, a));
+    if (!config) return NULL;
+
+    /* A server that listens on its host's name must find that in a network that has only loopback. */
+    struct api_assigned_task assigned = { .task_id = arena_strf(a, LOADER_TASK_PREFIX "%s", t->listed.api.id.p),
+                                          .slave_id = target_of(s, &t->listed.op)->agent_id,
+                                          .slave_host = STR("127.0.0.1"),
+                                          .instance_id = t->listed.api.instance };
+    choose_ports(plan, &assigned, a);
+    struct api_scheduled_task api = { .assigned_task = &assigned, .status = API_SCHEDULE_STATUS_ASSIGNED };
+    const struct task *loader = new_task_unstored(s->store, &api, config);
+    config_unref(config);
+    return loader;
+}
+
+bool dump_launch_loader(struct sched *s, struct operation *op)
+{
+    /* The stopped task may still have a socket or a lock on the host. */
+    const struct api_volume_transfer *api = op->record.transfer;
+    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
+    if (present && volume_busy_ms(s, present)) {
+        op->progress_ms = s->mono_ms;
+        return operation_wait(op, "the agent may still be destroying the instance's task");
+    }
+
+    struct load_work *w = &transfer_of(op)->load;
+    if (!w->loader) w->loader = new_loader(s, transfer_of(op));
+    if (!w->loader) return operation_fail(s, op, "the job's configuration is too large");
+
+    download_store_key(s);
+    const char *obstacle = copy_launch_loader(s, op, target_of(s, op), w->loader, w->secrets);
+    if (obstacle) return operation_wait(op, obstacle);
+
+    download_open(s, w->loader->id);
+    w->secrets = (struct secret_list){ 0 };
+    arena_release(&w->arena);
+    return true;
+}
+
+static struct transfer *find_starting_load(const struct sched *s, struct str task_id)
+{
+    if (!str_has_prefix(task_id, LOADER_TASK_PREFIX)) return NULL;
+    for (struct operation *op = s->operations->active; op; op = op->next) {
+        const struct load_work *w = op->record.transfer ? &transfer_of(op)->load : NULL;
+        if (w && w->loader && !w->is_running && str_eq(w->loader->id, task_id)) return transfer_of(op);
+    }
+    return NULL;
+}
+
+const struct task *transfer_starting_loader(const struct sched *s, struct str task_id)
+{
+    const struct transfer *t = find_starting_load(s, task_id);
+    return t ? t->load.loader : NULL;
+}
+
+void dump_on_status(struct sched *s, const struct status_update *u)
+{
+    struct transfer *t = u->state == MESOS_RUNNING ? find_starting_load(s, u->task_id) : NULL;
+    if (!t) return;
+    t->load.is_running = true;
+    operation_wake(s, &t->listed.op);
+}
+
+bool dump_await_loader(struct sched *s, struct operation *op)
+{
+    (void)s;
+    return transfer_of(op)->load.is_running || operation_wait(op, "the job is starting on the new volume");
+}
+
+void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u)
+{
+    struct str reason = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
+    struct str why = arena_strf(
+        &s->step.scratch, "the job has terminated on the new volume (%.*s); its output is in the sandbox %.*s on %s",
+        STR_ARG(reason), STR_ARG(u->task_id), op->record.transfer->target_host.p);
+    (void)operation_fail(s, op, why.p);
+}
+
+/* ---------------- loading ---------------- */
+
+bool dump_launch_receiver(struct sched *s, struct operation *op)
+{
+    const struct transfer *t = transfer_of(op);
+    struct arena *a = &s->step.scratch;
+    struct str script = dump_load_script(config_plan(t->wish.config), task_dump_method(t->wish.config->api, a), a);
+    return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_RECEIVER, script);
+}
+
+/* Only an offer of the volume proves that its server has stopped. */
+bool dump_stop_loader(struct sched *s, struct operation *op)
+{
+    operation_kill_tasks(s, op, 0);
+    return volume_was_offered(s, target_of(s, op)) || operation_wait(op, "the job is stopping on the new volume");
+}
