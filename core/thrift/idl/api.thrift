@@ -2278,6 +2278,14 @@ struct RoutesResult {
   2: list<EdgeStatus> edges
 }
 
+/** The port of an available task, to which an edge cannot connect. */
+struct UnreachablePort {
+  1: string taskId
+  2: i32 port
+  /** The connection is refused. Otherwise it gets no response. */
+  3: bool isRefused
+}
+
 struct EdgeRequest {
   1: Edge edge
   /** That of the last response. Without it, all jobs are sent. */
@@ -2290,6 +2298,8 @@ struct EdgeRequest {
   5: optional bool leaves
   /** Of EdgeJob.stoppingTasks, those to which the edge sends no request any more, and has none open. */
   6: optional list<string> idleTasks
+  /** One for each of at most 100 jobs. */
+  7: optional list<UnreachablePort> unreachablePorts
 }
 
 struct EdgeJob {
@@ -2318,6 +2328,8 @@ struct EdgeState {
   6: string frameworkId
   /** The leader accepts TrafficFigures.strayErrors. */
   7: optional bool takesStrayErrors
+  /** The leader accepts EdgeRequest.unreachablePorts. */
+  8: optional bool takesUnreachablePorts
 }
 
 /** Not in Aurora. */
