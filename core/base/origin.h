@@ -4,6 +4,9 @@
 
 #include "core/base/buf.h"
 
+/* In responses to our clients: the origins of the other schedulers, separated by spaces. */
+#define SCHEDULERS_HEADER "Aurora-Schedulers"
+
 /* Appends "scheme://host:port", with brackets around an IPv6 address (RFC 3986, 3.2.2). */
 static inline void origin_write(struct buf *out, const char *scheme, const char *host, unsigned port)
 {

@@ -41,6 +41,19 @@ void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *
     buf_release(&origins);
 }
 
+void elsewhere_tell_client(const struct lead *lead, bool only_https, struct http_request *r)
+{
+    if (!lead || !str_has_prefix(http_request_header(r, "User-Agent"), "aurora")) return;
+    struct buf origins = { 0 }, header = { 0 };
+    elsewhere_write(lead, &origins);
+    char *rest = NULL;
+    for (const char *w; (w = next_word(&origins, &rest));)
+        if (!only_https || str_has_prefix(str_c(w), "https:")) buf_addf(&header, "%s%s", header.len ? " " : "", w);
+    if (header.len) http_add_header(r, SCHEDULERS_HEADER, str_c(buf_cstr(&header)));
+    buf_release(&origins);
+    buf_release(&header);
+}
+
 bool elsewhere_is(const struct lead *lead, struct str origin)
 {
     const struct schedulers_list *l = lead && origin.n ? lead_others(lead) : NULL;

@@ -1,4 +1,5 @@
 #include "admin/api/http/access.h"
+#include "admin/api/http/elsewhere.h"
 #include "admin/api/http/endpoints.h"
 #include "admin/api/http/redirect.h"
 #include "admin/api/http/rejection.h"
@@ -346,6 +347,7 @@ static void serve(struct site *s, struct http_request *r, struct str path, struc
     s->c.look(&view, s->c.arg);
     v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
     if (redirect_to_leader(s, r, v.route, path, &view)) return;
+    if (!site_is_health_check(r)) elsewhere_tell_client(view.lead, s->c.require_https, r);
     if (v.route) allow_other_origin(s, &v);
     if (v.route && (site_is_health_check(r) || is_change(r, v.route)))
         serve_page(s, &v, &view);

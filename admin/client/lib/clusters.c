@@ -178,7 +178,7 @@ const char *cluster_url(struct cluster *c, struct buf *why)
     if (c->zk && c->scheduler_zk_path)
         leader_find(zk_endpoints(c), c->scheduler_zk_path, c->ca_file, &url, why);
     else if (c->scheduler_uri)
-        buf_adds(&url, c->scheduler_uri);
+        buf_adds(&url, c->stand_in ? c->stand_in : c->scheduler_uri);
     while (url.len && url.data[url.len - 1] == '/') url.len--;
     if (url.len) c->url = arena_str(&client.arena, str_c(buf_cstr(&url))).p;
     buf_release(&url);

@@ -31,6 +31,10 @@ struct cluster {
     const char *token_ca_file;   /* the CA that the token names, once that was needed */
     /* The scheduler in use, without a slash at the end; NULL until cluster_url() has found it. */
     const char *url;
+    /* The other schedulers, separated by spaces, as the leader has named them in this run; NULL: none. They are not
+     * cached on disk, because an address such as a tunnel's may lead to another cluster tomorrow. */
+    const char *others;
+    const char *stand_in; /* the one of them that replaces scheduler_uri; NULL: none */
 };
 
 /* Reads the files. main() calls it once. Fails with STATUS_CRASH if one of them is not understood. */

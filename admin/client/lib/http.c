@@ -3,6 +3,7 @@
 #include "admin/client/lib/passwords.h"
 #include "admin/client/lib/token_ca.h"
 #include "core/base/alloc.h"
+#include "core/base/origin.h"
 #include "core/tokens/token_text.h"
 
 #include "build_info.h"
@@ -11,12 +12,20 @@
 #include <curl/curl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <uv.h>
 
 #define CONNECT_SECS 10L
 /* A scheduler answers within seconds, except a command on a very large job. */
 #define ANSWER_SECS 300L
 /* An endless answer has at least a ping each 15 seconds. */
 #define SILENCE_SECS 60L
+/* The only scheduler gets ten times this to return, since no other could continue. */
+#define KEEPALIVE_SECS 6L
+/* A leader that has been quiet for the first time span must answer /health within the second, after which the other
+ * schedulers have replaced even a busy one. */
+#define QUIET_MS 3000
+#define HEALTH_MS 8000L
+#define STAND_IN_MS 1500L
 
 /* One handle for all requests, so that they share a connection, and one for a stream that is open meanwhile. */
 static CURL *handles[2];
@@ -31,13 +40,6 @@ static size_t on_body(char *data, size_t size, size_t n, void *arg)
         return size * n;
     }
     return x->on_piece((struct str){ data, (uint32_t)(size * n) }, x->arg) ? size * n : 0;
-}
-
-static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent)
-{
-    (void)to_receive, (void)received, (void)to_send, (void)sent;
-    struct http_exchange *x = arg;
-    return !x->on_tick(x->arg);
 }
 
 static CURL *handle(bool for_stream)
@@ -129,11 +131,9 @@ static void set_behaviour(CURL *h, struct http_exchange *x, char *error)
     if (x->on_piece) curl_easy_setopt(h, CURLOPT_LOW_SPEED_LIMIT, 1L);
     if (x->on_piece) curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, SILENCE_SECS);
     if (x->timeout_ms) curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, x->timeout_ms);
-    if (x->on_tick) {
-        curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
-        curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, on_progress);
-        curl_easy_setopt(h, CURLOPT_XFERINFODATA, x);
-    }
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, KEEPALIVE_SECS);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEPALIVE_SECS);
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, error);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, x);
@@ -186,7 +186,133 @@ struct transfer {
     const struct password *password; /* that the request carries; NULL: none from ~/.aurora/passwords */
     const char *unlisted; /* the address, not listed with that password, to which it was redirected; or NULL */
     char error[CURL_ERROR_SIZE];
+
+    bool is_pending;      /* a request has gone out, and has been neither redirected nor denied */
+    curl_off_t n_bytes;   /* sent and received */
+    uint64_t alive_ms;    /* when that last grew, or the scheduler last proved to be alive */
+    const char *given_up; /* why the client has ended it; or NULL */
 };
+
+/* ---- a leader that dies ---- */
+
+static uint64_t now_ms(void)
+{
+    return uv_hrtime() / 1000000;
+}
+
+/* Asks the server of the URL for /health, on a new connection. Any response counts. */
+static CURLcode ask_for_health(const struct cluster *c, const char *url, long timeout_ms)
+{
+    CURL *h = curl_easy_init();
+    CURLU *health = curl_url();
+    if (!h || !health) abort();
+    (void)curl_url_set(health, CURLUPART_URL, url, CURLU_GUESS_SCHEME);
+    (void)curl_url_set(health, CURLUPART_PATH, "/health", 0);
+    (void)curl_url_set(health, CURLUPART_QUERY, NULL, 0);
+    curl_easy_setopt(h, CURLOPT_CURLU, health);
+    curl_easy_setopt(h, CURLOPT_NOBODY, 1L);
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, timeout_ms);
+    set_trusted_cas(h, c);
+    bypass_proxy_for_loopback(h);
+
+    CURLcode code = curl_easy_perform(h);
+    curl_easy_cleanup(h);
+    curl_url_cleanup(health);
+    return code;
+}
+
+static bool was_redirected(const struct transfer *t)
+{
+    long n = 0;
+    curl_easy_getinfo(t->handle, CURLINFO_REDIRECT_COUNT, &n);
+    return n > 0;
+}
+
+static bool has_standbys(const struct transfer *t)
+{
+    return t->x->cluster->zk || t->x->cluster->others || was_redirected(t);
+}
+
+/* A slow call and a dead leader are both silent, and the kernel of a frozen one still answers TCP's keepalives. */
+static bool has_leader_died(struct transfer *t)
+{
+    if (!t->is_pending || now_ms() - t->alive_ms < QUIET_MS || !has_standbys(t)) return false;
+    if (t->x->timeout_ms && t->x->timeout_ms <= QUIET_MS + HEALTH_MS) return false;
+
+    char *url = NULL;
+    curl_easy_getinfo(t->handle, CURLINFO_EFFECTIVE_URL, &url);
+    CURLcode code = ask_for_health(t->x->cluster, url, HEALTH_MS);
+    t->alive_ms = now_ms();
+    return code == CURLE_OPERATION_TIMEDOUT || code == CURLE_COULDNT_CONNECT;
+}
+
+static int on_progress(void *transfer, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent)
+{
+    (void)to_receive, (void)to_send;
+    struct transfer *t = transfer;
+    if (received + sent != t->n_bytes) t->alive_ms = now_ms();
+    t->n_bytes = received + sent;
+
+    if (!t->given_up && has_leader_died(t)) t->given_up = "The leader has stopped responding";
+    return t->given_up || (t->x->on_tick && !t->x->on_tick(t->x->arg));
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl prescribes the type */
+static int before_request(void *transfer, char *peer_ip, char *own_ip, int peer_port, int own_port)
+{
+    (void)peer_ip, (void)own_ip, (void)peer_port, (void)own_port;
+    struct transfer *t = transfer;
+
+    /* Stop libcurl from sending a write again by itself, as it does when a kept connection breaks. */
+    if (t->is_pending && t->x->is_once && !t->downgrade) {
+        t->given_up = "The connection was lost before the response";
+        return CURL_PREREQFUNC_ABORT;
+    }
+    t->is_pending = true;
+    t->alive_ms = now_ms();
+    return CURL_PREREQFUNC_OK;
+}
+
+static void learn_others(const struct transfer *t, struct cluster *c)
+{
+    struct curl_header *others;
+    if (curl_easy_header(t->handle, SCHEDULERS_HEADER, 0, CURLH_HEADER, -1, &others) != CURLHE_OK) return;
+    if (!c->others || strcmp(c->others, others->value) != 0)
+        c->others = arena_str(&client.arena, str_c(others->value)).p;
+}
+
+/* Another scheduler that responds, and so will lead or redirect; or NULL. HTTPS is never replaced by HTTP. */
+static const char *find_stand_in(const struct cluster *c, const char *dead)
+{
+    bool needs_tls = strncasecmp(dead, "https:", strlen("https:")) == 0;
+    for (struct str rest = str_c(c->others); rest.n;) {
+        struct str url = arena_str(&client.arena, str_cut(&rest, ' '));
+        bool is_allowed = str_has_prefix(url, "https://") || (!needs_tls && str_has_prefix(url, "http://"));
+        if (is_allowed && strcmp(url.p, dead) != 0 && ask_for_health(c, url.p, STAND_IN_MS) == CURLE_OK) return url.p;
+    }
+    return NULL;
+}
+
+/* Decides where the caller's next attempt goes. */
+static void prepare_retry(const struct transfer *t, struct http_exchange *x, const char *base)
+{
+    struct cluster *c = x->cluster;
+
+    /* Return to the configured address if the user has a login only for that one. */
+    if (x->status == 401 && c->stand_in) {
+        buf_addf(&x->error, "%s does not take the login for %s", base, c->name);
+        c->stand_in = c->others = NULL;
+        x->status = 0;
+        x->missed_leader = true;
+        return;
+    }
+    if (x->status || x->is_untrusted || client.bypass_redirect) return;
+
+    x->missed_leader = !t->is_pending && has_standbys(t);
+    if (!c->zk && !was_redirected(t)) c->stand_in = find_stand_in(c, base);
+}
+
+/* ---- redirects and logins ---- */
 
 /* Sets t->unlisted unless ~/.aurora/passwords has the request's login for the target of a redirect too. */
 static void check_target_of_password(struct transfer *t, struct str location)
@@ -222,11 +348,13 @@ static size_t check_redirect(char *data, size_t size, size_t n, void *arg)
 {
     struct transfer *t = arg;
     struct str value = { data, (uint32_t)(size * n) }, name = str_cut(&value, ':');
+    long status = 0;
+    curl_easy_getinfo(t->handle, CURLINFO_RESPONSE_CODE, &status);
+    bool ends_headers = *data == '\r' || *data == '\n';
+    if (ends_headers && (status / 100 == 3 || status == 401)) t->is_pending = false;
     if (name.n != 8 || strncasecmp(name.p, "Location", name.n) != 0) return size * n;
 
-    long status = 0;
     char *scheme = NULL;
-    curl_easy_getinfo(t->handle, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(t->handle, CURLINFO_SCHEME, &scheme);
     if (status / 100 != 3) return size * n;
 
@@ -254,6 +382,11 @@ static CURLcode perform(struct transfer *t, struct http_exchange *x, const char 
     set_trusted_cas(h, x->cluster);
     bypass_proxy_for_loopback(h);
     set_behaviour(h, x, t->error);
+    curl_easy_setopt(h, CURLOPT_PREREQFUNCTION, before_request);
+    curl_easy_setopt(h, CURLOPT_PREREQDATA, t);
+    curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(h, CURLOPT_XFERINFODATA, t);
 
     struct curl_slist *headers = set_request(h, x);
     CURLcode code = curl_easy_perform(h);
@@ -386,6 +519,8 @@ void http_run(struct http_exchange *x)
 
     if (code == CURLE_OK || (code == CURLE_WRITE_ERROR && x->on_piece))
         curl_easy_getinfo(t.handle, CURLINFO_RESPONSE_CODE, &x->status);
+    else if (t.given_up)
+        buf_addf(&x->error, "%s: %s", base, t.given_up);
     else
         buf_addf(&x->error, "%s: %s", base, *t.error ? t.error : curl_easy_strerror(code));
     x->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
@@ -393,6 +528,10 @@ void http_run(struct http_exchange *x)
     explain_required_https(&t, x, base);
     read_denial(&t, x);
     if (x->status == 200) print_note(&t);
+    if (x->status == 200) learn_others(&t, x->cluster);
+
+    bool caller_has_ended_it = code == CURLE_ABORTED_BY_CALLBACK && !t.given_up;
+    if (!caller_has_ended_it) prepare_retry(&t, x, base);
 }
 
 void http_release(struct http_exchange *x)

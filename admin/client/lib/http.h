@@ -10,6 +10,7 @@ struct http_exchange {
     struct str body;  /* unset: GET, otherwise POST */
     const char *content_type;
     bool has_secret; /* in the body: it follows no redirect from HTTPS to HTTP, and plain HTTP causes a warning */
+    bool is_once;    /* it must not reach a scheduler twice */
     /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
     bool (*on_piece)(struct str piece, void *arg);
     bool only_success; /* on_piece gets only a response with status 200; any other goes to `answer` */
@@ -23,8 +24,9 @@ struct http_exchange {
     long status;       /* 0: there was no answer, and `error` says why */
     struct buf answer; /* the caller releases it */
     struct buf error;
-    bool is_explained; /* `error` has the scheduler's plain words for a denial, although there is a status */
-    bool is_untrusted; /* the server's certificate cannot be verified, or it has none, so a retry is useless */
+    bool is_explained;  /* `error` has the scheduler's plain words for a denial, although there is a status */
+    bool missed_leader; /* it has reached no leader of a group, so even a write may be sent again */
+    bool is_untrusted;  /* the server's certificate cannot be verified, or it has none, so a retry is useless */
 };
 
 void http_run(struct http_exchange *x);

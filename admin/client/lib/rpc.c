@@ -65,7 +65,7 @@ static void add_explanation(struct http_exchange *x, struct api_response *r, str
 
 static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct api_response **ret)
 {
-    if (!x->cluster->url) return NOT_READY; /* nothing was sent */
+    if (!x->cluster->url || x->missed_leader) return NOT_READY; /* nothing was sent */
     if (!x->status) return x->is_untrusted ? FORBIDDEN : AWAY;
     if (x->is_explained && x->status == 503) return NOT_READY; /* it could not check the token */
     if (x->is_explained && x->status != 200) return FORBIDDEN;
@@ -249,6 +249,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .path = "/api",
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json",
+                                   .is_once = repeat == RPC_ONCE,
                                    .has_secret = method == API_METHOD_SET_SECRET };
         note("%s: %s", c->name, m->name);
         http_run(&x);
@@ -315,6 +316,7 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
                                            .path = arena_strf(a, "/api/v1/%s", m->name).p,
                                            .body = arena_str(a, str_c(buf_cstr(&json))),
                                            .content_type = "application/json",
+                                           .is_once = repeat == RPC_ONCE,
                                            .has_secret = method == API_METHOD_SET_SECRET };
     buf_release(&json);
 
