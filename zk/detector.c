@@ -123,6 +123,7 @@ int zk_master_pid(struct str label, struct str data, struct buf *out)
 static void on_members(const struct zk_member *m, uint32_t n, void *arg)
 {
     struct zk_detector *d = arg;
+    if (d->cfg.on_members) d->cfg.on_members(m, n, d->cfg.arg);
     if (n == 0) {
         if (d->leader != NONE) d->cfg.on_master(NULL, d->cfg.arg);
         d->leader = NONE;

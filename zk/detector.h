@@ -6,6 +6,7 @@
 #include "zk/session.h"
 
 struct zk_detector;
+struct zk_member;
 
 /* The parts of zk://[user:password@]host1:port1,host2:port2/path. */
 struct zk_url {
@@ -23,6 +24,8 @@ struct zk_detector_config {
      * and again for the same master after a lost session. Data that cannot be read are logged and count as no
      * leader. */
     void (*on_master)(const char *pid, void *arg);
+    /* All registered masters, before on_master(). May be NULL. */
+    void (*on_members)(const struct zk_member *m, uint32_t n, void *arg);
     void *arg;
 };
 int zk_detector_new(const struct zk_detector_config *c, struct zk_detector **ret);

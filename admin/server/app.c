@@ -4,6 +4,7 @@
 #include "admin/server/offsite_runner.h"
 #include "admin/server/certificate_watch.h"
 #include "admin/server/certificates/issuer.h"
+#include "admin/server/cluster/census.h"
 #include "admin/server/notifications.h"
 #include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
@@ -129,6 +130,16 @@ static int start_master(struct app *a)
                                .on_master = on_master,
                                .arg = a };
     return master_new(&c, &a->master);
+}
+
+static void open_census(struct app *a)
+{
+    a->census = census_new(&(struct census_config){ .loop = a->loop,
+                                                    .zookeepers = flag_text(a->flags, FLAG_zk_endpoints),
+                                                    .session = a->lead ? lead_session(a->lead) : NULL,
+                                                    .master = a->master,
+                                                    .tls = a->mesos_tls,
+                                                    .master_login = a->settings->master_authorization });
 }
 
 static struct str files_key(void *arg)
@@ -554,6 +565,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     if (err) return err;
     err = open_standby(a, err_text);
     if (err) return err;
+    open_census(a);
     open_recovery(a);
     notifications_open(a);
     app_enter(a, PHASE_STANDBY);
@@ -659,6 +671,7 @@ static void close_parts(uv_timer_t *t)
     if (a->https) http_server_close(a->https, part_closed, a);
     if (a->streams) ports_close_site(a, part_closed);
     dns_port_close(a->dns);
+    census_close(a->census);
     certificate_watch_close(a->certificate_watch);
     issuer_stop(a->issuer);
     http_poster_close(a->poster, part_closed, a);

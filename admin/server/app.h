@@ -76,6 +76,7 @@ struct app {
     struct libprocess *lp;
     struct driver *driver; /* from PHASE_LEADING on */
     struct master *master;
+    struct census *census;
     struct standby *standby;
     struct lead *lead;   /* the standby's; NULL: a single scheduler */
     struct peers *peers; /* the standby's; NULL: the only replica */

@@ -149,6 +149,7 @@ static void look(struct view *v, void *app)
                         .stream = a->stream,
                         .driver = a->driver,
                         .leadership = standby_leadership(a->standby),
+                        .census = a->census,
                         .lead = a->lead,
                         .peers = a->peers };
 }

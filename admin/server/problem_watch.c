@@ -2,6 +2,8 @@
 
 #include "admin/server/app.h"
 #include "admin/server/cluster/heartbeats.h"
+#include "admin/server/cluster/servers.h"
+#include "admin/server/common_settings.h"
 #include "admin/server/machine_problems.h"
 #include "admin/server/secret_calls.h"
 #include "admin/server/standby_problems.h"
@@ -42,6 +44,9 @@ struct problem_watch {
     bool is_measuring;
     uint64_t disk_mb, free_mb;
     int marker_error; /* the errno of a look at -data_disk_marker; 0: it exists, or there is no such flag */
+
+    /* common_settings_read_offsite(). The file may change at any time, since each backup reads it again. */
+    uint64_t offsite, measured_offsite; /* the latter belongs to the pool while is_measuring */
 };
 
 /* ---------------- the cluster ---------------- */
@@ -80,13 +85,50 @@ static struct str find_awaited_data(const struct problem_watch *w, struct arena 
     return restore_problem(sched_store(w->app->sched), a);
 }
 
+static struct servers servers_of(const struct app *app)
+{
+    return (struct servers){ census_results(app->census), app->peers, standby_leadership(app->standby),
+                             app->settings->hostname };
+}
+
 static struct str find_missing_scheduler(const struct problem_watch *w, struct arena *a)
 {
     const struct membership *m = log_membership(w->app->log);
     unsigned reachable = leadership_reachable(standby_leadership(w->app->standby), heartbeats_now_ms());
     if (reachable >= m->size) return NO_PROBLEM;
-    return arena_strf(a, "Only %u of %u voters can be reached, and a write needs %u. See 'aurora_admin replica list'.",
-                      reachable, m->size, membership_quorum(m));
+
+    struct servers servers = servers_of(w->app);
+    return arena_strf(a,
+                      "Only %u of %u voters can be reached, and a write needs %u. See 'aurora_admin replica list'.%s",
+                      reachable, m->size, membership_quorum(m), servers_missing_schedulers(&servers, a).p);
+}
+
+static struct str find_missing_zookeeper(const struct problem_watch *w, struct arena *a)
+{
+    struct servers servers = servers_of(w->app);
+    return servers_missing_zookeepers(&servers, a);
+}
+
+static struct str find_missing_master(const struct problem_watch *w, struct arena *a)
+{
+    struct servers servers = servers_of(w->app);
+    return servers_missing_masters(&servers, a);
+}
+
+static struct str summarize_settings(const struct problem_watch *w, struct arena *a)
+{
+    return common_settings_summarize(w->app->flags, w->app->settings, w->offsite, a);
+}
+
+static struct str find_different_settings(const struct problem_watch *w, struct arena *a)
+{
+    if (!w->app->peers) return NO_PROBLEM;
+    struct str differences = standby_problems_compare(w->standbys, summarize_settings(w, a), a);
+    if (!differences.n) return NO_PROBLEM;
+    return arena_strf(a,
+                      "A failover would change the settings of the leader, %.*s.%s Give all the same, as with the "
+                      "options of 'aurora-setup init'.",
+                      (int)w->name.len, (const char *)w->name.data, differences.p);
 }
 
 static struct str find_failing_backup(const struct problem_watch *w, struct arena *a)
@@ -202,6 +244,7 @@ static void measure_in_pool(uv_work_t *work)
 
     const char *marker = flag_text(w->app->flags, FLAG_data_disk_marker);
     w->measured_marker_error = marker && *marker && access(marker, F_OK) != 0 ? errno : 0;
+    if (settings_zookeeper(w->app->flags)) w->measured_offsite = common_settings_read_offsite(w->app->flags);
 }
 
 static void on_disk_measured(uv_work_t *work, int status)
@@ -212,6 +255,7 @@ static void on_disk_measured(uv_work_t *work, int status)
         w->free_mb = (uint64_t)w->measured.f_bavail * w->measured.f_frsize >> 20;
     }
     w->marker_error = w->measured_marker_error;
+    w->offsite = w->measured_offsite;
     w->is_measuring = false;
 }
 
@@ -231,6 +275,9 @@ static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w,
     [PROBLEM_MASS_FAILURE] = find_mass_failure,
     [PROBLEM_DATA_AWAITED] = find_awaited_data,
     [PROBLEM_SCHEDULER_MISSING] = find_missing_scheduler,
+    [PROBLEM_ZOOKEEPER_MISSING] = find_missing_zookeeper,
+    [PROBLEM_MASTER_MISSING] = find_missing_master,
+    [PROBLEM_SETTINGS_DIFFER] = find_different_settings,
     [PROBLEM_BACKUP_FAILING] = find_failing_backup,
     [PROBLEM_BACKUP_OVERDUE] = find_overdue_backup,
     [PROBLEM_BACKUP_CORRUPT] = find_corrupt_backup,
@@ -262,7 +309,7 @@ static void tell_leader(struct problem_watch *w)
     struct str reasons[PROBLEM_KINDS] = { 0 };
     for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++)
         if (finders[kind] && problem_kinds[kind].subject == SUBJECT_SCHEDULER) reasons[kind] = finders[kind](w, &a);
-    standby_problems_send(w->standbys, str_c(buf_cstr(&w->name)), reasons);
+    standby_problems_send(w->standbys, str_c(buf_cstr(&w->name)), reasons, summarize_settings(w, &a));
     arena_release(&a);
 }
 
@@ -276,6 +323,7 @@ static void on_timer(uv_timer_t *t)
         return;
     }
     standby_problems_expire(w->standbys);
+    census_tick(app->census);
     if (store_volume_count(sched_store(app->sched))) survey_watch_volumes(app->survey);
     machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
     problem_watch_refresh(w);
@@ -295,6 +343,7 @@ struct problem_watch *problem_watch_start(struct app *a)
     buf_addf(&w->name, "%.*s:%u", STR_ARG(a->settings->hostname), a->http_port);
     w->standbys = standby_problems_new(a);
     w->machines = (struct machine_problems){ .on_full_disk = report_full_disk, .arg = a };
+    w->offsite = common_settings_read_offsite(a->flags);
     measure_disk(w);
     app_start_timer(a, TIMER_PROBLEMS, on_timer, LOOK_MS, LOOK_MS);
     return w;

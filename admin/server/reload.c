@@ -38,8 +38,10 @@ static int take_notify(struct app *a, struct json_file *file)
 {
     struct notify_settings new;
     int err = notify_file_read(&new, file);
-    if (!err) notifier_configure(a->notifier, &new);
-    return err;
+    if (err) return err;
+    notifier_configure(a->notifier, &new);
+    a->settings->notify = new;
+    return 0;
 }
 
 static int take_secret_keys(struct app *a, struct json_file *file)

@@ -1,28 +1,33 @@
 #include "admin/server/standby_problems.h"
 
 #include "admin/server/app.h"
+#include "admin/server/common_settings.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define PROCESS_ID "aurora-problems"
 #define MESSAGE "aurora.internal.Problems"
+#define SETTINGS "settings"
 
 enum {
     EXPIRY_MS = 60 * 1000, /* long enough for a restart */
     ALL_CLEARS = 5,        /* empty reports after the start, and after the last problem */
+    QUIET_PERIOD = 5,      /* after those, one report in this many is sent */
     NAME_BYTES = 300,
+    SETTINGS_BYTES = 8192,
 };
 
 struct reporter {
     struct buf name; /* empty: the place is free */
+    struct buf settings;
     uint64_t heard_ms;
 };
 
 struct standby_problems {
     struct app *app;
     struct lp_process *process;
-    unsigned all_clears; /* sent in a row */
+    unsigned all_clears; /* in a row */
     struct reporter reporters[MEMBERS_MAX];
 };
 
@@ -34,13 +39,16 @@ static void add_string(struct buf *body, struct str text)
     buf_addc(body, '\0');
 }
 
-void standby_problems_send(struct standby_problems *p, struct str name, const struct str reasons[PROBLEM_KINDS])
+void standby_problems_send(struct standby_problems *p, struct str name, const struct str reasons[PROBLEM_KINDS],
+                           struct str settings)
 {
     const struct peers *peers = p->app->peers;
     if (!peers || peers_members(peers) < 2) return;
 
     struct buf body = { 0 };
     add_string(&body, name);
+    add_string(&body, STR(SETTINGS));
+    add_string(&body, settings);
     for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
         if (!reasons[kind].p) continue;
         add_string(&body, str_c(problem_kinds[kind].name));
@@ -49,14 +57,14 @@ void standby_problems_send(struct standby_problems *p, struct str name, const st
     }
 
     /* Any member may be the leader by now. */
-    if (p->all_clears <= ALL_CLEARS) {
-        p->all_clears++;
+    if (p->all_clears <= ALL_CLEARS || p->all_clears % QUIET_PERIOD == 0) {
         for (unsigned i = 0; i + 1 < peers_members(peers); i++) {
             const struct upid *member = peers_member(peers, i);
             (void)lp_send(p->process, &(struct upid){ PROCESS_ID, member->ip, member->port }, MESSAGE, body.data,
                           body.len);
         }
     }
+    p->all_clears++;
     buf_release(&body);
 }
 
@@ -84,12 +92,12 @@ static struct reporter *reporter_named(struct standby_problems *p, struct str na
 }
 
 /* Unset if the report does not have the kind. */
-static struct str reported_reason(struct str problems, enum problem_kind kind)
+static struct str reported_reason(struct str problems, const char *kind)
 {
     while (problems.n) {
         struct str name = str_cut(&problems, '\0');
         struct str reason = str_cut(&problems, '\0');
-        if (str_eq(name, str_c(problem_kinds[kind].name))) return reason;
+        if (str_eq(name, str_c(kind))) return reason;
     }
     return (struct str){ 0 };
 }
@@ -99,7 +107,12 @@ static void apply_report(const struct standby_problems *p, struct reporter *r, s
     struct str name = str_c(buf_cstr(&r->name));
     for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++)
         if (problem_kinds[kind].subject == SUBJECT_SCHEDULER)
-            problem_set(p->app->sched, kind, name, app_now_ms(NULL), reported_reason(problems, kind));
+            problem_set(p->app->sched, kind, name, app_now_ms(NULL),
+                        reported_reason(problems, problem_kinds[kind].name));
+
+    struct str settings = reported_reason(problems, SETTINGS);
+    buf_reset(&r->settings);
+    if (settings.n && settings.n <= SETTINGS_BYTES) buf_add_str(&r->settings, settings);
 
     r->heard_ms = uv_now(p->app->loop);
     if (!problems.n) buf_reset(&r->name);
@@ -120,6 +133,17 @@ static void on_message(struct lp_process *process, const struct upid *from, stru
     if (r) apply_report(p, r, rest);
 }
 
+struct str standby_problems_compare(struct standby_problems *p, struct str settings, struct arena *a)
+{
+    struct str text = STR("");
+    for (struct reporter *r = p->reporters; r < p->reporters + MEMBERS_MAX; r++) {
+        if (!r->settings.len) continue;
+        struct str flags = common_settings_compare(settings, str_c(buf_cstr(&r->settings)), a);
+        if (flags.n) text = arena_strf(a, "%s %s differs in %s.", text.p, buf_cstr(&r->name), flags.p);
+    }
+    return text;
+}
+
 void standby_problems_expire(struct standby_problems *p)
 {
     for (struct reporter *r = p->reporters; r < p->reporters + MEMBERS_MAX; r++)
@@ -138,6 +162,9 @@ struct standby_problems *standby_problems_new(struct app *a)
 
 void standby_problems_free(struct standby_problems *p)
 {
-    for (struct reporter *r = p->reporters; r < p->reporters + MEMBERS_MAX; r++) buf_release(&r->name);
+    for (struct reporter *r = p->reporters; r < p->reporters + MEMBERS_MAX; r++) {
+        buf_release(&r->name);
+        buf_release(&r->settings);
+    }
     free(p);
 }

@@ -61,12 +61,13 @@ class Relay:
                 self.sockets.append(near)
                 far = socket.create_connection(("127.0.0.1", self.target))
                 self.sockets.append(far)
-                self.accepted += 1
                 threading.Thread(target=self.copy_requests, args=(near, far), daemon=True).start()
                 threading.Thread(target=self.copy_responses, args=(far, near), daemon=True).start()
 
     def copy_requests(self, near, far):
         with contextlib.suppress(OSError):
+            is_session = near.recv(4, socket.MSG_PEEK) != b"srvr"  # not the leader's census
+            self.accepted += is_session
             while data := near.recv(65536):
                 if self.passes != 0:
                     far.sendall(data)

@@ -70,7 +70,7 @@ const struct route endpoint_routes[] = {
     { "/api/v1/cluster", GET, page_cluster, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS | LINK,
       .about = "the cluster at a glance" },
     { "/api/v1/check", GET, page_check, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS | LINK,
-      .about = "which features of jobs each agent supports", .parameters = "survey:integer" },
+      .about = "which features of jobs each agent supports", .parameters = "survey:integer census:integer" },
     { "/api/v1/history", GET, page_history, TYPE_JSON, .traits = LEADER | ALL_USERS | LINK,
       .about = "tasks in the last 24 hours (?since=MS&points=N)", .parameters = "since:integer points:integer" },
     { "/api/v1/targets", GET, page_targets, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS | LINK,

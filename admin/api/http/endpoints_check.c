@@ -4,6 +4,7 @@
 #include "admin/api/agents/check_report.h"
 #include "admin/api/http/elsewhere.h"
 #include "admin/server/cluster/group_status.h"
+#include "admin/server/cluster/servers.h"
 #include "admin/server/config/settings.h"
 #include "core/json/write.h"
 #include "core/launch/agent_features.h"
@@ -84,6 +85,20 @@ static bool defer_to_survey(struct page *p)
     return true;
 }
 
+/* The same for a round of the census. */
+static bool defer_to_census(struct page *p)
+{
+    int64_t wanted = page_number(p, "census", -1, INT64_MAX);
+    if (wanted < 0) return false;
+
+    uint64_t round = census_request(p->view->census, (uint64_t)wanted);
+    if (round <= census_results(p->view->census)->round) return false;
+
+    p->status = 202;
+    buf_addf(p->out, "{\"census\":%llu}", (unsigned long long)round);
+    return true;
+}
+
 static void write_schedulers(struct page *p)
 {
     const struct view *v = p->view;
@@ -93,6 +108,8 @@ static void write_schedulers(struct page *p)
     json_add_name(p->out, STR("others"));
     elsewhere_write_json(v->lead, p->site->c.require_https, p->out);
     group_status_write_voters(v->log, v->leadership, p->out);
+    servers_write(&(struct servers){ census_results(v->census), v->peers, v->leadership, v->settings->hostname },
+                  p->out);
     json_add_string_field(p->out, "backups", str_c(p->site->c.has_backups ? "on" : "off"));
     json_add_name(p->out, STR("registered"));
     buf_adds(p->out, v->driver && driver_connected(v->driver) ? "true" : "false");
@@ -116,7 +133,7 @@ static void free_page(struct exchange *x)
 
 void page_check(struct page *p)
 {
-    if (defer_to_survey(p)) return;
+    if (defer_to_survey(p) || defer_to_census(p)) return;
     write_schedulers(p);
 
     const struct survey_results *results = survey_results(p->site->c.survey);

@@ -259,6 +259,7 @@ static void write_replicas(const struct view *v, struct buf *out)
     for (unsigned i = 0; log_peer(v->log, i, &pid, &position); i++) {
         const char *at = strchr(pid, '@');
         add_string(out, ",{\"address\":", str_c(at ? at + 1 : pid));
+        if (v->peers) add_string(out, ",\"name\":", str_c(peers_name_of(v->peers, pid)));
         buf_addf(out, ",\"reachable\":%s", group_status_reachable(v->leadership, pid));
         buf_adds(out, ",\"self\":false,\"position\":");
         if (position)

@@ -24,6 +24,7 @@ struct view {
     struct stream *stream;
     struct driver *driver; /* NULL until this process leads */
     const struct leadership *leadership;
+    struct census *census;
     struct lead *lead;   /* NULL: a single scheduler */
     struct peers *peers; /* NULL: the only replica */
 };

@@ -14,6 +14,7 @@ enum { DEFAULT_TIMEOUT_MS = 120 * 1000, MAX_TIMEOUT_SECS = 86400 };
 
 static struct {
     bool probe;
+    const char *may_stop;
     struct probe_options probes;
     int64_t timeout_ms;
 } o = { .probes = { .role = "nobody", .environment = "test" }, .timeout_ms = DEFAULT_TIMEOUT_MS };
@@ -37,6 +38,8 @@ static const struct option options[] = {
     VALUE("timeout", 0, "TIME", parse_timeout, &o.timeout_ms,
           "how long to wait for the agents' flags, and for each probe (default: 2m)"),
     GROUP(rollback_options),
+    VALUE("may-stop", 0, "SERVER", parse_text, &o.may_stop,
+          "only say whether this server can go down now; the exit status is 0 if so"),
     OPTIONS_END,
 };
 
@@ -191,9 +194,15 @@ static enum status run(void)
     if (!o.probe && (o.probes.image || o.probes.secret))
         return usage_error(&admin_check, "--image and --secret need --probe");
     if (o.probe && rollback_is_asked()) return usage_error(&admin_check, "--rollback-to excludes --probe");
+    if (o.may_stop && (o.probe || rollback_is_asked() || host_options.list || host_options.file))
+        return usage_error(&admin_check, "--may-stop excludes --probe, --rollback-to and a choice of hosts");
     if (admin_cluster(&c.cluster) || hosts_read(host_options.list, host_options.file, &hosts))
         return (enum status)MONITOR_UNKNOWN;
 
+    if (o.may_stop) {
+        check_may_stop(&c, o.may_stop);
+        return (enum status)statuses[check_level(&c)];
+    }
     if (rollback_is_asked()) {
         check_rollback(&c);
         return (enum status)statuses[check_level(&c)];

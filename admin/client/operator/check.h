@@ -5,6 +5,7 @@
  *   check_probe.c       chooses agents and features to probe
  *   probe_run.c         runs their jobs, and removes them
  *   check_environments.c  routes and secrets that cross environments
+ *   check_stop.c        --may-stop
  *   check.c             the subcommand, and the findings that follow from the table
  *   check_print.c       text and JSON
  *
@@ -81,6 +82,10 @@ void check_add_finding(struct check *c, enum finding_level level, const char *ho
 enum finding_level check_level(const struct check *c);
 /* "" unless the field is a string. */
 const char *check_string(const struct node *object, const char *field);
+/* 0 without the field. */
+double check_number(const struct node *object, const char *field);
+/* The first element of the field, or NULL. */
+const struct node *check_first(const struct node *object, const char *field);
 
 /* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run
  * jobs or there is no report. */
@@ -89,8 +94,13 @@ bool check_read(struct check *c, const struct hosts *only);
 void check_read_problems(struct check *c, const struct hosts *only);
 /* Only waits for the leader's report, and takes the schedulers and agents. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
+/* The report after a new count of the servers. Takes its agents. NULL after a finding. */
+const struct node *check_read_servers(struct check *c);
+void check_zookeeper_repair(struct check *c, const struct node *report);
 
 void check_environments(struct check *c);
+/* Also prints the answer. */
+void check_may_stop(struct check *c, const char *server);
 
 struct probe_options {
     const char *role, *environment;
@@ -100,5 +110,7 @@ struct probe_options {
 void check_probe(struct check *c, const struct probe_options *options);
 
 void check_print(const struct check *c);
+/* Prints only one of the two sentences, and the findings. */
+void check_print_answer(const struct check *c, const char *yes, const char *no);
 
 #endif

@@ -221,3 +221,22 @@ void check_print(const struct check *c)
     else
         print_text(c);
 }
+
+void check_print_answer(const struct check *c, const char *yes, const char *no)
+{
+    if (client.json) {
+        print_as_json(&(struct check){ .findings = c->findings });
+        return;
+    }
+
+    enum finding_level level = check_level(c);
+    const char *answer = "The check is incomplete.";
+    if (level == LEVEL_NOTE) answer = yes;
+    if (level == LEVEL_WARNING) answer = no;
+    printf("%s: %s\n", verdict_names[level], one_line(str_c(answer)));
+
+    for (const struct finding *f = c->findings; f; f = f->next)
+        if (f->level != LEVEL_NOTE) printf("WARNING  %s\n", one_line(str_c(f->message)));
+    for (const struct finding *f = c->findings; f; f = f->next)
+        if (f->level == LEVEL_NOTE) printf("NOTE     %s\n", one_line(str_c(f->message)));
+}

@@ -37,13 +37,13 @@ const char *check_string(const struct node *object, const char *field)
     return n && n->kind == NODE_STRING ? n->string.p : "";
 }
 
-static double number_of(const struct node *object, const char *field)
+double check_number(const struct node *object, const char *field)
 {
     const struct node *n = node_member(object, field);
     return n ? n->number : 0;
 }
 
-static const struct node *first_of(const struct node *object, const char *field)
+const struct node *check_first(const struct node *object, const char *field)
 {
     const struct node *n = node_member(object, field);
     return n ? n->first : NULL;
@@ -56,24 +56,27 @@ static bool is_absent(struct page page)
     return !page.is_untrusted && (page.status == 0 || page.status >= 502);
 }
 
-/* Has the leader survey the agents again. If that takes too long, it reports what it has. */
-static struct page wait_for_report(struct check *c)
+/* Has the leader repeat an inquiry: the "survey" of the agents, or the "census" of the servers. If that takes too
+ * long, it reports what it has. */
+static struct page wait_for_report(struct check *c, const char *inquiry)
 {
     struct page page = { 0 };
-    double survey = 0;
+    double round = 0;
 
     /* The limit is for a failover: each response of a leader starts it again. */
     struct wait w = { .pause_ms = POLL_MS, .growth_percent = 50, .max_pause_ms = LONGEST_POLL_MS };
     for (w.limit_ms = FAILOVER_MS; wait_round(&w);) {
         bool is_late = wait_elapsed_ms(&w) >= c->timeout_ms;
-        const char *path = is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?survey=%.0f", survey).p;
+        const char *path =
+            is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?%s=%.0f", inquiry, round).p;
         page = get_page(c->cluster, path, REQUEST_MS);
         if (is_late && page.status == 200)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all agents within --timeout.");
+            check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all %s within --timeout.",
+                              strcmp(inquiry, "survey") == 0 ? "agents" : "servers");
         if (is_late) break;
 
         if (page.status == 202) {
-            survey = number_of(page.root, "survey");
+            round = check_number(page.root, inquiry);
             wait_progress(&w);
         } else if (is_absent(page)) {
             cluster_forget_url(c->cluster);
@@ -85,10 +88,10 @@ static struct page wait_for_report(struct check *c)
 }
 
 /* NULL after a finding. */
-static const struct node *fetch_report(struct check *c)
+static const struct node *fetch_report(struct check *c, const char *inquiry)
 {
-    struct page page = wait_for_report(c);
-    if (page.status == 200 && node_member(page.root, "groups") && first_of(page.root, "features")) return page.root;
+    struct page page = wait_for_report(c, inquiry);
+    if (page.status == 200 && node_member(page.root, "groups") && check_first(page.root, "features")) return page.root;
 
     if (page.is_untrusted)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
@@ -118,7 +121,7 @@ static const struct node *fetch_report(struct check *c)
 /* Reports the flags that one scheduler has and the other lacks. */
 static void compare_flags(struct check *c, const struct node *with, const struct node *without, const char *name)
 {
-    for (const struct node *off = first_of(without, "off"); off; off = off->next)
+    for (const struct node *off = check_first(without, "off"); off; off = off->next)
         if (off->kind == NODE_STRING && !node_member(node_member(with, "off"), off->name.p))
             check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s lacks %s, which another one has.", name,
                               off->string.p);
@@ -128,6 +131,7 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
 {
     struct cluster other = *c->cluster;
     other.url = origin;
+    other.others = other.stand_in = NULL;
     struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
     const char *release = page.status == 200 ? check_string(page.root, "release") : "";
     c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access"),
@@ -155,7 +159,7 @@ static void read_schedulers(struct check *c, const struct node *report)
                                   check_string(leader, "access"), check_string(leader, "configReferences") };
 
     const char *scheme = cluster_scheme_of_others(c->cluster, node_member(report, "others"));
-    for (const struct node *other = first_of(report, "others"); other; other = other->next)
+    for (const struct node *other = check_first(report, "others"); other; other = other->next)
         if (str_has_prefix(other->string, scheme)) read_other_scheduler(c, other->string.p, leader);
 
     const char *https = check_string(leader, "https");
@@ -181,14 +185,14 @@ static bool read_master(struct check *c, const struct node *report)
         check_add_finding(c, LEVEL_CRITICAL, NULL, "The scheduler finds no Mesos master; check -mesos_master_address.");
         return false;
     }
-    if (number_of(report, "registered") == 0) {
+    if (check_number(report, "registered") == 0) {
         check_add_finding(
             c, LEVEL_CRITICAL, NULL, "The scheduler is not registered with the master %s. %s", c->master_address,
             *problem ? problem : "The master must reach it at LIBPROCESS_IP and LIBPROCESS_PORT; see both logs.");
         return false;
     }
 
-    bool lists_agents = number_of(master, "listsAgents") > 0;
+    bool lists_agents = check_number(master, "listsAgents") > 0;
     if (*problem)
         check_add_finding(c, lists_agents ? LEVEL_WARNING : LEVEL_UNKNOWN, NULL, "Master %s: %s", c->master_address,
                           problem);
@@ -215,9 +219,9 @@ static void read_group(struct check *c, const struct node *group, const struct h
                                  .version = check_string(group, "version"),
                                  .problem = check_string(group, "problem"),
                                  .access = check_string(group, "access"),
-                                 .is_active = number_of(group, "active") > 0,
+                                 .is_active = check_number(group, "active") > 0,
                                  .cells = read_cells(c, group) };
-    for (const struct node *n = first_of(group, "agents"); n; n = n->next) {
+    for (const struct node *n = check_first(group, "agents"); n; n = n->next) {
         agent.id = check_string(n, "id");
         agent.host = check_string(n, "host");
         agent.selector = node_member(n, "hostAttribute") ? check_string(n, "hostAttribute") : agent.host;
@@ -235,14 +239,15 @@ static void read_group(struct check *c, const struct node *group, const struct h
 static void read_agents(struct check *c, const struct node *report, const struct hosts *only)
 {
     c->features = ARENA_ARRAY(&client.arena, const char *, node_count(node_member(report, "features")));
-    for (const struct node *n = first_of(report, "features"); n; n = n->next)
+    for (const struct node *n = check_first(report, "features"); n; n = n->next)
         c->features[c->n_features++] = check_string(n, "name");
 
     size_t n_agents = 0;
-    for (const struct node *group = first_of(report, "groups"); group; group = group->next)
+    for (const struct node *group = check_first(report, "groups"); group; group = group->next)
         n_agents += node_count(node_member(group, "agents"));
     c->agents = ARENA_ARRAY(&client.arena, struct check_agent, n_agents);
-    for (const struct node *group = first_of(report, "groups"); group; group = group->next) read_group(c, group, only);
+    for (const struct node *group = check_first(report, "groups"); group; group = group->next)
+        read_group(c, group, only);
 
     for (uint32_t i = 0; i < only->n; i++) {
         uint32_t k = 0;
@@ -286,25 +291,25 @@ void check_read_problems(struct check *c, const struct hosts *only)
     if (!status)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The leader's problems cannot be read (HTTP status %ld).",
                           page.status);
-    for (const struct node *n = first_of(status, "problems"); n; n = n->next) read_problem(c, n, only);
+    for (const struct node *n = check_first(status, "problems"); n; n = n->next) read_problem(c, n, only);
 
     /* A leader up to 0.5.0 has no list. */
-    if (!node_member(status, "problems") && number_of(c->voters, "reachable") < number_of(c->voters, "places"))
+    if (!node_member(status, "problems") && check_number(c->voters, "reachable") < check_number(c->voters, "places"))
         check_add_finding(c, LEVEL_WARNING, NULL,
                           "Only %.0f of %.0f voters can be reached. See 'aurora_admin replica list'.",
-                          number_of(c->voters, "reachable"), number_of(c->voters, "places"));
+                          check_number(c->voters, "reachable"), check_number(c->voters, "places"));
     if (only->n) return;
 
-    if (number_of(status, "omittedProblems") > 0)
-        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", number_of(status, "omittedProblems"));
-    for (const struct node *n = first_of(status, "notices"); n; n = n->next)
-        check_add_finding(c, number_of(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
+    if (check_number(status, "omittedProblems") > 0)
+        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", check_number(status, "omittedProblems"));
+    for (const struct node *n = check_first(status, "notices"); n; n = n->next)
+        check_add_finding(c, check_number(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
                           with_subject(n, check_string(n, "message")));
 }
 
 bool check_finds_leader(struct check *c)
 {
-    const struct node *report = fetch_report(c);
+    const struct node *report = fetch_report(c, "survey");
     if (!report) return false;
     read_agents(c, report, &(struct hosts){ 0 });
 
@@ -316,12 +321,28 @@ bool check_finds_leader(struct check *c)
     return true;
 }
 
+const struct node *check_read_servers(struct check *c)
+{
+    const struct node *report = fetch_report(c, "census");
+    if (report) read_agents(c, report, &(struct hosts){ 0 });
+    return report;
+}
+
+void check_zookeeper_repair(struct check *c, const struct node *report)
+{
+    if (check_number(report, "zookeeperNeedsRepair") > 0)
+        check_add_finding(c, LEVEL_NOTE, NULL,
+                          "ZooKeeper needs a repair: its lines server.N have names instead of addresses, so a server "
+                          "may not rejoin after a reboot. Run 'sudo aurora-setup upgrade'.");
+}
+
 bool check_read(struct check *c, const struct hosts *only)
 {
-    const struct node *report = fetch_report(c);
+    const struct node *report = fetch_report(c, "survey");
     if (!report) return false;
 
     read_schedulers(c, report);
+    check_zookeeper_repair(c, report);
     if (!read_master(c, report)) return false;
 
     read_agents(c, report, only);

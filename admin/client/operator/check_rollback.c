@@ -327,21 +327,6 @@ static void find_losses(struct check *c, enum target target)
     check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/reference/older-leaders.md.");
 }
 
-static void print_findings(const struct check *c)
-{
-    if (check_level(c) == LEVEL_NOTE)
-        printf("OK: A rollback to %s would keep all jobs, secrets and data.\n", chosen);
-    else if (check_level(c) == LEVEL_WARNING)
-        printf("WARNING: The cluster is not ready for a rollback to %s.\n", chosen);
-    else
-        printf("%s: The check is incomplete.\n", check_level(c) == LEVEL_CRITICAL ? "CRITICAL" : "UNKNOWN");
-
-    for (const struct finding *f = c->findings; f; f = f->next)
-        if (f->level != LEVEL_NOTE) printf("WARNING  %s\n", one_line(str_c(f->message)));
-    for (const struct finding *f = c->findings; f; f = f->next)
-        if (f->level == LEVEL_NOTE) printf("NOTE     %s\n", one_line(str_c(f->message)));
-}
-
 void check_rollback(struct check *c)
 {
     enum target target = TARGET_JAVA;
@@ -350,10 +335,7 @@ void check_rollback(struct check *c)
 
     if (check_finds_leader(c)) find_losses(c, target);
 
-    /* The report has no tables of schedulers and agents. */
-    c->n_schedulers = c->n_agents = c->n_features = 0;
-    if (client.json)
-        check_print(c);
-    else
-        print_findings(c);
+    check_print_answer(c,
+                       arena_strf(&client.arena, "A rollback to %s would keep all jobs, secrets and data.", chosen).p,
+                       arena_strf(&client.arena, "The cluster is not ready for a rollback to %s.", chosen).p);
 }

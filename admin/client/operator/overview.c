@@ -72,7 +72,10 @@ static void print_replicas(const struct node *replicas)
         const struct node *behind = node_member(r, "behind"), *reachable = node_member(r, "reachable");
         const char *state = "unknown";
         if (reachable && reachable->kind == NODE_BOOL) state = reachable->number > 0 ? "follower" : "unreachable";
-        table_row(&table, string_of(r, "address"), number_of(r, "self") > 0 ? "leader" : state,
+
+        /* People get the name that `replica list` shows. Scripts keep the address. */
+        bool is_named = output_is_for_people() && *string_of(r, "name");
+        table_row(&table, string_of(r, is_named ? "name" : "address"), number_of(r, "self") > 0 ? "leader" : state,
                   behind && behind->kind == NODE_NUMBER ? arena_str(&client.arena, behind->source).p : "-", NULL);
     }
     table_print(&table);

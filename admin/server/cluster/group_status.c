@@ -21,6 +21,12 @@ const char *group_status_reachable(const struct leadership *l, const char *pid)
     return l->fast ? "false" : "null";
 }
 
+bool group_status_is_silent(const struct leadership *l, const struct upid *pid)
+{
+    char text[UPID_TEXT_MAX];
+    return strcmp(group_status_reachable(l, upid_text(pid, text)), "false") == 0;
+}
+
 void group_status_write(const struct leadership *l, struct buf *out)
 {
     json_add_int_field(out, "reachable", leadership_reachable(l, heartbeats_now_ms()));

@@ -11,6 +11,8 @@ bool group_status_in_contact(const struct leadership *l);
 /* Whether the replica with this process id is reachable, as JSON: "true", "false", or "null" if only a write would
  * show it. */
 const char *group_status_reachable(const struct leadership *l, const char *pid);
+/* Whether the member at this address should send heartbeats, and does not. */
+bool group_status_is_silent(const struct leadership *l, const struct upid *pid);
 /* Appends fields to a JSON object that has some already. */
 void group_status_write(const struct leadership *l, struct buf *out);
 /* The same for the log's identity and membership. peers is NULL for a single scheduler. */

@@ -6,6 +6,7 @@
 #include "mesos/master_probe.h"
 #include "net/libprocess.h"
 #include "zk/detector.h"
+#include "zk/group.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 #define RETRY_MS 1000
 /* Of a session of our own: the same as in Mesos's scheduler library. */
 #define SESSION_TIMEOUT_MS 10000
+#define REGISTERED_MAX 16
 
 struct master {
     struct master_config cfg;
@@ -28,6 +30,8 @@ struct master {
     bool resolving, closing;
     struct zk_session *session; /* our own, or NULL */
     struct zk_detector *detector;
+    struct upid registered[REGISTERED_MAX];
+    unsigned n_registered;
     unsigned parts; /* still closing */
     void (*close_cb)(void *arg);
     void *close_arg;
@@ -68,6 +72,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         struct sockaddr_in address = *(struct sockaddr_in *)list->ai_addr;
         address.sin_port = htons((uint16_t)strtoul(strrchr(m->address, ':') + 1, NULL, 10));
         libprocess_name_peer(m->cfg.lp, &address, m->host);
+        m->n_registered = upid_parse(str_c(pid), m->registered) == 0;
         if (!m->pid || strcmp(pid, m->pid) != 0) report_master(m, pid); /* the driver retries the same one itself */
     } else {
         logline(LOG_WARN, "master-unresolved", "address=%s reason=\"%s\"", m->address, uv_strerror(status));
@@ -97,6 +102,37 @@ static void on_detected(const char *pid, void *arg)
     report_master(m, pid);
 }
 
+/* A master that has restarted has two znodes until its old session expires. */
+static void add_registered(struct master *m, const struct upid *pid)
+{
+    for (unsigned i = 0; i < m->n_registered; i++)
+        if (upid_eq(&m->registered[i], pid)) return;
+    if (m->n_registered < REGISTERED_MAX) m->registered[m->n_registered++] = *pid;
+}
+
+static void on_members(const struct zk_member *members, uint32_t n, void *arg)
+{
+    struct master *m = arg;
+    m->n_registered = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct buf text = { 0 };
+        struct upid pid;
+        if (!zk_master_pid(members[i].label, members[i].data, &text) && !upid_parse(str_c(buf_cstr(&text)), &pid))
+            add_registered(m, &pid);
+        buf_release(&text);
+    }
+}
+
+const struct upid *master_registered(const struct master *m, unsigned index)
+{
+    return index < m->n_registered ? &m->registered[index] : NULL;
+}
+
+bool master_is_elected(const struct master *m)
+{
+    return m->detector != NULL;
+}
+
 static bool same_text(const char *a, const char *b)
 {
     return strcmp(a ? a : "", b ? b : "") == 0;
@@ -118,7 +154,9 @@ static int detect(struct master *m)
         if (rv != 0) return rv;
         session = m->session;
     }
-    struct zk_detector_config d = { .session = session, .path = url.path, .on_master = on_detected, .arg = m };
+    struct zk_detector_config d = {
+        .session = session, .path = url.path, .on_master = on_detected, .on_members = on_members, .arg = m
+    };
     return zk_detector_new(&d, &m->detector);
 }
 

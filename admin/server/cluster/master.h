@@ -10,6 +10,7 @@
 
 struct libprocess;
 struct master;
+struct upid;
 struct zk_session;
 
 struct master_config {
@@ -35,6 +36,10 @@ void master_lost(struct master *m);
 void master_found(struct master *m);
 /* What on_master() got last; NULL before. */
 const char *master_pid(const struct master *m);
+/* The masters that ZooKeeper has listed last, or the one at host:port; NULL after them. */
+const struct upid *master_registered(const struct master *m, unsigned index);
+/* Whether ZooKeeper names the masters. */
+bool master_is_elected(const struct master *m);
 /* See mesos/master_probe.h. */
 void master_probe(struct master *m);
 /* Calls cb when closed. No other callback runs after the call. */

@@ -54,6 +54,10 @@ int peers_set(struct peers *p, const char *const *pids, unsigned n);
 unsigned peers_members(const struct peers *p);
 /* The process id of another one; i < peers_members() - 1. */
 const struct upid *peers_member(const struct peers *p, unsigned i);
+/* The last known address of a replica, which may be this one. NULL: there is none. */
+const struct upid *peers_address_of(const struct peers *p, uint64_t replica);
+/* HOST:PORT of the scheduler with this process id, or "". */
+const char *peers_name_of(const struct peers *p, const char *pid);
 /* Whether a message from this address belongs to this group: by its log, or else by the sender's registration. */
 bool peers_hears(const struct peers *p, const struct upid *from, struct stamp stamp);
 /* A member may have missed messages: the log sends its requests again. */

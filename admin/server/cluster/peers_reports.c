@@ -338,6 +338,24 @@ void peers_call_roll(const struct peers *p, struct roll_call *ret)
     members_call_roll(&p->members, uv_now(p->c.loop), ret);
 }
 
+const struct upid *peers_address_of(const struct peers *p, uint64_t replica)
+{
+    if (replica == own_report(p).self.id) return messenger_self(p->messenger);
+
+    /* A replica that has moved is known at two addresses for a while. */
+    const struct member *latest = NULL;
+    for (const struct member *m = p->members.v; m < p->members.v + p->members.n; m++)
+        if (m->report.self.id == replica && (!latest || m->present_ms > latest->present_ms)) latest = m;
+    return latest ? &latest->pid : NULL;
+}
+
+const char *peers_name_of(const struct peers *p, const char *pid)
+{
+    struct upid parsed;
+    const struct member *m = upid_parse(str_c(pid), &parsed) == 0 ? members_find(&p->members, &parsed) : NULL;
+    return m ? m->report.self.name : "";
+}
+
 unsigned peers_features(const struct peers *p)
 {
     const struct membership *membership = log_membership(p->c.log);

@@ -1,0 +1,149 @@
+/* aurora_admin check --may-stop: whether each group keeps its quorum, and the sites an edge, without one server. */
+#include "admin/client/operator/check.h"
+
+enum { MAX_NAMES = 64 };
+
+/* All names and addresses of one machine. */
+struct server {
+    const char *given;
+    const char *names[MAX_NAMES];
+    uint32_t n_names;
+    bool is_known;
+};
+
+/* "aurora1" is also "aurora1.example.com", but "10" is not "10.0.0.1". */
+static bool is_short_for(const char *name, const char *full)
+{
+    size_t n = strlen(name);
+    return !strchr(name, '.') && strspn(name, "0123456789") < n && strncasecmp(name, full, n) == 0 && full[n] == '.';
+}
+
+static bool has_name(const struct server *s, const char *name)
+{
+    for (uint32_t i = 0; *name && i < s->n_names; i++)
+        if (strcasecmp(s->names[i], name) == 0 || is_short_for(s->names[i], name) || is_short_for(name, s->names[i]))
+            return true;
+    return false;
+}
+
+static const char *const name_fields[] = { "server", "host", "ip", NULL };
+
+static bool has_member(const struct server *s, const struct node *member)
+{
+    for (const char *const *field = name_fields; *field; field++)
+        if (has_name(s, check_string(member, *field))) return true;
+    return false;
+}
+
+static void learn_names(struct server *s, const struct node *member)
+{
+    s->is_known = true;
+    for (const char *const *field = name_fields; *field; field++) {
+        const char *name = check_string(member, *field);
+        if (*name && !has_name(s, name) && s->n_names < MAX_NAMES) s->names[s->n_names++] = name;
+    }
+}
+
+static struct server find_server(const struct node *report, const char *given)
+{
+    /* Drop the port of a name from `replica list`. An IPv6 address has several colons. */
+    struct server s = { .given = given, .names = { given }, .n_names = 1 };
+    if (strchr(given, ':') == strrchr(given, ':'))
+        s.names[0] = arena_strf(&client.arena, "%.*s", (int)strcspn(given, ":"), given).p;
+
+    for (uint32_t n_before = 0; n_before < s.n_names;) {
+        n_before = s.n_names;
+        for (const struct node *group = check_first(report, "servers"); group; group = group->next)
+            for (const struct node *member = check_first(group, "members"); member; member = member->next)
+                if (has_member(&s, member)) learn_names(&s, member);
+    }
+    return s;
+}
+
+static void judge_group(struct check *c, const struct server *s, const struct node *group)
+{
+    const char *name = check_string(group, "group"), *absent = "";
+    unsigned size = (unsigned)check_number(group, "size"), quorum = size / 2 + 1, n_left = 0, n_here = 0;
+    for (const struct node *member = check_first(group, "members"); member; member = member->next) {
+        if (has_member(s, member))
+            n_here++;
+        else if (strcmp(check_string(member, "state"), "up") == 0)
+            n_left++;
+        else
+            absent =
+                arena_strf(&client.arena, "%s The one on %s does not vote.", absent, check_string(member, "server")).p;
+    }
+
+    /* A working group loses nothing with a server that has none of its members. */
+    if (!n_here && n_left) {
+        check_add_finding(c, LEVEL_NOTE, NULL, "%s: none runs on %s.", name, s->given);
+        return;
+    }
+    check_add_finding(c, n_left < quorum ? LEVEL_WARNING : LEVEL_NOTE, NULL,
+                      "%s: %u of %u would be left, and the quorum is %u.%s", name, n_left, size, quorum, absent);
+}
+
+static void judge_edges(struct check *c, struct server *s)
+{
+    struct api_response *r;
+    struct api_list_routes_args all = { 0 };
+    if (rpc_ask(c->cluster, API_METHOD_LIST_ROUTES, &all, RPC_REPEAT, &client.arena, &r) || !r->result->routes_result) {
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "edges: their list cannot be read.");
+        return;
+    }
+
+    const struct api_routes_result *routes = r->result->routes_result;
+    unsigned n_left = 0, n_here = 0;
+    for (uint32_t i = 0; i < routes->n_edges; i++) {
+        const struct api_edge_status *e = &routes->edges[i];
+        if (e->edge && e->edge->name.p && has_name(s, e->edge->name.p))
+            n_here++;
+        else if (!e->problem.p)
+            n_left++;
+    }
+    if (!n_here) return;
+
+    s->is_known = true;
+    if (routes->n_routes && !n_left)
+        check_add_finding(c, LEVEL_WARNING, NULL, "edges: no other one works, so the sites would be down.");
+    else
+        check_add_finding(c, LEVEL_NOTE, NULL, "edges: %u would be left.", n_left);
+}
+
+static void judge_server(struct check *c, const struct node *report, const char *given)
+{
+    if (!node_member(report, "servers")) {
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "--may-stop needs a leader of version 0.8.0 or later.");
+        return;
+    }
+    if (check_number(report, "registered") == 0) {
+        check_add_finding(c, LEVEL_CRITICAL, NULL, "masters: the leader is not connected to one.");
+        return;
+    }
+
+    struct server s = find_server(report, given);
+    judge_edges(c, &s);
+    if (!s.is_known) {
+        check_add_finding(c, LEVEL_UNKNOWN, NULL,
+                          "No server is named '%s'; see 'aurora_admin replica list'. For an agent, run 'aurora agent "
+                          "drain --dry-run'.",
+                          given);
+        return;
+    }
+    for (const struct node *group = check_first(report, "servers"); group; group = group->next)
+        judge_group(c, &s, group);
+
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
+        if (has_name(&s, a->host))
+            check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", a->host);
+    check_zookeeper_repair(c, report);
+}
+
+void check_may_stop(struct check *c, const char *server)
+{
+    const struct node *report = check_read_servers(c);
+    if (report) judge_server(c, report, server);
+
+    check_print_answer(c, arena_strf(&client.arena, "%s may stop now.", server).p,
+                       arena_strf(&client.arena, "%s must not stop now.", server).p);
+}
