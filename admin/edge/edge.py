@@ -11,6 +11,7 @@ from .haproxy import CONFIG_FILE, HAProxy
 from .hold import HOLD_SCRIPT, HOLDS_MAP, SCRIPT
 from .page import DEFAULT_PAGE
 from .probes import Probes
+from .reach import Reach
 from .routing import Backend, Routing, wanted_servers
 from .scheduler import Scheduler
 from .state import State
@@ -25,6 +26,7 @@ class Edge:
         self.errors: dict[str, str] = {}
         self.unavailable_page = DEFAULT_PAGE
         self.failures, self.probes = Failures(), Probes(settings.http_port)
+        self.reach = Reach()
         self.sends_stray_errors = False  # a leader of 0.7.0 would reject a report with them
 
         self.lock = threading.Lock()

@@ -143,6 +143,7 @@ def run(edge: Edge) -> None:
         pause_s = min(max(PAUSE_PER_READING * (time.thread_time() - began), SHORTEST_PAUSE_S), LONGEST_PAUSE_S)
 
         now, backends = time.monotonic(), edge.backends()
+        edge.reach.down = {name for rows in reading.backends.values() for name, row in rows.items() if row.is_down}
         edge.failures.note_slowest(now, reading.slowest_ms)
         findings = [f for f in edge.failures.findings(now, backends) if edge.sends_stray_errors or not f.stray_errors]
 

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from . import certificates, figures, watcher
+from . import certificates, figures, reach, watcher
 from .access_log import AccessLog, make_room_for_start
 from .config import FAILURES_SOCKET, LOG_SOCKET, Settings
 from .edge import Edge
@@ -25,11 +25,19 @@ from .page import read_page
 from .scheduler import Scheduler
 from .state import MALFORMED, State, load_state
 
+
+def try_instances(edge: Edge) -> None:
+    while not edge.stopping.wait(reach.EVERY_S):
+        if edge.reach.is_wanted:
+            edge.reach.look(edge.backends().values())
+
+
 # Each runs until edge.stopping is set.
 THREADS: dict[str, Callable[[Edge], None]] = {
     "certificates": certificates.run,
     "watcher": watcher.run,
     "figures": figures.run,
+    "reach": try_instances,
     "probes": lambda edge: edge.probes.run(edge.stopping),
 }
 RESTART_S, CHECK_S = 5, 0.5

@@ -46,6 +46,8 @@ class Watcher:
         # Send each report only once, since the next leader may be of 0.7.0, and reject it. A lost one costs only time.
         if self.newly_idle:
             request["idleTasks"], self.newly_idle = self.newly_idle, []
+        if self.edge.reach.report and self.edge.reach.is_wanted and not self.last_failure:
+            request["unreachablePorts"] = self.edge.reach.report
         return self.edge.scheduler.call("getEdgeState", {"request": request}, wait_s + RESPONSE_S)["edgeState"]
 
     def merge(self, jobs: dict[str, Job], sent: Any) -> None:
@@ -83,6 +85,7 @@ class Watcher:
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = page["certificatesMark"]
         self.edge.sends_stray_errors = page.get("takesStrayErrors", False)
+        self.edge.reach.is_wanted = page.get("takesUnreachablePorts", False)
 
     def apply(self, jobs: dict[str, Job]) -> None:
         agents = {endpoint.agent for job in jobs.values() for endpoint in job.endpoints}

@@ -9,9 +9,11 @@
 struct edges {
     struct map contacts; /* by name */
     struct sched_timer review;
-    uint32_t last_serial;  /* each new contact gets the next */
-    int64_t complete_ms;   /* from then on, on the monotonic clock, no edge outside `contacts` has requests open */
-    struct map departures; /* by task id */
+    uint32_t last_serial;   /* each new contact gets the next */
+    int64_t complete_ms;    /* from then on, on the monotonic clock, no edge outside `contacts` has requests open */
+    struct map departures;  /* by task id */
+    struct map unreachable; /* jobs, by key */
+    uint32_t reviews_with_idle_token; /* in a row */
 
     int64_t epoch;          /* tells this leader's cursors from those of others; 0: it has made none */
     uint64_t woken_version; /* of the routes, when the waiting calls were last woken */
@@ -27,6 +29,11 @@ void departures_note_idle(struct sched *s, uint32_t edge_serial, const struct ap
 /* Whether edges should report when the task is idle. */
 bool departure_awaits_edges(const struct sched *s, const struct task *t);
 void departures_release(struct sched *s);
+
+/* unreachable_ports.c */
+void unreachable_ports_note(struct sched *s, const struct api_edge_request *request);
+void unreachable_ports_expire(struct sched *s);
+void unreachable_ports_release(struct sched *s);
 
 /* state.c */
 void edges_wake_calls(struct sched *s);

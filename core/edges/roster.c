@@ -1,4 +1,5 @@
-/* Which edges there are, and the problem edge_behind. Their names are stored, so that a new leader misses them too. */
+/* Which edges there are, and the problems edge_behind and edge_missing. Their names are stored, so that a new leader
+ * misses them too. */
 #include "core/edges/edges_impl.h"
 
 #include "core/base/text.h"
@@ -6,6 +7,7 @@
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
+#include "core/tokens/tokens.h"
 
 enum {
     REVIEW_MS = 5 * 1000,
@@ -19,6 +21,7 @@ enum {
 struct contact {
     struct map_link by_name; /* first member */
     struct buf name, error;
+    struct buf user; /* the name of its token or user; empty until it has called this leader */
     uint32_t serial;
     int32_t http_port, https_port;
     int64_t heard_ms; /* on the monotonic clock */
@@ -40,6 +43,7 @@ static void free_contact(struct sched *s, struct contact *e)
     map_remove(&s->edges->contacts, &e->by_name);
     buf_release(&e->name);
     buf_release(&e->error);
+    buf_release(&e->user);
     free(e);
 }
 
@@ -85,6 +89,43 @@ static struct str describe_trouble(const struct sched *s, struct contact *e, str
     return (struct str){ 0 };
 }
 
+/* Whether an edge has used the token, and none of the known edges does. */
+static bool is_idle_edge_token(const struct sched *s, const struct api_token *t)
+{
+    if (t->n_grants != 1 || t->grants->kind != API_GRANT_KIND_EDGE || !t->used_ms) return false;
+    if (token_state(t, s->wall_ms) != API_TOKEN_STATE_VALID) return false;
+
+    /* An edge that has not called this leader may have any token, and is the problem edge_behind. */
+    for (struct map_link *l = s->edges->contacts.first; l; l = l->next) {
+        struct buf *user = &((struct contact *)l)->user;
+        if (!user->len || str_eq(str_c(buf_cstr(user)), t->name)) return false;
+    }
+    return true;
+}
+
+/* An edge that has stopped or been forgotten is expected back until its token is revoked. Returns whether one is. */
+static bool review_tokens(struct sched *s)
+{
+    struct str names = STR("");
+    uint32_t n = 0;
+    for (const struct api_stored_token *t = NULL; n < EDGES_IN_REASON && (t = token_next(s->store, t));)
+        if (is_idle_edge_token(s, t->token))
+            names = arena_strf(&s->step.scratch, "%s%s%s", names.p, n++ ? " or " : "", t->token->name.p);
+
+    if (!n) {
+        s->edges->reviews_with_idle_token = 0;
+        problem_end(s, PROBLEM_EDGE_MISSING, STR(""));
+        return false;
+    }
+    if (++s->edges->reviews_with_idle_token > SILENCE_MS / REVIEW_MS)
+        problem_set(s, PROBLEM_EDGE_MISSING, STR(""), s->wall_ms,
+                    arena_strf(&s->step.scratch,
+                               "No edge runs with the token %s. Start aurora-edge again, or run 'aurora token revoke' "
+                               "if it is gone for good.",
+                               names.p));
+    return true;
+}
+
 static void review(struct sched *s, struct sched_timer *t)
 {
     struct buf reason = { 0 };
@@ -105,7 +146,8 @@ static void review(struct sched *s, struct sched_timer *t)
 
     problem_set(s, PROBLEM_EDGE_BEHIND, STR(""), s->wall_ms, str_c(n_behind ? buf_cstr(&reason) : NULL));
     buf_release(&reason);
-    if (s->edges->contacts.first) sched_timer_set(s, t, TIMER_NEEDS_NOTHING, REVIEW_MS, review);
+    unreachable_ports_expire(s);
+    if (review_tokens(s) || s->edges->contacts.first) sched_timer_set(s, t, TIMER_NEEDS_NOTHING, REVIEW_MS, review);
 }
 
 static void review_now(struct sched *s)
@@ -150,10 +192,13 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
     e->leaves = request->leaves;
     e->http_port = request->edge->http_port;
     e->https_port = request->edge->https_port;
+    buf_reset(&e->user);
+    buf_add_str(&e->user, c->user);
     buf_reset(&e->error);
     struct str error = utf8_cut(request->error, ERROR_BYTES);
     for (uint32_t i = 0; i < error.n; i++) buf_addc(&e->error, (char)((uint8_t)error.p[i] < ' ' ? ' ' : error.p[i]));
     departures_note_idle(s, e->serial, request);
+    unreachable_ports_note(s, request);
     return true;
 }
 
@@ -164,7 +209,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type != EV_LEADING) return;
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_EDGE, r));)
         if (is_valid(r->edge) && map_count(&s->edges->contacts) < LIMIT_EDGES) (void)add_contact(s, r->key, r->edge);
-    if (s->edges->contacts.first) review_now(s);
+    if (s->edges->contacts.first || token_next(s->store, NULL)) review_now(s);
 }
 
 static void init(struct sched *s)
@@ -179,6 +224,7 @@ static void release(struct sched *s)
         free_contact(s, (struct contact *)l);
     }
     departures_release(s);
+    unreachable_ports_release(s);
     sched_timer_cancel(s, &s->edges->review);
     free(s->edges);
 }

@@ -166,6 +166,7 @@ static void respond(struct command *c, struct long_command *l)
     }
 
     THRIFT_SET(state, takes_stray_errors, true);
+    THRIFT_SET(state, takes_unreachable_ports, true);
     THRIFT_SET(state, more, job != NULL);
     if (!state->more) p.version = newest;
     state->certificates_mark =

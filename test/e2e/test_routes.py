@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import shutil
+import socket
 import ssl
 import subprocess
 import time
@@ -73,6 +74,19 @@ class RoutesTest(Case):
         edge.wait_for(HOST, 503)
         self.aurora("job", "forget", "www/prod/next")
         edge.wait_for(HOST, 404)
+
+    @extended
+    def test_an_instance_that_the_edge_cannot_reach_is_a_problem_before_any_request(self):
+        self.start()
+        self.edge()
+        self.aurora("job", "run", job={"job": WEB, "command": "exec sleep 999", "ports": ["http"], "routes": [PLAIN],
+                                       "update": {"watch": "0s"}})
+        task = self.c.tasks()[0]["assignedTask"]
+        host, port = task["slaveHost"], task["assignedPorts"]["http"]
+        wait_until(lambda: f"Edge edge1 cannot connect to instance 0 at port {port} of {host}. It is refused"
+                   in self.aurora("status"), pause=1)
+        with socket.create_server((host, port)):
+            wait_until(lambda: "job_unreachable" not in self.aurora("status"), pause=1)
 
     @extended
     def test_with_the_defaults_one_instance_fails_no_request(self):

@@ -5,6 +5,7 @@
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
+#include "core/tokens/tokens.h"
 #include "test/lib/small_cluster.h"
 
 #include <setjmp.h>
@@ -512,6 +513,34 @@ static void an_edge_that_fails_or_falls_silent_is_a_problem(void **state)
     assert_null(edge_problem());
 }
 
+static void a_stopped_edge_is_missed_until_its_token_is_revoked(void **state)
+{
+    (void)state;
+    CLUSTER(1);
+
+    /* The token has the name of the rig's caller. */
+    struct api_grant grant = { .has_kind = true, .kind = API_GRANT_KIND_EDGE };
+    struct api_token token = { .name = STR("UNSECURE"), .created_by = STR("operator"), .n_grants = 1 };
+    THRIFT_SET(&token, grants, &grant);
+    THRIFT_SET(&token, used_ms, 1);
+    struct api_stored_token stored = { .token = &token, .hash = str_c(small_text(m, "%064d", 1)) };
+    struct api_feature_record record = token_record(&stored);
+    rig_step(&m->rig, &(struct sched_event){ .type = EV_RECORD, .record = &record });
+    (void)edge_state("");
+    small_run(m, MINUTE);
+    small_call(m, "getEdgeState", "{'request':{" EDGE ",'leaves':true}}");
+    small_run(m, 20 * SECOND);
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_EDGE_MISSING), 0);
+
+    small_fail_over(m);
+    small_run(m, MINUTE);
+    rig_run(&m->rig, 25 * (int64_t)HOUR);
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_EDGE_MISSING), 1);
+    assert_has(small_call(m, "revokeToken", "{'tokenName':'UNSECURE'}"), "OK");
+    small_run(m, 10 * SECOND);
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_EDGE_MISSING), 0);
+}
+
 static void a_waiting_edge_hears_of_a_change_at_once(void **state)
 {
     (void)state;
@@ -583,6 +612,7 @@ int main(void)
         TEST(the_default_surge_covers_updates_restarts_and_drains),
         TEST(the_default_surge_needs_no_room),
         TEST(an_edge_that_fails_or_falls_silent_is_a_problem),
+        TEST(a_stopped_edge_is_missed_until_its_token_is_revoked),
         TEST(a_waiting_edge_hears_of_a_change_at_once),
         TEST(a_host_is_taken_while_other_work_waits),
         TEST(a_full_table_comes_in_pages),
