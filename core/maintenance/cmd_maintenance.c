@@ -5,6 +5,8 @@
 #include "core/jobs/volume_commands.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/sched/long_command.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/directories.h"
 #include "core/tasks/tasks.h"
 
 struct host_command;
@@ -124,6 +126,27 @@ static void release(struct sched *s, struct long_command *l)
 
 static const struct long_command_kind host_command_kind = { next_hosts, finish, release };
 
+static void warn_of_directories(struct command *c, const struct api_hosts *hosts)
+{
+    enum { MAX_NAMED = 100 };
+    struct str host = storage_site_of(c->s->config.shared_storage).host;
+    uint32_t i = 0, n = 0;
+    while (i < hosts->n_host_names && !str_eq(hosts->host_names[i], host)) i++;
+    if (!host.p || i == hosts->n_host_names) return;
+
+    for (const struct api_shared_directory *d = NULL; (d = directory_next(c->s->store, d));) {
+        if (!directory_has_files(d) && !d->n_copies) continue;
+        if (n++ == MAX_NAMED) {
+            command_warn(c, STR("further shared directories stay; 'aurora volume list --shared' shows all"));
+            return;
+        }
+        command_warn(c, arena_strf(c->a,
+                                   "the shared directory %s is only on %.*s, and stays there; its jobs cannot run "
+                                   "elsewhere until 'aurora-setup remove-agent' moves it",
+                                   job_key_text(d->key, c->a).p, STR_ARG(host)));
+    }
+}
+
 static void run(struct command *c, const struct host_method *m, const struct api_hosts *sent,
                 const struct api_host_maintenance_request *request)
 {
@@ -133,6 +156,7 @@ static void run(struct command *c, const struct host_method *m, const struct api
     }
     if (!command_ready(c) || !long_command_room(c)) return;
     if (request) volumes_warn_of_drain(c, sent);
+    if (request) warn_of_directories(c, sent);
     if (command_is_dry(c, "change the maintenance mode of %s.", command_count(c, sent->n_host_names, "host"))) {
         if (request) warn_of_successors(c, sent);
         return;

@@ -170,6 +170,8 @@ class EmptyDirectoryTest(DirectoryCase):
         for name in "abc":
             self.aurora(f"job run @{name}", sharing(name, f"cat up/file >up/seen; {IDLE}"))
             self.aurora(f"job stop @{name}")
+        host = self.c.tasks()[0]["assignedTask"]["slaveHost"]
+        self.assertEqual(self.aurora(f"agent drain --dry-run {host}").count(f"is only on {host}"), 3)
         shutil.rmtree(self.site)
         os.remove(f"{self.site}.used")
         for name in "abc":
