@@ -1,17 +1,32 @@
 """Add machines that run tasks to this server's cluster, through ssh."""
 import argparse
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from . import addresses, checks, client, mesos_checks, mesos_growth, services, settings
-from .machine import Machine
+from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
 from .mesos_zookeeper import CLIENT_PORT
 from .paths import BUNDLES, DNS_PORT, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
-from .steps import Step, perform
+from .steps import Step, perform, say
 
 BUNDLE = f"{BUNDLES}/agent"
 STORAGE = "/var/lib/aurora-storage"
+TASK_PORTS = "31000-32000"  # the last range of the default PORTS
+
+# Accepts connections at the address $1 and the ports $2..., for half a minute at most. Prints the process id.
+LISTEN = """
+ports=("${@:2}")
+timeout 30 systemd-socket-activate --accept "${ports[@]/#/--listen=$1:}" true &>/dev/null &
+echo $!
+for _ in {1..50}; do [[ ! $(ss -Hltn sport "${ports[-1]}") ]] || break; sleep 0.1; done
+"""
+# Prints those of the ports $2... of the host $1 that accept no connection.
+CLOSED = """
+for port in "${@:2}"; do timeout 10 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$port" || echo "$port" & done
+wait
+"""
 
 
 @dataclass(frozen=True)
@@ -42,6 +57,25 @@ def cluster_problems(cluster: Cluster) -> Iterator[str]:
     yield from found
     if not found and not client.is_ready(cluster.here):
         yield "its scheduler does not respond. See `journalctl -u 'aurora-*'`."
+
+
+def task_port_warnings(cluster: Cluster, agent: Agent) -> Iterator[str]:
+    """Tries both ends of the range. Something must listen there, since a firewall may reject as a closed port does."""
+    # The tasks of a running agent may need those ports, and edges report the ones that they cannot reach.
+    if services.is_active(agent.machine, AGENT):
+        return
+    ranges = re.findall(r"\d+-\d+", settings.read(agent.machine, MESOS_SETTINGS).get("PORTS", "")) or [TASK_PORTS]
+    chosen = TASK_PORTS if TASK_PORTS in ranges else ranges[-1]
+    ports = [port for port in dict.fromkeys(chosen.split("-")) if not agent.machine.run("ss", "-Hltn", "sport", port)]
+    if not ports:
+        return
+
+    listener = agent.machine.sh(LISTEN, agent.ip, *ports)
+    closed = cluster.here.sh(CLOSED, agent.ip, *ports)
+    has_listened = agent.machine.succeeds(*bash('kill "$1"', listener))
+    if closed and has_listened:
+        yield (f"{cluster.here.name} cannot reach {agent.ip} on the ports of tasks, {chosen}, so no edge can pass "
+               "requests to them. Open them in the firewall, for all servers and agents.")
 
 
 def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
@@ -87,6 +121,15 @@ def gets_storage(cluster: Cluster, agents: list[Agent]) -> bool:
     return cluster.agents().keys() <= {agent.name for agent in agents}
 
 
+def activation_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
+    """remove-agent leaves the name drained. An agent that is only down for maintenance stays so."""
+    if agent.has_run or agent.name in cluster.agents():
+        return
+    if "DRAIN" in client.admin(cluster.here, "host_status", f"--hosts={agent.name}"):
+        yield Step(agent.machine, "end the drain of the agent that had its name",
+                   lambda: client.aurora(cluster.here, "agent", "activate", "--detach", agent.name))
+
+
 def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
     values = {"MASTER": mesos_growth.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
     if agent.machine in cluster.servers():
@@ -101,6 +144,7 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
 
     yield from cluster.remember_steps(agent.name, agent.machine)
     yield cluster.bundle_step(agent.machine, "agent")
+    yield from activation_steps(cluster, agent)
     yield settings.step(agent.machine, MESOS_SETTINGS, values)
     yield from addresses.agent_steps(cluster.here, agent.machine, addresses.present_range(cluster.here))
     yield services.start_step(agent.machine, AGENT, [MESOS_SETTINGS, BUNDLE])
@@ -125,7 +169,12 @@ def run(options: argparse.Namespace) -> None:
     checks.require({machine: [problems(cluster, machine, agents)] for machine in map(cluster.machine, options.hosts)})
     storage_servers = cluster.servers() if gets_storage(cluster, agents) else []
     checks.require({machine: [checks.systemd(machine)] for machine in storage_servers})
+
+    # Closed ports are no failure, because jobs that nobody calls run without them.
+    warnings = [warning for agent in agents for warning in task_port_warnings(cluster, agent)]
     perform(steps(cluster, agents, storage_servers), options.dry_run)
     if not options.no_probe:
         names = ",".join(agent.name for agent in agents)
         perform([client.probe_step(cluster.here, f"--hosts={names}")], options.dry_run)
+    for warning in warnings:
+        say(f"WARNING: {warning}")

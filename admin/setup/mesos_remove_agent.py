@@ -1,0 +1,339 @@
+"""Move an agent's tasks and data to the other agents, and take it out of the cluster."""
+import argparse
+import json
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from . import addresses, checks, client, mesos_checks, mesos_storage, settings
+from .machine import Failure, Machine, bash, text_of
+from .mesos_add_agent import BUNDLE, cluster_problems
+from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse
+from .mesos_storage import COPY_S, Move
+from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
+from .restore_calls import Rejection, call
+from .steps import Step, perform, say, wait_until
+
+UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
+STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
+MOVE_ATTEMPTS = 2  # the first may fail on an agent that has just rebooted
+
+
+@dataclass(frozen=True)
+class Removal:
+    cluster: Cluster
+    machine: Machine
+    name: str  # in Mesos
+    options: argparse.Namespace
+
+    def call(self, method: str, **args: object) -> Any:
+        """Waits through a failover, so the method must be safe to repeat."""
+        outcomes: list[Any] = []
+
+        def has_response() -> bool:
+            try:
+                outcomes.append(call(self.cluster.here, method, **args))
+            except Rejection as e:
+                outcomes.append(e)
+            return True
+
+        wait_until("a scheduler leads", has_response)
+        if isinstance(outcomes[0], Rejection):
+            raise outcomes[0]
+        return outcomes[0]
+
+    def data(self) -> Any:
+        return self.call("listVolumes")["volumesResult"]
+
+    def volumes(self) -> list[Any]:
+        """Those that may have files on the agent."""
+        return [v for v in self.data()["volumes"]
+                if v["host"] == self.name and v["state"] != "DELETING" and not v.get("lost")]
+
+    def agents(self) -> list[Any]:
+        return list(parse(client.aurora(self.cluster.here, "agent", "list", "--json"), "the scheduler"))
+
+    def other_agents(self) -> dict[str, Any]:
+        """Those in service, by name."""
+        return {a["host"]: a for a in self.agents() if a["host"] != self.name and a["active"] and a["mode"] == "NONE"}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("host", metavar="HOST", help="the agent")
+    parser.add_argument("--to", metavar="HOST", help="the agent that gets its data (default: those with room)")
+    parser.add_argument("--even-if-blocked", action="store_true", help="stop instances that fit on no other agent")
+    parser.add_argument("--dead", action="store_true", help="the machine is gone for good; do not contact it")
+
+
+def name_in_mesos(machine: Machine) -> str:
+    own = settings.read(machine, MESOS_SETTINGS)
+    return own.get("NAME") or own.get("IP") or machine.name
+
+
+def job_text(key: Any) -> str:
+    return f"{key['role']}/{key['environment']}/{key['name']}"
+
+
+def instance_text(of: Any) -> str:
+    return f"{job_text(of['job'])}/{of['instance']}"
+
+
+# ---------------- volumes ----------------
+
+def is_current(volume: Any) -> bool:
+    return not (volume.get("spare") or volume.get("incomplete") or volume.get("undecided"))
+
+
+def has_moved(data: Any, volume: Any) -> bool:
+    """Whether a move has made a verified copy of it on another host, which its instance now has."""
+    copies = {v["id"] for v in data["volumes"]
+              if v["host"] != volume["host"] and v["state"] == "READY" and is_current(v) and not v.get("lost")}
+    return any(t["kind"] == "MOVE" and t["phase"] == "SUCCEEDED" and t.get("sourceId") == volume["id"]
+               and t.get("targetId") in copies for t in data.get("transfers", []))
+
+
+def is_in_transfer(data: Any, volume: Any) -> bool:
+    return any(instance_text(t) == instance_text(volume) and t["phase"] not in ("SUCCEEDED", "FAILED")
+               for t in data.get("transfers", []))
+
+
+def move_command(r: Removal, volume: Any) -> list[str]:
+    return ["volume", "move", "--yes", *(["--to", r.options.to] if r.options.to else []), instance_text(volume)]
+
+
+def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
+    data = r.data()
+    for volume in r.volumes():
+        instance = instance_text(volume)
+        give_up = f"run `aurora volume delete --id {volume['id']} {job_text(volume['job'])}`."
+        if has_moved(data, volume):
+            continue
+        if r.options.dead:
+            yield f"it has a volume of {instance}. Restore that elsewhere if you need it, and {give_up}"
+            continue
+        if not is_current(volume):
+            yield f"it has the only copy of a spare volume of {instance}. Export that if you need it, and {give_up}"
+            continue
+
+        # A job with shared directories fits on no other agent until those have moved.
+        follows_storage = move and r.call("listVolumes", job=volume["job"])["volumesResult"].get("directories")
+        if follows_storage or is_in_transfer(data, volume):
+            continue
+        p = client.attempt(r.cluster.here, "aurora", *move_command(r, volume), "--dry-run")
+        if p.returncode:
+            yield (f"the volume of {instance} cannot move: {text_of(p.stderr)} To do without "
+                   f"it, export it, and {give_up}")
+
+
+def move_volume(r: Removal, volume: Any) -> None:
+    for attempt in range(1, MOVE_ATTEMPTS + 1):
+        wait_until("its transfer has ended", lambda: not is_in_transfer(r.data(), volume), COPY_S)
+        if not any(v["id"] == volume["id"] and is_current(v) for v in r.volumes()):
+            break
+        try:
+            client.aurora(r.cluster.here, *move_command(r, volume), timeout=COPY_S)
+        except Failure as e:
+            if attempt == MOVE_ATTEMPTS:
+                raise
+            say(f"{e}\nTrying once more.")
+
+    if has_moved(r.data(), volume):
+        r.call("deleteVolume", job=volume["job"], volumeId=volume["id"])
+
+
+def volume_steps(r: Removal) -> Iterator[Step]:
+    for volume in r.volumes():
+        yield Step(r.machine, f"move the volume of {instance_text(volume)}, verify the copy, and delete it here",
+                   partial(move_volume, r, volume))
+
+
+def confirm_empty(r: Removal) -> None:
+    """A deployment may have created a volume since the checks."""
+    if left := r.volumes():
+        raise Failure(f"{r.name} still has a volume of {instance_text(left[0])}. Run this command again.")
+    if r.cluster.agents().get(r.name):
+        ids = {agent["id"] for agent in r.agents() if agent["host"] == r.name and agent["active"]}
+        wait_until("the agent has destroyed its deleted volumes", lambda: not any(
+            v["agentId"] in ids and v["state"] == "DELETING" and not v.get("otherRole") for v in r.data()["volumes"]))
+
+
+# ---------------- shared directories ----------------
+
+def free(agent: Any, resource: str) -> float:
+    return float(agent["total"][resource] - agent["used"][resource])
+
+
+def choose_target(r: Removal) -> str:
+    others = r.other_agents()
+    if not others:
+        raise Failure(f"no other agent can take the shared directories of {r.name}. Add one first.")
+    return str(r.options.to or max(others, key=lambda name: free(others[name], "ramMb")))
+
+
+def plan_move(r: Removal) -> Move | None:
+    directory, holder = mesos_storage.site_of(r.cluster.here)
+    if not holder or r.options.dead:
+        return None
+    if holder == r.name:
+        target = choose_target(r)
+        return Move(r.cluster, directory, r.machine, r.name, r.cluster.machine(target), target)
+
+    # Continue a move that was interrupted after it had changed the setting.
+    move = Move(r.cluster, directory, r.machine, r.name, r.cluster.machine(holder), holder)
+    if r.machine.exists(move.root) and move.target.exists(move.staging) and not move.target.exists(move.root):
+        return move
+    return None
+
+
+def excludes_host(config: Any, host: str) -> bool:
+    rules = [c["constraint"].get("value") for c in config.get("constraints", []) if c["name"] == "host"]
+    return any((host in rule["values"]) == bool(rule.get("negated")) for rule in rules if rule)
+
+
+def storage_problems(r: Removal, move: Move) -> Iterator[str]:
+    has_files = any(not d.get("lost") and not d.get("absent") for d in r.data().get("directories", []))
+    if has_files and not r.machine.exists(move.root):
+        yield f"{move.root} is missing. Mount its disk, or finish the removal of the agent that had it."
+
+    target = r.other_agents().get(move.target_name)
+    if not target:
+        yield f"{move.target_name}, to which its shared directories are moving, is not in service."
+    if not target or r.options.even_if_blocked:
+        return
+
+    configs = [task["assignedTask"]["task"] for task in mesos_storage.storage_tasks(r.cluster.here, r.name)]
+    for field, resource in ("numCpus", "cpus"), ("ramMb", "ramMb"), ("diskMb", "diskMb"):
+        needed = sum(amount.get(field, 0) for config in configs for amount in config["resources"])
+        if needed > free(target, resource):
+            yield (f"its jobs with `storage` need {needed:g} {resource}, and {move.target_name} has "
+                   f"{free(target, resource):g} free. Make room there, or choose another agent with --to.")
+    for config in configs:
+        if excludes_host(config, move.target_name):
+            yield f"{job_text(config['job'])} has `storage`, and its `where` excludes {move.target_name}."
+
+
+def loses_storage(r: Removal) -> bool:
+    return bool(r.options.dead) and any(mesos_storage.site_of(server)[1] == r.name for server in r.cluster.servers())
+
+
+# ---------------- the agent ----------------
+
+def agent_problems(r: Removal) -> Iterator[str]:
+    known = r.call("maintenanceStatus", hosts={"hostNames": [r.name]})["maintenanceStatusResult"]["statuses"]
+    if not known:
+        yield f"the cluster has no agent {r.name}. `aurora agent list` has their names."
+    if r.options.to and r.options.to not in r.other_agents():
+        yield f"--to must name another agent that is in service (got {r.options.to})."
+    if not r.options.dead:
+        yield from mesos_checks.same_cluster(r.cluster, r.machine)
+    elif r.cluster.agents().get(r.name):
+        yield "it is connected to Mesos. Leave out --dead."
+    elif loses_storage(r) and not r.options.to:
+        yield "it has the shared directories. Name their next agent with --to, and restore them afterwards."
+
+
+def task_problems(r: Removal, move: Move | None) -> Iterator[str]:
+    if r.options.dead:
+        return
+
+    # The tasks of an agent that is not connected may go on writing, whatever the scheduler believes.
+    if (move or r.volumes()) and not r.cluster.agents().get(r.name):
+        yield f"its data can move only while it is connected to Mesos. Start {AGENT}."
+    if r.options.even_if_blocked:
+        return
+
+    with_storage = mesos_storage.storage_tasks(r.cluster.here, r.name) if move else []
+    following = {job_text(task["assignedTask"]["task"]["job"]) for task in with_storage}
+    for pinned in r.call("getPinnedInstances", hosts=[r.name])["pinnedInstancesResult"]["instances"]:
+        if pinned.get("blocksDrain") and job_text(pinned["job"]) not in following:
+            yield f"{instance_text(pinned)} cannot move: {pinned['reason']}. To stop it anyway, add --even-if-blocked."
+
+
+def drain(r: Removal) -> None:
+    """The client writes to the terminal, since it says what the drain waits for."""
+    words = ["--yes"] if r.options.even_if_blocked else []
+    if r.options.dead:
+        words = ["--yes", "--detach"]
+    command = r.cluster.here.command_line(tuple(bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name)))
+    if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
+        raise Failure("the drain has not completed. Run this command again.")
+
+
+def ban(r: Removal) -> None:
+    """The master forgets the agent now, and rejects its id from then on."""
+    for agent in r.agents():
+        if agent["host"] == r.name:
+            request = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": agent["id"]}}}
+            r.cluster.here.run("curl", "-sSfL", "--max-time", "60", "-K", f"/run/{MASTER}/curlrc",
+                               "-H", "Content-Type: application/json", "--data-binary", json.dumps(request),
+                               f"https://{r.cluster.ip}:{MASTER_PORT}/api/v1")
+
+
+def token_steps(r: Removal) -> Iterator[Step]:
+    hosts = [r.name, r.name.partition(".")[0]] if r.options.dead else [r.machine.run("uname", "-n")]
+    tokens = {t["name"]: t["state"] for t in r.call("listTokens")["tokensResult"]["tokens"]}
+    name = next((name for host in hosts if (name := f"addresses-{host}"[:64]) in tokens), "")
+    if name:
+        yield Step(r.cluster.here, f"revoke the token {name}",
+                   lambda: client.aurora(r.cluster.here, "token", "revoke", name), lambda: tokens[name] != "VALID")
+    elif addresses.present_range(r.cluster.here):
+        say(f"No token is named after {r.name}. If `aurora token list` has one for it, revoke that.")
+
+
+def erase_credentials(r: Removal) -> None:
+    """Without its old id, the machine can be added again. A server keeps the bundle, which it gives to new agents."""
+    work_dir = settings.read(r.machine, MESOS_SETTINGS).get("WORK_DIR", "/var/lib/aurora-mesos")
+    paths = [f"{work_dir}/agent/meta/slaves/latest", addresses.TOKEN, f"/run/{AGENT}"]
+    if not r.machine.exists(f"{BUNDLES}/scheduler") and not r.machine.exists(f"{BUNDLES}/master"):
+        paths += [BUNDLE, f"{work_dir}/locked"]
+    r.machine.run("rm", "-rf", "--one-file-system", "--", *paths)
+
+
+def steps(r: Removal, move: Move | None) -> Iterator[Step]:
+    here = r.cluster.here
+    directory, holder = mesos_storage.site_of(here)
+    if move:
+        yield from move.steps()
+    elif loses_storage(r) or (r.options.dead and r.options.to == holder):
+        yield from mesos_storage.setting_steps(r.cluster, directory, r.options.to)
+        say("Restore each directory of `aurora volume list --shared` with `aurora volume restore --shared`.")
+    yield from volume_steps(r)
+
+    # The host stays drained, so that its absence is no problem. add-agent activates it.
+    yield Step(r.machine, "drain it", lambda: drain(r))
+    yield Step(r.machine, "confirm that it has no volume left", lambda: confirm_empty(r))
+    if not r.options.dead:
+        yield Step(r.machine, "stop and disable the agent's services", lambda: r.machine.sh(STOP, *UNITS))
+    yield Step(here, f"tell Mesos that {r.name} is gone", lambda: ban(r))
+    yield from token_steps(r)
+    if not r.options.dead:
+        yield Step(r.machine, "erase the agent's credentials", lambda: erase_credentials(r))
+
+
+def run(options: argparse.Namespace) -> None:
+    cluster = Cluster()
+    checks.require({cluster.here: [cluster_problems(cluster)]})
+    machine = cluster.machine(options.host)
+    try:
+        name = options.host.rpartition("@")[2] if options.dead else name_in_mesos(machine)
+    except Failure as e:
+        raise Failure(f"{e}\nIf the machine is gone for good, add --dead.") from None
+    options.to = options.to and name_in_mesos(cluster.machine(options.to))
+
+    r = Removal(cluster, machine, name, options)
+    checks.require({machine: [agent_problems(r)]})
+    move = plan_move(r)
+    found = {machine: [task_problems(r, move), volume_problems(r, move)]}
+    if move:
+        found[machine].append(storage_problems(r, move))
+        found[move.target] = [move.target_problems()]
+    for server in cluster.servers() if move or loses_storage(r) else []:
+        found.setdefault(server, []).append(mesos_storage.server_problems(server))
+    checks.require(found)
+
+    perform(steps(r, move), options.dry_run)
+    if not options.dry_run:
+        say(f"\n{name} is no longer an agent. Its disk still has sandboxes and any old shared directories, and had "
+            "the credentials that all agents share. Erase it, or replace those (docs/reference/credentials.md).")
