@@ -110,6 +110,14 @@ static void list_directories(struct command *c, struct str role, const struct ap
     }
 }
 
+/* The host's present agent has not offered it, as when the machine was installed anew. */
+static bool is_of_earlier_agent(const struct store *store, const struct api_persistent_volume *v)
+{
+    const struct api_host_attributes *host = store_host(store, v->host);
+    return v->state == API_VOLUME_STATE_READY && !v->lost && host && host->slave_id.n &&
+           !str_eq(host->slave_id, v->agent_id);
+}
+
 void cmd_list_volumes(struct command *c)
 {
     const struct api_list_volumes_args *args = c->args;
@@ -138,10 +146,11 @@ void cmd_list_volumes(struct command *c)
         *shown = *v;
         /* A task that awaits its agent is not shown, since it does not keep the volume from being deleted. */
         if (user && !task_awaits_agent(c->s, user)) shown->task_id = user->id;
-        shown->used_bytes = volume_used_bytes(c->s, v);
+        bool has_new_agent = !user && is_of_earlier_agent(store, v);
+        shown->used_bytes = has_new_agent ? -1 : volume_used_bytes(c->s, v);
         shown->has_used_bytes = shown->used_bytes >= 0;
         if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
-        if (volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
+        if (has_new_agent || volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
     }
     transfers_list(c->s, role, args->job, r, c->a);

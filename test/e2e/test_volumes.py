@@ -282,6 +282,18 @@ class VolumesTest(VolumeCase):
         self.assertEqual(status, 400, body)
         return json.loads(body)["details"][0]["message"]
 
+    @extended
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "replaces an agent of mesos-local")
+    def test_the_volume_of_a_reinstalled_agent_is_not_listed_as_unused(self):
+        self.start()
+        self.run_client("job run KEY", database(1))
+        self.run_client("job stop KEY")
+        host = self.volumes()[0]["host"]
+        self.c.master.post("/control/agents/lose", {"agent": host, "how": "gone"})
+        self.c.master.post("/control/agents/add", {"hostname": host})
+        wait_until(lambda: "not offered" in self.run_client("volume list"), pause=0.5)
+        self.assertNotIn("usedBytes", self.volumes()[0])
+
     def test_rejections(self):
         self.start(flags=[])
         self.assertIn("requires the scheduler's flag -mesos_role", self.rejection(database(1)))
