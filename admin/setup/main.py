@@ -6,7 +6,7 @@ import signal
 import sys
 from types import ModuleType
 
-from . import init, mesos_add_agent, mesos_add_servers, mesos_replace_server, restore, upgrade
+from . import init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server, restore, upgrade
 from .machine import Failure
 from .steps import printable
 
@@ -14,6 +14,7 @@ from .steps import printable
 SUBCOMMANDS: dict[str, ModuleType] = {
     "init": init,
     "add-agent": mesos_add_agent,
+    "remove-agent": mesos_remove_agent,
     "add-servers": mesos_add_servers,
     "restore": restore,
     "replace-server": mesos_replace_server,
