@@ -11,6 +11,8 @@
 enum { CHECK_EVERY_SECS = 30, CHECK_TIMEOUT_SECS = 30, CHECK_RETRIES = 3 };
 /* Docker lets a container that is slow to start become healthy later. `job run` would fail. */
 enum { LEAST_GRACE_SECS = 60, MOST_GRACE_SECS = 86400 };
+/* A job gets no connections until its check has passed, so an application's checks are frequent. */
+enum { MOST_EVERY_SECS = 10 };
 
 /* ---------------- words ---------------- */
 
@@ -223,11 +225,12 @@ static void translate_health(struct project *p, struct service *s)
     struct item *health = item_field(s->job, STR("health"), ITEM_MAP);
     item_set_text(health, "command", check_command(p, s, test));
     double every = check_seconds(p, check, "interval", CHECK_EVERY_SECS);
-    job_set_duration(health, "every", every);
+    job_set_duration(health, "every", p->application ? fmin(every, MOST_EVERY_SECS) : every);
     job_set_duration(health, "timeout", check_seconds(p, check, "timeout", CHECK_TIMEOUT_SECS));
 
     /* Compose waits for the retries before it gives up on a start, and never restarts an unhealthy container. */
     double grace = check_seconds(p, check, "start_period", 0) + (double)attempts * every;
+    if (p->application) grace = fmax(grace, FIRST_START_SECS);
     job_set_duration(health, "grace", fmin(fmax(grace, LEAST_GRACE_SECS), MOST_GRACE_SECS));
     item_set_text(health, "failures", STR("unlimited"));
 }

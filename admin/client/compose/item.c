@@ -1,6 +1,10 @@
 #include "admin/client/compose/item.h"
 
+#include "core/jobspec/jobspec.h"
+#include "core/thrift/job_key.h"
+
 #include <assert.h>
+#include <ctype.h>
 
 struct item *item_first(const struct item *parent)
 {
@@ -62,6 +66,17 @@ void item_append(struct item *parent, struct item *child)
     else
         parent->first = child;
     parent->last = child;
+}
+
+void item_remove(struct item *parent, const struct item *child)
+{
+    struct item *rest = parent->first;
+    parent->first = parent->last = NULL;
+    while (rest) {
+        struct item *item = rest;
+        rest = rest->next;
+        if (item != child) item_append(parent, item);
+    }
 }
 
 struct item *item_copy(const struct item *item)
@@ -128,9 +143,50 @@ struct str keep_text(struct buf *text)
     return copy;
 }
 
+struct str text_after(struct str text, size_t n)
+{
+    assert(n <= text.n);
+    return (struct str){ text.p + n, text.n - (uint32_t)n };
+}
+
+struct str next_word(struct str *text, const char *separators)
+{
+    while (text->n && strchr(separators, text->p[0])) *text = text_after(*text, 1);
+    struct str word = { text->p, 0 };
+    while (word.n < text->n && !strchr(separators, text->p[word.n])) word.n++;
+    if (!word.n) return STR("");
+    *text = text_after(*text, word.n);
+    return arena_str(&client.arena, word);
+}
+
+struct str lower_case(struct str text)
+{
+    struct buf lower = { 0 };
+    for (uint32_t i = 0; i < text.n; i++) buf_addc(&lower, (char)tolower((unsigned char)text.p[i]));
+    return keep_text(&lower);
+}
+
+struct str with_sample_values(struct str text)
+{
+    struct buf out = { 0 };
+    for (struct str rest = text, name; jobspec_next_unbound(&rest, &name); text = rest) {
+        if (!identifier_valid((struct str){ name.p + 2, name.n - 4 })) break;
+        buf_addf(&out, "%.*sx", (int)(name.p - text.p), text.p);
+    }
+    buf_add_str(&out, text);
+    return keep_text(&out);
+}
+
 bool is_listed(struct str word, const char *list)
 {
     for (struct str rest = str_c(list); rest.n;)
         if (str_eq(str_cut(&rest, ' '), word)) return true;
+    return false;
+}
+
+bool has_word(struct str name, const char *list)
+{
+    for (struct str word; (word = next_word(&name, "-_")).n;)
+        if (is_listed(word, list)) return true;
     return false;
 }

@@ -46,6 +46,7 @@ bool item_is_true(const struct item *item);
 struct item *item_new(enum item_kind kind);
 /* Appends an item that has no parent. */
 void item_append(struct item *parent, struct item *child);
+void item_remove(struct item *parent, const struct item *child);
 /* A deep copy without a parent. */
 struct item *item_copy(const struct item *item);
 /* Turns a string into a list of one, and leaves other items. */
@@ -59,7 +60,16 @@ struct item *item_add_element(struct item *list, enum item_kind kind, struct str
 
 /* Moves the content of the buffer into client.arena, and releases the buffer. */
 struct str keep_text(struct buf *text);
+/* The text after the first `n` bytes. */
+struct str text_after(struct str text, size_t n);
+/* Removes the next word from the text. It is empty at the end. */
+struct str next_word(struct str *text, const char *separators);
+struct str lower_case(struct str text);
+/* With a letter in place of each {{name}}, so that the rest can be checked. */
+struct str with_sample_values(struct str text);
 /* Whether the word is in a list that is separated by spaces. */
 bool is_listed(struct str word, const char *list);
+/* The same for any part of a name such as "db-migrate". */
+bool has_word(struct str name, const char *list);
 
 #endif

@@ -1,5 +1,5 @@
 /* aurora job import */
-#include "admin/client/compose/project.h"
+#include "admin/client/compose/sites.h"
 #include "admin/client/lib/options.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
@@ -14,17 +14,38 @@
 #define DEFAULT_ENVIRONMENT "devel"
 
 static struct {
-    const char *key, *file, *secret, *data_size;
-    struct texts files;
-    bool no_storage, hide_passwords;
+    const char *key, *application, *file, *secret, *data_size;
+    struct texts files, hosts;
+    bool no_storage, hide_passwords, set_secrets;
 } o;
+
+/* Whether the text has this many identifiers, with or without a cluster before them. */
+static bool is_key(struct str text, uint32_t wanted)
+{
+    uint32_t parts = 0;
+    bool is_valid = text.n && text.p[text.n - 1] != '/';
+    for (; text.n; parts++) is_valid &= identifier_valid(str_cut(&text, '/'));
+    return is_valid && (parts == wanted || parts == wanted + 1);
+}
+
+static bool parse_application(const char *text, void *to, struct buf *why)
+{
+    if (is_key(with_sample_values(str_c(text)), 3)) return parse_text(text, to, why);
+    buf_addf(why, "'%s' must be ROLE/ENV/NAME or CLUSTER/ROLE/ENV/NAME", text);
+    return false;
+}
+
+static bool parse_host(const char *text, void *to, struct buf *why)
+{
+    const char *problem = host_option_parse(text, &(struct host_option){ 0 });
+    if (!problem) return parse_texts(text, to, why);
+    buf_addf(why, "'%s': %s", text, problem);
+    return false;
+}
 
 static bool parse_key(const char *text, void *to, struct buf *why)
 {
-    uint32_t parts = 0;
-    bool is_valid = text[0] && text[strlen(text) - 1] != '/';
-    for (struct str rest = str_c(text); rest.n; parts++) is_valid &= identifier_valid(str_cut(&rest, '/'));
-    if (is_valid && (parts == 2 || parts == 3)) return parse_text(text, to, why);
+    if (is_key(str_c(text), 2)) return parse_text(text, to, why);
     buf_addf(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
     return false;
 }
@@ -39,8 +60,16 @@ static bool parse_size(const char *text, void *to, struct buf *why)
 }
 
 static const struct option import_options[] = {
+    VALUE("application", 0, "[CLUSTER/]ROLE/ENV/NAME", parse_application, &o.application,
+          "write an application, with routes and backups; it may have {{name}}"),
+    VALUE("host", 0, "[SERVICE[:PORT]=]NAME", parse_host, &o.hosts,
+          "a route to the web service, or to this one; it may be repeated, and have a path or {{name}} (default: the "
+          "hosts of the project's proxy)"),
+    FLAG("set-secrets", 0, &o.set_secrets,
+         "set the secrets that the application's environment lacks, instead of printing the commands"),
     VALUE("key", 0, "[CLUSTER/]ROLE/ENV", parse_key, &o.key,
-          "the start of each job's key (default: the project's name as the role, and " DEFAULT_ENVIRONMENT ")"),
+          "without --application, the start of each job's key (default: the project's name as the role, "
+          "and " DEFAULT_ENVIRONMENT ")"),
     VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
           "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
     FLAG("hide-passwords", 0, &o.hide_passwords,
@@ -106,6 +135,27 @@ static enum status print_jobs(const struct project *p)
 
     /* On a terminal, the comments have said the same. */
     if (client.json || !output_is_terminal()) project_report(p);
+    project_report_secrets(p);
+    return STATUS_OK;
+}
+
+/* Sets o.key to the start of --application. */
+static enum status check_application(void)
+{
+    if (!o.application && (o.hosts.n || o.set_secrets))
+        return usage_error(&job_import, "--host and --set-secrets require --application");
+    if (!o.application) return STATUS_OK;
+
+    const char *key = arena_str(&client.arena, (struct str){ o.application, directory_of(o.application).n - 1 }).p;
+    if (o.key && strcmp(o.key, key) != 0)
+        return usage_error(&job_import, "--application names the role and the environment; remove --key");
+    if (o.set_secrets && o.secret) return usage_error(&job_import, "--set-secrets excludes --print-secret");
+    if (o.set_secrets && strstr(key, "{{"))
+        return usage_error(&job_import,
+                           "--set-secrets needs a role and an environment without {{name}} (got %s); import once more "
+                           "with their values",
+                           key);
+    o.key = key;
     return STATUS_OK;
 }
 
@@ -114,6 +164,8 @@ static enum status run_import(void)
     if (!o.file == !o.files.n) return usage_error(&job_import, "name either one FILE, or each file with -f");
     if (o.file) parse_texts(o.file, &o.files, NULL);
     o.file = o.files.v[0];
+    enum status st = check_application();
+    if (st) return st;
 
     static struct project p; /* like client.arena, its map lasts until the exit */
     p = (struct project){ .paths = o.files,
@@ -121,15 +173,21 @@ static enum status run_import(void)
                           .data_size = o.data_size,
                           .lacks_storage = o.no_storage,
                           .hides_passwords = o.hide_passwords,
+                          .has_key = o.key != NULL,
+                          .hosts = o.hosts,
+                          .middlewares.kind = ITEM_MAP,
+                          .left_out.kind = ITEM_MAP,
                           .shared.kind = ITEM_MAP,
                           .name = name_of_directory(o.file),
                           .environment = STR(DEFAULT_ENVIRONMENT) };
     if (o.key) p.environment = path_last_name(str_c(o.key));
+    if (o.application) p.application = path_last_name(str_c(o.application)).p;
 
     project_load(&p);
     if (p.status) return p.status;
     choose_names(&p);
     project_translate(&p);
+    if (!p.status && o.set_secrets) p.status = project_set_secrets(&p);
     if (p.status) return p.status;
     return o.secret ? print_secret(&p) : print_jobs(&p);
 }
@@ -137,9 +195,10 @@ static enum status run_import(void)
 const struct verb job_import = {
     .name = "import",
     .summary = "Print a Docker Compose file as a job file",
-    .description = "Each service becomes a job. What has no equivalent is listed with its line and an alternative, in "
-                   "comments and on standard error. Passwords from .env and the shell become secrets. Does not contact "
-                   "the scheduler.",
+    .description =
+        "Each service becomes a job. What has no equivalent is listed with its line and an alternative, in "
+        "comments and on standard error. Passwords from .env and the shell become secrets. Only --set-secrets contacts "
+        "the scheduler.",
     .options = import_options,
     .run = run_import,
 };

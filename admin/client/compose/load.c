@@ -128,8 +128,8 @@ static void interpolate_text(struct project *p, struct item *item)
     else if (problem)
         project_error(p, item, "%s", problem);
     else if (in.unset.p)
-        note_add(p, item, "variable %.*s is not set, and is empty here; set it in .env, or write $$ for a dollar sign",
-                 STR_ARG(in.unset));
+        note_todo(p, item, "variable %.*s is not set, and is empty here; set it in .env, or write $$ for a dollar sign",
+                  STR_ARG(in.unset));
 
     in.source.lookup = look_up_masked;
     interpolate(&in, item->text, &masked);
@@ -251,13 +251,6 @@ static struct item *read_yaml(struct scope *scope, const char *path)
 
 /* ---------------- lists that stand for maps ---------------- */
 
-/* The text after the first `n` bytes. */
-static struct str after(struct str text, uint32_t n)
-{
-    assert(n <= text.n);
-    return (struct str){ text.p + n, text.n - n };
-}
-
 void item_make_map(struct project *p, struct item *item)
 {
     if (!item || item->kind != ITEM_LIST) {
@@ -280,7 +273,7 @@ void item_make_map(struct project *p, struct item *item)
         if (!element->masked.p) continue;
 
         if (str_has_prefix(element->masked, arena_strf(&client.arena, "%s=", field->name.p).p))
-            field->masked = after(element->masked, name.n + 1);
+            field->masked = text_after(element->masked, name.n + 1);
         else
             project_error(p, element, "a password must be the value in NAME=value, and no part of the name");
     }

@@ -5,11 +5,14 @@
 #include "core/launch/sandbox.h"
 
 #include <assert.h>
+#include <unistd.h>
 
 static void note_dropped(struct project *p, const struct service *s, const struct mount *m)
 {
     assert(m->why);
-    if (m->is_read_only)
+    if (p->application && m->kind == MOUNT_PATH)
+        note_todo(p, m->at, "%s is not mounted: %s", m->target.p, m->why);
+    else if (m->is_read_only)
         note_untranslated(p, m->at, "%s", m->why);
     else if (item_is_true(item_find(s->from, STR("read_only"))))
         note_loss(p, NOTE_LOSS, m->at, "writes to %s fail: %s", m->target.p, m->why);
@@ -19,6 +22,12 @@ static void note_dropped(struct project *p, const struct service *s, const struc
 
 static void note_agent_path(struct project *p, const struct mount *m)
 {
+    if (p->application) {
+        if (!host_path_is_harmless(m->source, m->is_read_only))
+            note_todo(p, m->at, "add %s to the scheduler's -allowed_host_paths, or remove the mount", m->source.p);
+        return;
+    }
+
     const char *rule = "is now a path of whichever agent runs the task; that requires -allowed_host_paths or "
                        "-allow_container_volumes";
     if (host_path_is_harmless(m->source, m->is_read_only)) rule = "is now a path of whichever agent runs the task";
@@ -34,6 +43,10 @@ static void note_agent_path(struct project *p, const struct mount *m)
 static void note_not_copied(struct project *p, const struct mount *m, const char *successor)
 {
     if (m->kind != MOUNT_PATH && !m->is_external) return;
+
+    /* A directory of the project that does not exist yet has nothing to copy. */
+    if (p->application && str_has_prefix(m->source, ".") && access(m->storage.p, F_OK) != 0) return;
+
     struct str source = m->source;
     if (m->device.p) source = arena_strf(&client.arena, "%s (%s)", m->source.p, m->device.p);
     note_loss(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
@@ -43,13 +56,14 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
 static void note_storage(struct project *p, const struct service *s, const struct mount *m)
 {
     note_not_copied(p, m, "a shared directory");
-    note_add(
+    note_detail(
         p, m->at,
         "%s is now in \"storage\", which requires the scheduler's -shared_storage, and gets no files from the image",
         m->source.p);
     if (service_is_database(s) && !m->is_read_only)
-        note_add(p, m->at, "after a network partition, two tasks may write %s; keep a database's own files in \"data\"",
-                 m->target.p);
+        note_detail(p, m->at,
+                    "after a network partition, two tasks may write %s; keep a database's own files in \"data\"",
+                    m->target.p);
 }
 
 static void note_fate(struct project *p, const struct service *s, const struct mount *m)
@@ -61,8 +75,8 @@ static void note_fate(struct project *p, const struct service *s, const struct m
     case FATE_DATA:
         note_not_copied(p, m, "a volume of the job");
         if (m->kind == MOUNT_PATH && !p->data_size && !service_is_database(s))
-            note_add(p, m->at, "%s must fit into the job's volume of 1 GB; raise \"data.size\", or use --data-size",
-                     m->source.p);
+            note_detail(p, m->at, "%s must fit into the job's volume of 1 GB; raise \"data.size\", or use --data-size",
+                        m->source.p);
         if (m->is_read_only)
             note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
         break;
@@ -139,8 +153,8 @@ static void note_database(struct project *p, const struct service *s)
                   "writes to the database are lost at each restart: it has no volume; add \"data\"");
 
     if (!item_first(item_find(s->job, STR("data")))) return;
-    if (!p->data_size) note_add(p, s->from, "the database gets 1 GB; raise \"data.size\", or use --data-size");
-    note_add(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
+    if (!p->data_size) note_detail(p, s->from, "the database gets 1 GB; raise \"data.size\", or use --data-size");
+    note_detail(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
 }
 
 void note_losses(struct project *p, const struct service *s)

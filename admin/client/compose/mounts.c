@@ -2,6 +2,7 @@
 #include "admin/client/compose/mounts.h"
 #include "core/base/limits.h"
 #include "core/base/textfile.h"
+#include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 
 #include <ctype.h>
@@ -11,6 +12,13 @@
 
 /* A directory with more is data or source code, and no configuration. */
 enum { MAX_DIRECTORY_FILES = 20, MAX_DIRECTORY_DEPTH = 4, MAX_NAME_BYTES = 48 };
+
+static const char file_endings[] = ".conf .cnf .cfg .ini .json .toml .xml .yaml .yml .env .sh .sql .php .py .js .pem "
+                                   ".crt .key .txt .db .sqlite Caddyfile";
+/* What a service mounts from these directories is about the machine, and not the service's own data. */
+static const char system_paths[] =
+    "/dev /proc /sys /run /var/run /etc /lib /boot /usr/bin /usr/lib /usr/share /usr/src "
+    "/var/lib/docker /var/log/journal /tmp/.X11-unix";
 
 /* What the mounts of one service have become so far. */
 struct mounter {
@@ -252,7 +260,7 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
 
     mount->fate = FATE_DATA;
     if (outer) {
-        note_add(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
+        note_detail(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
         return;
     }
 
@@ -291,6 +299,7 @@ static void write_data(const struct mounter *m)
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
     item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
     data->comment = "starts empty; \"tier: preferred\" (needs quota) prevents preemption";
+    if (m->p->application) data->comment = STARTS_EMPTY;
 
     /* An import without `storage` has kept these files in a subdirectory, beside those that are shared now. */
     if (item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
@@ -313,7 +322,7 @@ static void add_host_path(struct mounter *m, struct mount *mount)
 }
 
 /* What a path on the user's machine becomes. */
-enum local_use { USE_FILE, USE_FILES, USE_DATA, USE_IMAGE };
+enum local_use { USE_FILE, USE_FILES, USE_DATA, USE_IMAGE, USE_MISSING_FILE };
 
 static enum local_use choose_use(const struct mounter *m, const struct mount *mount, const char *path,
                                  struct item *files)
@@ -321,6 +330,14 @@ static enum local_use choose_use(const struct mounter *m, const struct mount *mo
     struct stat st;
     bool exists = stat(path, &st) == 0;
     if (exists && !S_ISDIR(st.st_mode)) return USE_FILE;
+
+    if (m->p->application) {
+        /* A volume in place of a missing file would be a directory. */
+        if (!exists && name_ends_in(mount->target, file_endings)) return USE_MISSING_FILE;
+
+        /* A directory outside the project is data, however little this machine has in it. */
+        if (path[0] == '/' && !mount->is_read_only && !path_is_in_project(m->p, path)) return USE_DATA;
+    }
 
     size_t bytes = m->file_bytes;
     bool is_small = !exists || list_directory(path, "", 0, files, &bytes);
@@ -340,7 +357,15 @@ static const char *local_path(const struct mount *mount)
 
 static bool is_path_of_agent(const struct project *p, const struct mount *mount)
 {
-    return str_has_prefix(mount->source, "/") && !path_is_in_project(p, local_path(mount));
+    if (!str_has_prefix(mount->source, "/") || path_is_in_project(p, local_path(mount))) return false;
+    if (!p->application || mount->source.n == 1) return true;
+
+    struct str source = clean_target(mount->source);
+    for (struct str rest = str_c(system_paths); rest.n;)
+        if (paths_overlap(str_cut(&rest, ' '), source)) return true;
+
+    /* An application keeps what it writes in a volume, which needs no permission and gets a backup. */
+    return mount->is_read_only && !name_ends_in(mount->target, file_endings);
 }
 
 /* Finds out which files the mount stands for. */
@@ -349,6 +374,9 @@ static void identify_mount(const struct mounter *m, struct mount *mount)
     if (mount->kind == MOUNT_NAMED) identify_named_volume(m->p, mount);
     mount->writes_data = !mount->is_read_only;
     if (mount->kind != MOUNT_PATH) return;
+
+    /* The packaged settings allow the machine's time zone only read-only. */
+    if (m->p->application && host_path_is_harmless(mount->source, true)) mount->is_read_only = true;
 
     const char *path = local_path(mount);
     struct item files = { .kind = ITEM_LIST };
@@ -361,6 +389,10 @@ enum pass { PASS_DATA, PASS_FILES }; /* a file must know the volume's paths, to 
 static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
 {
     const char *path = local_path(mount);
+    if (m->p->application && name_ends_in(mount->source, "/docker.sock")) {
+        mount->why = "Docker's socket would give root on the agent; turn off what needs it";
+        return;
+    }
     if (is_path_of_agent(m->p, mount)) {
         if (pass == PASS_DATA) add_host_path(m, mount);
         return;
@@ -392,6 +424,9 @@ static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
                 arena_strf(&client.arena, "the directory %s: a job's files have at most %u KiB; put it into the image",
                            mount->source.p, LIMIT_TASK_FILE_BYTES >> 10)
                     .p;
+        break;
+    case USE_MISSING_FILE:
+        mount->why = arena_strf(&client.arena, "create the file %s, and import again", mount->source.p).p;
         break;
     case USE_IMAGE:
         mount->why = arena_strf(&client.arena,
@@ -501,6 +536,32 @@ void count_mounts(struct project *p, const struct service *s, uint32_t n)
         project_error(p, s->from, "the services must have at most %d volumes in total", LIMIT_COMPOSE_MOUNTS);
 }
 
+/* Docker keeps a database in an anonymous volume unless one is mounted at its VOLUME. A task would lose that. */
+static void keep_database_files(struct service *s)
+{
+    struct str path = database_volume_path(s);
+    if (!path.p || item_find(s->from, STR("volumes_from"))) return;
+    struct item *in_memory = item_find(s->from, STR("tmpfs"));
+    if (in_memory) item_make_list(in_memory);
+    EACH_ITEM (entry, in_memory)
+        if (str_has_prefix(entry->text, "/var/lib/")) return;
+
+    /* An inner mount counts before one around it. */
+    struct mount *found = NULL;
+    for (struct mount *mount = s->mounts; mount < s->mounts + s->n_mounts; mount++)
+        if (!mount->is_read_only && paths_overlap(mount->target, path) && (!found || mount->target.n > found->target.n))
+            found = mount;
+    if (!found) {
+        found = &s->mounts[s->n_mounts++];
+        *found = (struct mount){ .at = s->from, .kind = MOUNT_ANONYMOUS };
+    }
+
+    if (found->target.n < path.n) found->target = path;
+    if (found->kind != MOUNT_ANONYMOUS) return;
+    found->kind = MOUNT_NAMED;
+    found->source = arena_strf(&client.arena, "%s-files", s->from->name.p);
+}
+
 static void read_volumes(const struct mounter *m)
 {
     const struct item *volumes = expect(m->p, item_take(m->s->from, "volumes"), ITEM_LIST);
@@ -517,8 +578,9 @@ static void read_volumes(const struct mounter *m)
     }
     m->s->mounts = mounts;
     m->s->n_mounts = n;
+    if (m->p->application) keep_database_files(m->s);
     count_mounts(m->p, m->s, n);
-    for (uint32_t i = 0; i < n && !m->p->status; i++) identify_mount(m, &mounts[i]);
+    for (uint32_t i = 0; i < m->s->n_mounts && !m->p->status; i++) identify_mount(m, &mounts[i]);
 }
 
 void read_mounts(struct project *p)
@@ -652,4 +714,43 @@ void translate_mounts(struct project *p, struct service *s)
         struct grant grant = read_grant(p, entry, "configs");
         if (grant.definition) translate_config(&m, grant);
     }
+}
+
+/* ---------------- the settings of a proxy ---------------- */
+
+static void add_text(struct item *texts, struct str target, const char *path)
+{
+    struct str text = read_small_text(path);
+    if (str_has_prefix(text, "\xef\xbb\xbf")) text = text_after(text, 3);
+    if (text.p) item_set_text(texts, target.p, text);
+}
+
+struct item *mounted_texts(struct project *p, const struct service *s, const char *directory)
+{
+    struct item *texts = item_new(ITEM_MAP);
+    EACH_ITEM (entry, expect(p, item_find(s->from, STR("volumes")), ITEM_LIST)) {
+        struct mount mount = read_mount(p, entry);
+        if (mount.kind != MOUNT_PATH || !str_has_prefix(mount.target, directory) || is_path_of_agent(p, &mount))
+            continue;
+
+        const char *path = local_path(&mount);
+        struct item files = { .kind = ITEM_LIST };
+        if (!list_directory(path, "", 0, &files, &(size_t){ 0 })) {
+            add_text(texts, mount.target, path);
+            continue;
+        }
+        EACH_ITEM (file, &files)
+            add_text(texts, arena_strf(&client.arena, "%s%s", mount.target.p, file->text.p),
+                     arena_strf(&client.arena, "%s%s", path, file->text.p).p);
+    }
+
+    EACH_ITEM (entry, expect(p, item_find(s->from, STR("configs")), ITEM_LIST)) {
+        struct grant grant = read_grant(p, entry, "configs");
+        if (!grant.definition || !str_has_prefix(grant.target, directory)) continue;
+        const struct item *file = item_take(grant.definition, "file"),
+                          *content = item_take(grant.definition, "content");
+        if (file) add_text(texts, grant.target, path_beside(file, text_of(p, file)));
+        if (content && content->text.p) item_set_text(texts, grant.target.p, content->text)->masked = content->masked;
+    }
+    return texts;
 }

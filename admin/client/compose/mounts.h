@@ -5,6 +5,7 @@
 
 #include "admin/client/compose/project.h"
 
+#define STARTS_EMPTY "starts empty, without the image's files"
 #define SHARING_ADVICE "let one job serve the files, or give each the same directory in \"storage\""
 
 enum mount_kind { MOUNT_NAMED, MOUNT_ANONYMOUS, MOUNT_PATH, MOUNT_TMPFS, MOUNT_UNKNOWN };
@@ -36,6 +37,12 @@ struct mount {
 const char *unused_name(const struct item *map, struct str wanted, const char *reserved);
 /* mounts.c: counts them against LIMIT_COMPOSE_MOUNTS. */
 void count_mounts(struct project *p, const struct service *s, uint32_t n);
+
+/* mounts.c: the small text files that the service mounts in this directory or below, by their paths there. */
+struct item *mounted_texts(struct project *p, const struct service *s, const char *directory);
+
+/* backups.c: the VOLUME of the official image of a database; unset for any other service. */
+struct str database_volume_path(const struct service *s);
 
 /* sharing.c: adds the mounts of `volumes_from`, once each service has its own. */
 void inherit_mounts(struct project *p, struct service *s);

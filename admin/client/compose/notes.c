@@ -94,6 +94,52 @@ void note_add(struct project *p, const struct item *at, const char *fmt, ...)
     va_end(ap);
 }
 
+void note_todo(struct project *p, const struct item *at, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    add(p, at, "", fmt, ap);
+    va_end(ap);
+    if (p->application) p->last_note->rank = NOTE_TODO;
+}
+
+void note_detail(struct project *p, const struct item *at, const char *fmt, ...)
+{
+    if (p->application) return;
+    va_list ap;
+    va_start(ap, fmt);
+    add(p, at, "", fmt, ap);
+    va_end(ap);
+}
+
+/* The entries of a list are new items once it has become a map, so compare their lines. */
+static bool has_line_of(const struct item *item, const struct item *at)
+{
+    if (item->kind == ITEM_TEXT && item->line == at->line && item->path == at->path) return true;
+    EACH_ITEM (child, item)
+        if (has_line_of(child, at)) return true;
+    return false;
+}
+
+void notes_remove_about(struct project *p, const struct service *s)
+{
+    p->last_note = NULL;
+    for (struct compose_note **link = &p->notes; *link;) {
+        struct compose_note *note = *link;
+
+        /* Through an alias of YAML, another service may have the same line. */
+        bool is_own = note->at->kind == ITEM_TEXT && has_line_of(s->from, note->at);
+        for (const struct service *other = p->services; other && is_own; other = other->next)
+            if (other != s && has_line_of(other->from, note->at)) is_own = false;
+        if (is_own) {
+            *link = note->next;
+            continue;
+        }
+        p->last_note = note;
+        link = &note->next;
+    }
+}
+
 void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
 {
     va_list ap;
@@ -115,7 +161,7 @@ void note_not_needed(struct project *p, struct item *field)
 {
     if (!field) return;
     item_skip(field);
-    item_field(p->not_needed, field->name, ITEM_NULL);
+    if (!p->application) item_field(p->not_needed, field->name, ITEM_NULL);
 }
 
 static const char *advice_for(const struct project *p, struct str path)
@@ -135,6 +181,9 @@ static void report_unread(struct project *p, struct item *field, struct str path
     if (str_eq(path, STR("volumes.driver")) && item_is(field, "local")) return;
     if (is_listed(path, "volumes.external depends_on.restart") && item_is(field, "false")) return;
     if (field->kind == ITEM_NULL && !is_listed(path, not_needed)) return;
+
+    /* losses.c has said that such a volume starts empty. */
+    if (p->application && is_listed(path, "volumes.external volumes.driver_opts depends_on.restart")) return;
 
     if (is_listed(path, not_needed))
         note_not_needed(p, field);

@@ -8,26 +8,34 @@ struct order {
     struct service *services[LIMIT_COMPOSE_SERVICES];
     bool follows[LIMIT_COMPOSE_SERVICES][LIMIT_COMPOSE_SERVICES]; /* directly or not; it has no cycle */
     bool is_placed[LIMIT_COMPOSE_SERVICES];
+    bool is_release;
     uint32_t n;
     struct service **end; /* of the new list */
 };
 
 /* Why one service should follow another. Where they would form a cycle, the earlier reason wins. */
-enum reason { DEPENDS_ON_IT, NAMES_A_BACKEND, NAMES_AN_EARLIER_ONE, NAMES_A_LATER_ONE, NO_REASON };
+enum reason { DEPENDS_ON_IT, NAMES_A_BACKEND, IS_LATER_STEP, NAMES_AN_EARLIER_ONE, NAMES_A_LATER_ONE, NO_REASON };
 
-static bool is_backend(const struct service *s)
+/* A release runs its migrations after the databases, and before the services that need their result. */
+static bool is_later_step(const struct service *user, const struct service *used)
 {
-    return service_is_database(s) || service_has_image(s, "redis valkey keydb memcached rabbitmq nats");
+    if (used->front == user) return true;
+    if (user->is_batch) return !used->is_batch && service_is_backend(used);
+    if (!used->is_batch || service_is_backend(user)) return false;
+
+    /* A step that calls the service, such as a smoke test, stays after it. */
+    return !service_uses(used, user);
 }
 
 static enum reason reason_to_follow(const struct order *o, uint32_t user, uint32_t used)
 {
     if (service_depends_on(o->services[user], o->services[used])) return DEPENDS_ON_IT;
+    if (o->is_release && is_later_step(o->services[user], o->services[used])) return IS_LATER_STEP;
     if (!service_uses(o->services[user], o->services[used])) return NO_REASON;
-    if (is_backend(o->services[used]) && !is_backend(o->services[user])) return NAMES_A_BACKEND;
+    if (service_is_backend(o->services[used]) && !service_is_backend(o->services[user])) return NAMES_A_BACKEND;
 
     /* A database often shares a file of variables with its clients. */
-    if (is_backend(o->services[user]) && !is_backend(o->services[used])) return NO_REASON;
+    if (service_is_backend(o->services[user]) && !service_is_backend(o->services[used])) return NO_REASON;
     return used < user ? NAMES_AN_EARLIER_ONE : NAMES_A_LATER_ONE;
 }
 
@@ -56,6 +64,7 @@ static void place(struct order *o, uint32_t index)
 void order_by_use(struct project *p)
 {
     struct order *o = ARENA_NEW(&client.arena, struct order);
+    o->is_release = p->application != NULL;
     for (struct service *s = p->services; s; s = s->next) {
         assert(o->n < LIMIT_COMPOSE_SERVICES);
         o->services[o->n++] = s;

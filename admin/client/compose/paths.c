@@ -4,6 +4,7 @@
 
 #include <limits.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -50,6 +51,24 @@ const char *service_build_directory(const struct service *s)
     if (build->kind == ITEM_TEXT) context = build;
     if (!context || !context->text.n) return path_beside(build, STR("."));
     return path_beside(context, context->text);
+}
+
+struct str dockerfile_argument(const struct service *s, const char *instruction)
+{
+    enum { MAX_DOCKERFILE_BYTES = 1 << 20 };
+    const char *directory = service_build_directory(s);
+    const struct item *own = item_find(item_find(s->from, STR("build")), STR("dockerfile"));
+    if (!directory) return STR("");
+
+    struct str text, argument = STR(""), name = own && own->text.p ? own->text : STR("Dockerfile");
+    if (path_read(arena_strf(&client.arena, "%s/%s", directory, name.p).p, MAX_DOCKERFILE_BYTES, &text))
+        return argument;
+    while (text.n) {
+        struct str line = str_trim(str_cut(&text, '\n')), word = str_cut(&line, ' ');
+        if (word.n == strlen(instruction) && strncasecmp(word.p, instruction, word.n) == 0)
+            argument = next_word(&line, " \t");
+    }
+    return argument;
 }
 
 struct str path_resolved(const char *path)

@@ -1,17 +1,13 @@
 /* `ports` and `expose`, and the ports on which other services reach this one.
  *
- * Compose gives each service an address of its own, with all ports open to the others. A job has the address of its
- * agent, so each port that others use must be the same port there. */
-#include "admin/client/compose/project.h"
-#include "core/base/limits.h"
+ * Compose gives each service an address of its own, with all ports open to the others. A job must list them. An
+ * application relies on the addresses of jobs; otherwise each port that others use is the same port of the agent. */
+#include "admin/client/compose/sites.h"
 #include "core/base/text.h"
 
 #include <ctype.h>
-#include <strings.h>
 
-enum { MAX_DOCKERFILE_BYTES = 1 << 20 };
-
-static const struct {
+static const struct known_port {
     const char *images;
     uint16_t port;
 } known_ports[] = {
@@ -35,20 +31,22 @@ static const struct {
     { "nginx httpd", 80 },
 };
 
-struct port {
-    const struct item *at;
-    uint16_t host; /* 0: any */
-    uint16_t container;
-    bool is_udp;
+/* Only for applications, where a further port takes none of the agent. */
+static const struct known_port further_ports[] = {
+    { "pgvecto-rs pgautoupgrade timescaledb-ha", 5432 },
+    { "mysql-server percona-server", 3306 },
+    { "dragonfly redict", 6379 },
+    { "clickhouse clickhouse-server", 8123 },
+    { "couchdb", 5984 },
+    { "meilisearch", 7700 },
+    { "solr", 8983 },
+    { "caddy wordpress nextcloud matomo drupal joomla mediawiki phpmyadmin whoami", 80 },
+    { "adminer nginx-unprivileged", 8080 },
+    { "gitea forgejo redmine", 3000 },
+    { "ghost", 2368 },
 };
 
-struct port_list {
-    struct project *p;
-    struct service *s;
-    struct port v[LIMIT_TASK_PORT_DETAILS];
-    uint32_t n;
-    const struct service *unserved; /* the first that uses a port which is not known */
-};
+static const char worker_names[] = "worker workers sidekiq celery beat cron scheduler queue runner backup backups";
 
 struct range {
     int64_t first, last;
@@ -141,15 +139,17 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
         note_untranslated(list->p, entry, "the protocol %.*s: use TCP or UDP", STR_ARG(m.protocol));
         return;
     }
+    enum port_reach reach = REACH_NETWORK;
+    if (str_has_prefix(m.address, "127.") || is_listed(m.address, "::1 [::1]")) reach = REACH_MACHINE;
     if (m.address.n && !is_listed(m.address, "0.0.0.0 :: [::]"))
-        note_add(list->p, entry, "Compose opened this port only on %.*s; it is now open on the agent's network",
-                 STR_ARG(m.address));
+        note_detail(list->p, entry, "Compose opened this port only on %.*s; it is now open on the agent's network",
+                    STR_ARG(m.address));
 
     /* A range for one port of the container lets Docker choose. */
     if (!extra && host.last > host.first) host.first = 0;
     for (int64_t i = 0; i <= extra; i++) {
         uint16_t outside = host.first ? (uint16_t)(host.first + i) : 0;
-        add_port(list, (struct port){ entry, outside, (uint16_t)(container.first + i), is_udp });
+        add_port(list, (struct port){ entry, outside, (uint16_t)(container.first + i), is_udp, .reach = reach });
     }
 }
 
@@ -157,10 +157,10 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
 
 static void add_private_port(struct port_list *list, struct port port, const char *reason)
 {
-    port.host = port.container;
+    if (!list->p->application) port.host = port.container;
     if (add_port(list, port))
-        note_add(list->p, port.at, "port %u, which Compose kept private, is now open on the agent's network: %s",
-                 port.host, reason);
+        note_detail(list->p, port.at, "port %u, which Compose kept private, is now open on the agent's network: %s",
+                    port.host, reason);
 }
 
 static void add_exposed(struct port_list *list, const struct item *entry)
@@ -172,12 +172,11 @@ static void add_exposed(struct port_list *list, const struct item *entry)
         return;
     }
     for (int64_t port = range.first; port <= range.last; port++)
-        add_private_port(list, (struct port){ entry, 0, (uint16_t)port, is_listed(protocol, "udp UDP") },
+        add_private_port(list, (struct port){ entry, 0, (uint16_t)port, .is_udp = is_listed(protocol, "udp UDP") },
                          "it is exposed");
 }
 
-/* The port at the start of the text, or 0. */
-static uint16_t leading_port(struct str text)
+uint16_t leading_port(struct str text)
 {
     struct str digits = { text.p, 0 };
     while (digits.n < text.n && isdigit((unsigned char)text.p[digits.n])) digits.n++;
@@ -188,7 +187,7 @@ static uint16_t leading_port(struct str text)
 /* Adds each PORT of "service:PORT" in the text. False if it has none. */
 static bool add_mentioned(struct port_list *list, struct str text, const char *reason)
 {
-    struct str host = list->s->from->name;
+    struct str host = list->s->host;
     bool has_port = false;
     for (const char *at; (at = find_host(text, host));) {
         text = (struct str){ at + host.n, (uint32_t)(text.p + text.n - at) - host.n };
@@ -199,47 +198,47 @@ static bool add_mentioned(struct port_list *list, struct str text, const char *r
     return has_port;
 }
 
-/* 0 if the image is not known. */
-static uint16_t known_port(const struct service *s)
+uint16_t known_port(const struct project *p, const struct service *s)
 {
     for (size_t i = 0; i < sizeof(known_ports) / sizeof(*known_ports); i++)
         if (service_has_image(s, known_ports[i].images)) return known_ports[i].port;
+    if (!p->application) return 0;
+
+    /* The images of PHP have tags for FastCGI. */
+    const struct item *image = item_find(s->from, STR("image"));
+    const char *tag = image && image->text.p ? strrchr(image->text.p, ':') : NULL;
+    if (tag && strstr(tag, "fpm")) return 9000;
+
+    for (size_t i = 0; i < sizeof(further_ports) / sizeof(*further_ports); i++)
+        if (service_has_image(s, further_ports[i].images)) return further_ports[i].port;
     return 0;
 }
 
 /* The first port of the last EXPOSE in its Dockerfile, or 0. */
 static uint16_t built_port(const struct service *s)
 {
-    const char *directory = service_build_directory(s);
-    const struct item *own = item_find(item_find(s->from, STR("build")), STR("dockerfile"));
-    if (!directory) return 0;
+    return leading_port(dockerfile_argument(s, "EXPOSE"));
+}
 
-    struct str text, name = own && own->text.p ? own->text : STR("Dockerfile");
-    if (path_read(arena_strf(&client.arena, "%s/%s", directory, name.p).p, MAX_DOCKERFILE_BYTES, &text)) return 0;
-    uint16_t port = 0;
-    while (text.n) {
-        struct str line = str_trim(str_cut(&text, '\n')), word = str_cut(&line, ' ');
-        if (word.n == 6 && strncasecmp(word.p, "EXPOSE", 6) == 0) port = leading_port(str_trim(line));
-    }
-    return port;
+/* With a command of its own, the image of a server often runs a migration or a client. */
+static bool has_own_program(const struct service *s)
+{
+    const struct item *word = item_first(item_find(s->job, STR("args")));
+    return item_first(item_find(s->job, STR("entrypoint"))) || (word && !str_has_prefix(word->text, "-"));
 }
 
 bool service_listens(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->from, STR("expose")))) return true;
-    if (service_is_mentioned(p, s)) return true;
-
-    /* With a command of its own, the image of a server often runs a migration or a client. */
-    const struct item *word = item_first(item_find(s->job, STR("args")));
-    if (item_first(item_find(s->job, STR("entrypoint"))) || (word && !str_has_prefix(word->text, "-"))) return false;
-    return known_port(s) || built_port(s);
+    if (service_is_mentioned(p, s) || service_has_site(p, s)) return true;
+    return !has_own_program(s) && (known_port(p, s) || built_port(s));
 }
 
 /* The port that a URL of the service without one implies, or 0. */
 static uint16_t scheme_port(const struct service *user, const struct service *s)
 {
-    if (service_mentions_host(user, arena_strf(&client.arena, "http://%s", s->from->name.p))) return 80;
-    if (service_mentions_host(user, arena_strf(&client.arena, "https://%s", s->from->name.p))) return 443;
+    if (service_mentions_host(user, arena_strf(&client.arena, "http://%s", s->host.p))) return 80;
+    if (service_mentions_host(user, arena_strf(&client.arena, "https://%s", s->host.p))) return 443;
     return 0;
 }
 
@@ -251,7 +250,7 @@ static void add_ports_for(struct port_list *list, const struct service *user)
     EACH_ITEM (mention, user->mentions) is_named |= add_mentioned(list, mention->text, reason);
     if (is_named || item_first(item_find(s->from, STR("expose")))) return;
 
-    uint16_t port = known_port(s);
+    uint16_t port = known_port(list->p, s);
     if (!port) port = built_port(s);
     if (!port && list->n == 1 && !list->v[0].is_udp) port = list->v[0].container;
     if (!port && !list->n) port = scheme_port(user, s);
@@ -259,6 +258,46 @@ static void add_ports_for(struct port_list *list, const struct service *user)
         add_private_port(list, (struct port){ .at = s->from, .container = port }, reason);
     else if (!list->n && !list->unserved)
         list->unserved = user;
+}
+
+/* The port after one of these addresses in the text, or 0. */
+static uint16_t port_after(const struct item *item, const char *addresses)
+{
+    struct str rest = str_c(addresses);
+    for (struct str address; item && (address = next_word(&rest, " ")).n;) {
+        const char *at = strstr(item->text.p, address.p);
+        if (at) return leading_port(str_c(at + address.n));
+    }
+    return 0;
+}
+
+/* Images often have the names of other services built in, so list each port that the service itself gives away. */
+static void add_own_ports(struct port_list *list)
+{
+    struct service *s = list->s;
+    uint16_t checked = port_after(item_find(item_find(s->job, STR("health")), STR("command")), "localhost: 127.0.0.1:");
+    if (checked) add_port(list, (struct port){ .at = s->from, .container = checked });
+
+    uint16_t port = 0;
+    EACH_ITEM (word, item_find(s->job, STR("args")))
+        if (!port) port = port_after(word, "0.0.0.0: --port=");
+    const struct item *program = item_first(item_find(s->job, STR("args")));
+    if (!has_own_program(s) || (program && name_ends_in(program->text, "-server postgres mysqld mongod memcached"))) {
+        if (!port) port = known_port(list->p, s);
+        if (!port) port = leading_port(service_variable(s, "PORT"));
+        if (!port) port = built_port(s);
+    }
+    if (port && !list->n) add_port(list, (struct port){ .at = s->from, .container = port });
+}
+
+struct port *require_port(struct service *s, uint16_t container)
+{
+    struct port_list *list = s->ports;
+    for (struct port *port = list->v; port < list->v + list->n; port++)
+        if (port->container == container && !port->is_udp) return port;
+    if (!add_port(list, (struct port){ .at = s->from, .container = container }))
+        project_error(list->p, s->from, "a service with a route must have at most %d ports", LIMIT_TASK_PORT_DETAILS);
+    return &list->v[list->n - 1];
 }
 
 /* ---------------- the field ---------------- */
@@ -275,6 +314,19 @@ static struct str name_of(const struct port *port, const struct item *ports)
     return arena_strf(&client.arena, "%s%u", protocol, port->host);
 }
 
+/* Two entries for one port of the container get the same name, unless they are fixed. */
+static struct str name_in_application(const struct port_list *list, const struct port *port)
+{
+    const char *protocol = port->is_udp ? "udp" : "tcp";
+    if (port->host) return arena_strf(&client.arena, "%s%u_fixed", protocol, port->host);
+
+    /* Routes take the port "http" by default. */
+    const struct port *routed = list->v;
+    while (routed < port && !routed->is_routed) routed++;
+    if (routed->is_routed && routed->container == port->container && !port->is_udp) return STR("http");
+    return arena_strf(&client.arena, "%s%u", protocol, port->container);
+}
+
 static void note_conflicts(const struct port_list *list, const struct port *port, const struct item *written)
 {
     const struct item *host = item_find(written, STR("host"));
@@ -288,12 +340,14 @@ static void note_conflicts(const struct port_list *list, const struct port *port
     }
 }
 
-static void write_ports(const struct port_list *list)
+void write_ports(struct project *p, struct service *s)
 {
+    struct port_list *list = s->ports;
     struct item *ports = item_field(list->s->job, STR("ports"), ITEM_MAP);
     const struct port *fixed = NULL;
-    for (const struct port *port = list->v; port < list->v + list->n; port++) {
-        struct item *written = item_field(ports, name_of(port, ports), ITEM_MAP);
+    for (struct port *port = list->v; port < list->v + list->n; port++) {
+        port->name = p->application ? name_in_application(list, port) : name_of(port, ports);
+        struct item *written = item_field(ports, port->name, ITEM_MAP);
         if (port->host) item_set_number(written, "host", port->host);
         item_set_number(written, "container", port->container);
         if (port->is_udp) item_set_text(written, "protocol", STR("udp"));
@@ -305,8 +359,12 @@ static void write_ports(const struct port_list *list)
         note_add(list->p, fixed->at, "port %u is fixed, so each instance needs an agent of its own", fixed->host);
 }
 
-void translate_ports(struct project *p, struct service *s)
+void read_ports(struct project *p, struct service *s)
 {
+    struct port_list *list = s->ports = ARENA_NEW(&client.arena, struct port_list);
+    list->p = p;
+    list->s = s;
+
     const struct item *mode = item_take(s->from, "network_mode");
     if (item_is(mode, "host")) {
         /* A job without mapped ports is on the agent's network, and Compose ignores ports there too. */
@@ -319,20 +377,22 @@ void translate_ports(struct project *p, struct service *s)
         note_untranslated(p, mode,
                           "network_mode: only \"sidecars\" share a network; other jobs use each other's names");
 
-    struct port_list list = { .p = p, .s = s };
     EACH_ITEM (entry, expect(p, item_take(s->from, "ports"), ITEM_LIST))
-        add_mapping(&list, entry, read_mapping(p, entry));
-    EACH_ITEM (entry, expect(p, item_take(s->from, "expose"), ITEM_LIST)) add_exposed(&list, entry);
+        add_mapping(list, entry, read_mapping(p, entry));
+    EACH_ITEM (entry, expect(p, item_take(s->from, "expose"), ITEM_LIST)) add_exposed(list, entry);
     for (const struct service *user = p->services; user; user = user->next)
-        if (service_uses(user, s)) add_ports_for(&list, user);
+        if (service_uses(user, s)) add_ports_for(list, user);
+    if (p->application && !s->is_batch) add_own_ports(list);
+    if (p->application && (list->n || service_has_site(p, s))) return;
 
-    if (list.unserved && !s->is_batch)
-        note_add(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
-                 list.unserved->job_name.p);
-    if (!list.n && known_port(s) && !s->is_batch)
-        note_add(
+    if (p->application && !list->unserved && !s->is_batch && !has_word(s->job_name, worker_names))
+        note_add(p, s->from, "the file names no port of this service; if others call it, add that to \"expose\"");
+    if (list->unserved && !s->is_batch)
+        note_todo(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
+                  list->unserved->job_name.p);
+    if (!list->n && known_port(p, s) && !s->is_batch)
+        note_detail(
             p, s->from,
             "without ports, the job listens on the agent's network; if another service uses it, add %u to \"expose\"",
-            known_port(s));
-    write_ports(&list);
+            known_port(p, s));
 }

@@ -18,6 +18,9 @@ enum {
     LIMIT_COMPOSE_DEPTH = 16, /* of `extends`, and of `include` */
 };
 
+/* The grace period of an application's checks. A first start often creates a database. */
+enum { FIRST_START_SECS = 300 };
+
 /* What the relative paths and the variables of some files mean. `include` and `extends` begin a new one. */
 struct scope {
     struct project *project;
@@ -32,6 +35,9 @@ enum service_order { ORDER_NOT_YET, ORDER_VISITING, ORDER_PLACED };
 struct service {
     struct item *from; /* its name is that of the service */
     struct str job_name;
+    struct str host;         /* by which the other services call it */
+    struct item *variables;  /* a map, with the values of passwords */
+    struct port_list *ports; /* ports.h */
     struct item *job;
     struct item *mentions; /* its variables, arguments and files, which may name other services */
     struct mount *mounts;  /* mounts.h; an outer path comes before those in it */
@@ -39,7 +45,19 @@ struct service {
     bool is_batch;
     enum service_order order;
     struct service *next; /* in the job file */
+
+    /* In an application: */
+    struct item *names;    /* a map of its host names, its own first; the alias of a link is an ITEM_TEXT */
+    struct item *labels;   /* see labels_of() */
+    const char *guard;     /* what its proxy did that a route would not, such as a login; NULL: nothing */
+    struct service *front; /* the Traefik that gets its routes, on front_port; NULL: none */
+    uint16_t front_port;
+    const struct item *caddyfile; /* the new text of the file that is mounted at its name; may be NULL */
+    unsigned web_signs;           /* routes.c */
 };
+
+/* What --set-secrets has done. */
+enum secret_state { SECRET_MISSING, SECRET_SET, SECRET_KEPT };
 
 struct compose_secret {
     struct str name;
@@ -47,11 +65,12 @@ struct compose_secret {
     struct str value;    /* unset: see `path` */
     const char *path;    /* the file that has the value; NULL for a secret that exists outside the project */
     bool is_used;
+    enum secret_state state;
     struct compose_secret *next;
 };
 
 /* The order in which notes are shown. */
-enum note_rank { NOTE_LOSS, NOTE_READ_ONLY, NOTE_OTHER };
+enum note_rank { NOTE_TODO, NOTE_LOSS, NOTE_READ_ONLY, NOTE_OTHER };
 
 struct compose_note {
     enum note_rank rank;
@@ -70,12 +89,15 @@ struct project {
     struct str name;
     struct str key; /* [cluster/]role/environment */
     struct str environment;
+    bool has_key;            /* --key */
+    const char *application; /* the last part of --application; NULL without that option */
+    struct texts hosts;      /* --host */
     enum status status;
 
     struct item *root;
     struct str standard_input;
     struct {
-        uint32_t files, mounts;
+        uint32_t files, mounts, sites;
         size_t tree_bytes, value_bytes;
     } used; /* of the limits */
     const char *missing_include;
@@ -87,6 +109,11 @@ struct project {
     struct compose_note *notes, *last_note;
     struct item *not_needed; /* the names of such fields */
     struct item shared;      /* the names in `storage`, each with its mount.storage */
+
+    /* In an application: */
+    struct site *sites;      /* sites.h */
+    struct item middlewares; /* Traefik's by name, each with its options */
+    struct item left_out;    /* the services that become no job */
 };
 
 /* ---- assemble.c ---- */
@@ -133,8 +160,26 @@ bool service_uses(const struct service *user, const struct service *used);
 /* Whether the name of its image, without registry and tag, is in a list that is separated by spaces. */
 bool service_has_image(const struct service *s, const char *names);
 bool service_is_database(const struct service *s);
+bool image_is_listed(struct str image, const char *names);
+/* A database, a cache or a queue. */
+bool service_is_backend(const struct service *s);
+/* Unset if the service lacks it. */
+struct str service_variable(const struct service *s, const char *name);
+/* Gives its job this name. False if that is taken, or no job can have it. */
+bool service_rename(struct project *p, struct service *s, struct str name);
 /* Whether another service mentions its name. */
 bool service_is_mentioned(const struct project *p, const struct service *s);
+
+/* ---- application.c ---- */
+
+/* Settles names and migrations, once the mentions are complete and before the jobs are ordered. */
+void application_prepare(struct project *p);
+/* Adds ports, routes, checks and backups. */
+void application_finish(struct project *p);
+
+/* ---- set_secrets.c ---- */
+
+enum status project_set_secrets(struct project *p);
 
 /* ---- order.c ---- */
 
@@ -157,7 +202,9 @@ void translate_variables(struct project *p, struct service *s);
 void translate_mounts(struct project *p, struct service *s);
 /* These need the other fields of all jobs. */
 void translate_lifecycle(struct project *p, struct service *s);
-void translate_ports(struct project *p, struct service *s);
+void read_ports(struct project *p, struct service *s);
+void write_ports(struct project *p, struct service *s);
+void translate_backup(struct project *p, struct service *s);
 void note_losses(struct project *p, const struct service *s);
 /* ports.c: whether anything suggests that it accepts connections. */
 bool service_listens(const struct project *p, const struct service *s);
@@ -170,6 +217,8 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
 /* settings.c: in seconds. An invalid one is an error. */
 double duration_of(struct project *p, const struct item *item);
 void job_set_duration(struct item *map, const char *name, double secs);
+/* settings.c: sets update.watch, which depends on `health`. */
+void job_set_watch(struct service *s);
 
 /* ---- passwords.c ---- */
 
@@ -183,7 +232,7 @@ bool has_password(const struct scope *scope, struct env_variable variable);
 void passwords_trace(struct project *p, const struct env_file *file);
 /* Whether the value contains a password of this file that is too long to be there by chance. */
 bool has_password_of_file(struct str value, const struct env_file *file);
-/* The name gets the environment as a prefix, since a role's environments share their secrets, and is made unique. */
+/* The name gets that of the application as a prefix, or else the environment, and is made unique. */
 struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source);
 /* The secret of a variable of the shell or of .env, which is added if it is new. */
 struct compose_secret *secret_of_variable(struct project *p, struct str variable, struct str value);
@@ -205,6 +254,8 @@ struct str path_in_job_file(const char *path);
 bool path_is_in_project(const struct project *p, const char *path);
 /* The directory from which the service's image is built, or NULL. */
 const char *service_build_directory(const struct service *s);
+/* The first argument of the last such instruction in its Dockerfile; empty if there is none. */
+struct str dockerfile_argument(const struct service *s, const char *instruction);
 /* Absolute, and without links as far as it exists. */
 struct str path_resolved(const char *path);
 /* With its last slash; empty for a name alone. */
@@ -221,7 +272,13 @@ void project_error(struct project *p, const struct item *at, const char *fmt, ..
 struct item *expect(struct project *p, struct item *item, enum item_kind kind);
 /* Something that works differently, or that the user must do. */
 void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-/* The same about data. The text begins with what is lost. */
+/* The same for what an application needs before it runs, which is shown first. */
+void note_todo(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* The same for what needs no action in an application, whose notes omit it. */
+void note_detail(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Removes the notes about the service's lines. */
+void notes_remove_about(struct project *p, const struct service *s);
+/* A note about data. The text begins with what is lost. */
 void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 /* Something that the job file lacks. The text says what to do instead. */
@@ -234,9 +291,13 @@ void notes_add_unread(struct project *p, const struct item *parent, struct str p
 
 /* ---- write.c ---- */
 
+/* A field with all that is in it. */
+struct str item_as_yaml(const struct item *field);
 /* Appends the job file, with the notes as comments. */
 void project_write(const struct project *p, struct buf *out);
 /* Prints the notes, and the commands that set the secrets, on standard error. */
 void project_report(const struct project *p);
+/* The same for what --set-secrets has done. */
+void project_report_secrets(const struct project *p);
 
 #endif

@@ -1,5 +1,5 @@
 /* Which services become jobs, under which names and in which order. */
-#include "admin/client/compose/project.h"
+#include "admin/client/compose/sites.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -9,7 +9,7 @@ enum { MAX_LABEL_BYTES = 63 }; /* of a name in DNS */
 
 /* The fields of a job, in the order in which people read them. */
 static const char field_order[] =
-    "job docker pull entrypoint args env env_file secrets ports data storage files volumes "
+    "job docker pull entrypoint args env env_file secrets ports routes data storage files volumes "
     "instances cpus ram limits health service retries stop stop_signal update metadata";
 
 struct services {
@@ -70,14 +70,18 @@ bool service_depends_on(const struct service *user, const struct service *used)
 
 bool service_uses(const struct service *user, const struct service *used)
 {
-    return user != used && (service_depends_on(user, used) || service_mentions_host(user, used->from->name));
+    return user != used && (service_depends_on(user, used) || service_mentions_host(user, used->host));
 }
 
 bool service_has_image(const struct service *s, const char *names)
 {
     const struct item *image = item_find(s->from, STR("image"));
-    if (!image || !image->text.p) return false;
-    struct str rest = image->text, name = path_last_name(str_cut(&rest, '@'));
+    return image && image->text.p && image_is_listed(image->text, names);
+}
+
+bool image_is_listed(struct str image, const char *names)
+{
+    struct str name = path_last_name(str_cut(&image, '@'));
     return is_listed(str_cut(&name, ':'), names);
 }
 
@@ -89,10 +93,21 @@ bool service_is_database(const struct service *s)
                              "yugabyte cockroach azure-sql-edge minio");
 }
 
+bool service_is_backend(const struct service *s)
+{
+    return service_is_database(s) || service_has_image(s, "redis valkey keydb memcached rabbitmq nats");
+}
+
+struct str service_variable(const struct service *s, const char *name)
+{
+    const struct item *variable = item_find(s->variables, str_c(name));
+    return variable ? variable->text : (struct str){ 0 };
+}
+
 bool service_is_mentioned(const struct project *p, const struct service *s)
 {
     for (const struct service *other = p->services; other; other = other->next)
-        if (other != s && service_mentions_host(other, s->from->name)) return true;
+        if (other != s && service_mentions_host(other, s->host)) return true;
     return false;
 }
 
@@ -154,6 +169,47 @@ static void name_job(struct project *p, struct service *s)
         if (str_eq(other->job_name, s->job_name))
             project_error(p, s->from, "services \"%s\" and \"%s\" would both be the job \"%s\"; rename one",
                           other->from->name.p, s->from->name.p, s->job_name.p);
+}
+
+bool service_rename(struct project *p, struct service *s, struct str name)
+{
+    struct str job_name = job_name_of(name);
+    if (strcasecmp(job_name.p, name.p) != 0) return false;
+    for (const struct service *other = p->services; other; other = other->next)
+        if (other != s && str_eq(other->job_name, job_name)) return false;
+
+    s->host = name;
+    s->job_name = job_name;
+    item_set_text(s->job, "job", arena_strf(&client.arena, "%s/%s", p->key.p, job_name.p))->comment =
+        "the name by which the other services call it";
+    return true;
+}
+
+static void add_name(struct service *s, struct str name, enum item_kind kind)
+{
+    enum { MAX_NAMES = 16 };
+    if (name.n && item_count(s->names) < MAX_NAMES) item_field(s->names, name, kind);
+}
+
+static void collect_names(const struct project *p, struct service *s)
+{
+    s->names = item_new(ITEM_MAP);
+    item_field(s->names, s->from->name, ITEM_NULL);
+    EACH_ITEM (field, s->from)
+        if (is_listed(field->name, "container_name hostname")) add_name(s, field->text, ITEM_NULL);
+
+    EACH_ITEM (network, item_find(s->from, STR("networks"))) {
+        EACH_ITEM (alias, item_find(network, STR("aliases"))) add_name(s, alias->text, ITEM_NULL);
+        const struct item *address = item_find(network, STR("ipv4_address"));
+        if (address) add_name(s, address->text, ITEM_NULL);
+    }
+
+    for (const struct service *other = p->services; other; other = other->next) {
+        EACH_ITEM (link, item_find(other->from, STR("links"))) {
+            struct str alias = link->text;
+            if (alias.n && str_eq(str_cut(&alias, ':'), s->from->name)) add_name(s, alias, ITEM_TEXT);
+        }
+    }
 }
 
 /* ---------------- the order ---------------- */
@@ -226,6 +282,8 @@ static void translate_alone(struct project *p, struct service *s)
 {
     s->job = item_new(ITEM_MAP);
     s->mentions = item_new(ITEM_LIST);
+    s->variables = item_new(ITEM_MAP);
+    s->host = s->from->name;
     for (struct str rest = str_c(field_order); rest.n;)
         item_field(s->job, arena_str(&client.arena, str_cut(&rest, ' ')), ITEM_NULL);
 
@@ -248,19 +306,27 @@ static void skip_unused(const struct item *definitions)
 void project_translate(struct project *p)
 {
     choose_services(p);
+    if (p->application && !p->status) {
+        for (struct service *s = p->services; s; s = s->next) collect_names(p, s);
+        replace_proxies(p);
+    }
+
     read_mounts(p);
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
         translate_alone(p, p->current);
+    if (p->application && !p->status) application_prepare(p);
     if (!p->status) order_by_use(p);
 
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next) {
         translate_lifecycle(p, p->current);
-        translate_ports(p, p->current);
+        read_ports(p, p->current);
+        if (!p->application) write_ports(p, p->current);
         note_losses(p, p->current);
-        check_other_names(p, p->current);
+        if (!p->application) check_other_names(p, p->current);
         note_local_addresses(p, p->current);
         notes_add_unread(p, p->current->from, STR(""));
     }
+    if (p->application && !p->status) application_finish(p);
 
     p->current = NULL;
     item_skip(item_take(p->root, "services"));

@@ -10,6 +10,9 @@
 /* Compose limits nothing by default, and a job must name its resources. */
 #define DEFAULT_CPUS 0.25
 enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, GUESSED_LIMIT_FACTOR = 8, DEFAULT_STOP_SECS = 10 };
+/* Compose reserves nothing, so an application reserves little: what fits a machine there must fit it here. */
+#define SMALL_CPUS 0.1
+enum { SMALL_RAM_MB = 32, SMALL_DATABASE_RAM_MB = 64, SMALL_LARGE_RAM_MB = 256 };
 /* How long `job run` watches a new instance. Without a check that tells when it is ready, that includes its start. */
 enum { WATCH_CHECKED_SECS = 10, WATCH_UNCHECKED_SECS = 30 };
 
@@ -78,7 +81,10 @@ static void translate_image(struct project *p, struct service *s)
     item_set_text(item_field(s->job, STR("docker"), ITEM_MAP), "image", name);
 
     item_skip(build);
-    if (build) note_add(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
+    if (build && p->application && strchr(name.p, '/'))
+        note_add(p, build, "nothing builds %s; if its registry lacks it, build and push it", name.p);
+    else if (build)
+        note_todo(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
 
     struct item *policy = item_take(s->from, "pull_policy");
     if (item_is(policy, "always"))
@@ -90,6 +96,12 @@ static void translate_image(struct project *p, struct service *s)
 
 /* ---------------- resources ---------------- */
 
+static double small_reservation_mb(const struct service *s)
+{
+    if (service_has_image(s, large_images)) return SMALL_LARGE_RAM_MB;
+    return service_is_database(s) ? SMALL_DATABASE_RAM_MB : SMALL_RAM_MB;
+}
+
 static void translate_resources(struct project *p, struct service *s, const struct item *deploy)
 {
     struct item *resources = expect(p, item_take(deploy, "resources"), ITEM_MAP);
@@ -98,7 +110,7 @@ static void translate_resources(struct project *p, struct service *s, const stru
 
     double most_cpus = cpus_of(p, either(item_take(limits, "cpus"), item_take(s->from, "cpus")));
     double cpus = cpus_of(p, item_take(reserved, "cpus"));
-    if (cpus == 0) cpus = DEFAULT_CPUS;
+    if (cpus == 0) cpus = p->application ? SMALL_CPUS : DEFAULT_CPUS;
     if (most_cpus > 0) cpus = fmin(cpus, most_cpus);
     item_set_number(s->job, "cpus", cpus);
     if (most_cpus >= cpus) item_set_number(item_field(s->job, STR("limits"), ITEM_MAP), "cpus", most_cpus);
@@ -108,6 +120,7 @@ static void translate_resources(struct project *p, struct service *s, const stru
     double ram = megabytes_of(p, either(item_take(reserved, "memory"), item_take(s->from, "mem_reservation")));
     bool is_guess = most_ram == 0;
     if (is_guess) most_ram = fmax(ram, service_has_image(s, large_images) ? LARGE_RAM_MB : DEFAULT_RAM_MB);
+    if (ram == 0 && p->application) ram = small_reservation_mb(s);
     if (ram == 0 || ram > most_ram) ram = most_ram;
     if (is_guess) most_ram *= GUESSED_LIMIT_FACTOR;
 
@@ -115,7 +128,7 @@ static void translate_resources(struct project *p, struct service *s, const stru
     if (most_ram > ram) limit = set_size(item_field(s->job, STR("limits"), ITEM_MAP), "ram", most_ram);
     if (is_guess) limit->comment = "a guess; a task that needs more is killed";
     if (is_guess && (service_is_database(s) || service_has_image(s, large_images)))
-        note_add(p, s->from, "Compose had no memory limit, so \"ram\" and \"limits.ram\" are guesses; check them");
+        note_detail(p, s->from, "Compose had no memory limit, so \"ram\" and \"limits.ram\" are guesses; check them");
 }
 
 static void translate_instances(struct project *p, struct service *s, const struct item *deploy)
@@ -173,14 +186,23 @@ void translate_lifecycle(struct project *p, struct service *s)
     int64_t retries;
     if (s->is_batch) {
         item_set_boolean(s->job, "service", false);
+
+        /* A release runs each of its steps at most once. */
+        if (p->application) return;
         if (text_parse_i64(rest, &retries)) item_set_number(s->job, "retries", (double)retries);
         if (!rest.n && str_eq(policy, STR("on-failure"))) item_set_text(s->job, "retries", STR("unlimited"));
         return;
     }
 
-    if (!is_listed(policy, "always unless-stopped") || (!restart && may_run_once(p, s)))
+    bool is_doubtful = !is_listed(policy, "always unless-stopped") || (!restart && may_run_once(p, s));
+    if (is_doubtful && !(p->application && service_listens(p, s)))
         note_add(p, restart ? restart : s->from,
                  "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
+    job_set_watch(s);
+}
+
+void job_set_watch(struct service *s)
+{
     bool has_check = item_first(item_find(s->job, STR("health")));
     job_set_duration(item_field(s->job, STR("update"), ITEM_MAP), "watch",
                      has_check ? WATCH_CHECKED_SECS : WATCH_UNCHECKED_SECS);
@@ -191,13 +213,17 @@ static void translate_labels(struct project *p, struct service *s)
     struct item *labels = item_take(s->from, "labels");
     item_skip(labels);
     EACH_ITEM (label, labels) {
+        /* Routes replace the labels of proxies, which may have hashes of passwords. */
+        struct str name = lower_case(label->name);
+        if (p->application && (str_has_prefix(name, "traefik.") || str_has_prefix(name, "caddy"))) continue;
+
         struct str value = label->kind == ITEM_NULL ? STR("") : text_of(p, label);
         item_set_text(item_field(s->job, STR("metadata"), ITEM_MAP), label->name.p, value);
     }
     if (item_first(labels))
-        note_add(p, labels,
-                 "labels are now \"metadata\", which Docker does not see; a proxy finds jobs through DNS or "
-                 "`aurora job endpoints`");
+        note_detail(p, labels,
+                    "labels are now \"metadata\", which Docker does not see; a proxy finds jobs through DNS or "
+                    "`aurora job endpoints`");
 }
 
 /* ---------------- options of `docker run` ---------------- */
@@ -206,10 +232,10 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
 {
     struct item *parameters = item_field(item_field(s->job, STR("docker"), ITEM_MAP), STR("parameters"), ITEM_LIST);
     if (!docker_parameter_is_harmless(str_c(name), value))
-        note_add(p, at,
-                 "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
-                 "-allowed_docker_parameters, or -allow_docker_parameters",
-                 name);
+        note_todo(p, at,
+                  "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
+                  "-allowed_docker_parameters, or -allow_docker_parameters",
+                  name);
     item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
 }
 
@@ -281,6 +307,11 @@ static void translate_parameters(struct project *p, struct service *s)
 {
     struct item *hostname = item_find(s->from, STR("hostname"));
     if (item_is(hostname, s->from->name.p)) note_not_needed(p, hostname);
+
+    /* The packaged settings reject "platform", and Docker pulls an image that has only this one without it. */
+    struct item *platform = item_find(s->from, STR("platform"));
+    if (p->application && platform && is_listed(platform->text, "linux/amd64 linux/x86_64"))
+        note_not_needed(p, platform);
 
     if (item_is_true(item_take(s->from, "init")))
         item_set_boolean(item_field(s->job, STR("docker"), ITEM_MAP), "init", true);

@@ -10,6 +10,7 @@
 /* A database and its user are often named after the service that uses them. */
 static void mention_variable(struct service *s, struct env_variable variable)
 {
+    item_set_text(s->variables, variable.name.p, variable.value);
     if (name_ends_in(variable.name, "USER USERNAME PASSWORD _DB_NAME _DATABASE_NAME")) return;
     if (service_is_database(s) && name_ends_in(variable.name, "_DB _DATABASE")) return;
     service_mention(s, variable.value)->name = variable.name;
@@ -62,8 +63,8 @@ static void note_open_database(struct project *p, const struct item *at, struct 
         is_listed(v.value, "yes true 1"))
         advice = "a password";
     if (advice)
-        note_add(p, at, "the database asks for no password, and no private network protects it; set %s instead",
-                 advice);
+        note_todo(p, at, "the database asks for no password, and no private network protects it; set %s instead",
+                  advice);
 }
 
 /* ---------------- environment ---------------- */
@@ -103,7 +104,10 @@ static void translate_variable(struct project *p, struct service *s, struct item
     } else {
         /* The Compose file itself shows this one, and a job with it runs without further steps. */
         set_plain(s, variable);
-        if (is_password(variable))
+        if (is_password(variable) && p->application)
+            note_add(p, s->from,
+                     "readers of the job see the passwords in \"env\"; --hide-passwords makes them secrets");
+        else if (is_password(variable))
             note_add(p, field, "readers of the job see the password in %s; --hide-passwords makes it a secret",
                      field->name.p);
     }
@@ -158,7 +162,7 @@ static struct variables_file read_file(struct project *p, struct item *entry)
     const char *name = path_beside(path, text_of(p, path));
     bool is_raw = item_is(item_take(entry, "format"), "raw");
     if (required && !item_is_true(required) && access(name, F_OK) != 0) {
-        note_add(p, path, "the optional file %s does not exist, so the job lacks it", name);
+        note_detail(p, path, "the optional file %s does not exist, so the job lacks it", name);
         return file;
     }
 
@@ -249,11 +253,12 @@ static void note_unset(struct project *p, const struct item *environment)
     EACH_ITEM (field, environment)
         if (field->kind == ITEM_NULL && !variable_at(field, field->name).p && n++ == 0) first = field;
 
-    if (n == 1) note_add(p, first, "variable %s is not set here, so the job lacks it; set it in .env", first->name.p);
+    if (n == 1)
+        note_detail(p, first, "variable %s is not set here, so the job lacks it; set it in .env", first->name.p);
     if (n > 1)
-        note_add(p, first,
-                 "variable %s and %u more without a value are not set here, so the job lacks them; set them in .env",
-                 first->name.p, n - 1);
+        note_detail(p, first,
+                    "variable %s and %u more without a value are not set here, so the job lacks them; set them in .env",
+                    first->name.p, n - 1);
 }
 
 void translate_variables(struct project *p, struct service *s)

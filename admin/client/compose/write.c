@@ -8,6 +8,11 @@
 
 enum { WIDTH = 110, INDENT = 2 };
 
+#define TODO_HEADING "Before you run the file:"
+#define ADVICE_FOR_KEY                                                                                                 \
+    "Another project that is imported with the same key would replace these jobs. With --application, it cannot, and " \
+    "the jobs get \"routes\" for HTTPS and a \"backup\" of their data."
+
 /* ---------------- text ---------------- */
 
 /* The code point at the start of the text, which loses it. An invalid byte is U+FFFD. */
@@ -88,7 +93,7 @@ static bool suits_block(const struct item *item)
     if (isspace((unsigned char)text.p[0]) || isspace((unsigned char)text.p[text.n - 2])) return false;
     while (text.n) {
         uint32_t code = take_character(&text);
-        if (code != '\n' && !is_printable(code)) return false;
+        if (code != '\n' && code != '\t' && !is_printable(code)) return false;
     }
     return true;
 }
@@ -182,6 +187,13 @@ static void add_entry(struct buf *out, const struct item *item, unsigned indent)
     }
 }
 
+struct str item_as_yaml(const struct item *field)
+{
+    struct buf out = { 0 };
+    add_entry(&out, field, 0);
+    return keep_text(&out);
+}
+
 /* ---------------- notes and commands ---------------- */
 
 static struct str note_text(const struct compose_note *note, struct str path)
@@ -230,7 +242,16 @@ static struct str command_for(const struct project *p, const struct compose_secr
 {
     struct buf command = { 0 };
     if (secret->value.p) {
-        buf_addf(&command, "aurora job import --key %s --print-secret %s", p->key.p, secret->name.p);
+        buf_adds(&command, "aurora job import");
+        if (p->application)
+            buf_addf(&command, " --application %s/%s", p->key.p, p->application);
+        else
+            buf_addf(&command, " --key %s", p->key.p);
+        for (uint32_t i = 0; i < p->hosts.n; i++) {
+            buf_adds(&command, " --host ");
+            add_shell_text(&command, printable(str_c(p->hosts.v[i])));
+        }
+        buf_addf(&command, " --print-secret %s", secret->name.p);
         if (p->hides_passwords) buf_adds(&command, " --hide-passwords");
         for (uint32_t i = 0; i < p->paths.n; i++) {
             if (p->paths.n > 1) buf_adds(&command, " -f");
@@ -253,13 +274,37 @@ static void add_commands(struct buf *out, const struct project *p, const char *p
 {
     bool is_first = true;
     for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next) {
-        if (!secret->is_used) continue;
+        if (!secret->is_used || secret->state != SECRET_MISSING) continue;
         if (is_first)
-            buf_addf(out, "%sSet these secrets before `aurora job run`%s:\n", prefix,
+            buf_addf(out, "%sSet these secrets before `aurora job run`%s%s:\n", prefix,
+                     strstr(p->key.p, "{{") ? ", with your values in `secret set`" : "",
                      p->standard_input.p ? ", with the same standard input for each import" : "");
         is_first = false;
         buf_addf(out, "%s  %s\n", prefix, command_for(p, secret).p);
     }
+}
+
+static bool has_notes(const struct project *p, enum note_rank first, enum note_rank last)
+{
+    for (const struct compose_note *note = p->notes; note; note = note->next)
+        if (note->rank >= first && note->rank <= last) return true;
+    return false;
+}
+
+static void add_head_of_application(struct buf *out, const struct project *p)
+{
+    if (has_notes(p, NOTE_TODO, NOTE_TODO)) buf_adds(out, "# " TODO_HEADING "\n");
+    for (const struct compose_note *note = p->notes; note; note = note->next)
+        if (note->rank == NOTE_TODO) add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
+    add_commands(out, p, "# ");
+    if (has_notes(p, NOTE_TODO, NOTE_TODO)) buf_addc(out, '\n');
+    add_notes(out, p, NULL);
+
+    /* Only the keys of the jobs name the cluster. */
+    struct str role = path_last_name((struct str){ p->key.p, p->key.n - p->environment.n });
+    buf_adds(out, "application: ");
+    add_string(out, arena_strf(&client.arena, "%s/%s/%s", role.p, p->environment.p, p->application));
+    buf_adds(out, "\njobs:");
 }
 
 void project_write(const struct project *p, struct buf *out)
@@ -269,9 +314,14 @@ void project_write(const struct project *p, struct buf *out)
         buf_addf(out, "%s%s", i ? ", " : "# Imported from ", printable(path_last_name(str_c(path))).p);
     }
     buf_adds(out, ". Jobs are deployed from top to bottom.\n");
-    add_notes(out, p, NULL);
-    if (not_needed_text(p).p) add_comment_lines(out, not_needed_text(p));
-    add_commands(out, p, "# ");
+    if (p->application) {
+        add_head_of_application(out, p);
+    } else {
+        if (p->has_key) add_comment_lines(out, STR(ADVICE_FOR_KEY));
+        add_notes(out, p, NULL);
+        if (not_needed_text(p).p) add_comment_lines(out, not_needed_text(p));
+        add_commands(out, p, "# ");
+    }
 
     for (const struct service *s = p->services; s; s = s->next) {
         buf_addc(out, '\n');
@@ -315,15 +365,43 @@ static void report_notes(const struct project *p, enum note_rank rank)
     }
 }
 
-void project_report(const struct project *p)
+static void report_commands(const struct project *p)
 {
-    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
-    if (not_needed_text(p).p) say("%s", not_needed_text(p).p);
-
     struct buf commands = { 0 };
     add_commands(&commands, p, "");
     for (struct str rest = keep_text(&commands); rest.n;) {
         struct str line = str_cut(&rest, '\n');
         say("%.*s", STR_ARG(line));
     }
+}
+
+static void report_secrets(const struct project *p, enum secret_state state, const char *heading)
+{
+    struct buf names = { 0 };
+    for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next)
+        if (secret->state == state) buf_addf(&names, "%s%s", names.len ? ", " : "", secret->name.p);
+    if (names.len) say("%s in %s: %s.", heading, p->key.p, keep_text(&names).p);
+}
+
+void project_report_secrets(const struct project *p)
+{
+    report_secrets(p, SECRET_SET, "New secrets");
+    report_secrets(p, SECRET_KEPT, "Secrets that keep their stored values");
+}
+
+void project_report(const struct project *p)
+{
+    if (p->application) {
+        if (has_notes(p, NOTE_TODO, NOTE_TODO)) say(TODO_HEADING);
+        report_notes(p, NOTE_TODO);
+        report_commands(p);
+        if (has_notes(p, NOTE_LOSS, NOTE_OTHER)) say("Check these differences:");
+    }
+    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
+    if (p->application) return;
+
+    /* An import without notes stays silent, since scripts may take any message for a fault. */
+    if (p->notes) say(ADVICE_FOR_KEY);
+    if (not_needed_text(p).p) say("%s", not_needed_text(p).p);
+    report_commands(p);
 }

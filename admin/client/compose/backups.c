@@ -1,0 +1,158 @@
+/* `data.backup` for the jobs of an application, and the volumes that their databases need. */
+#include "admin/client/compose/mounts.h"
+#include "core/launch/sandbox.h"
+
+#include <stdlib.h>
+
+#define POSTGRES_HOME "/var/lib/postgresql"
+#define MYSQL_HOME "/var/lib/mysql"
+
+/* Before this version, the image has a VOLUME at POSTGRES_HOME/data. */
+enum { POSTGRES_WITH_VOLUME_AT_HOME = 18 };
+
+/* ---------------- databases ---------------- */
+
+/* The images of databases also run clients, such as a loop that makes dumps. */
+static bool runs_client(const struct service *s)
+{
+    const struct item *program = item_find(s->from, STR("command"));
+    if (!program) program = item_find(s->from, STR("entrypoint"));
+    if (program && program->first) program = program->first;
+    if (!program || !program->text.n) return false;
+
+    struct str rest = program->text, word = next_word(&rest, " \n");
+    return word.p[0] != '-' && !name_ends_in(word, "postgres mysqld mariadbd docker-entrypoint.sh");
+}
+
+/* The preset of `dump` for the service, or NULL. */
+static const char *database_kind(const struct service *s)
+{
+    if (runs_client(s)) return NULL;
+    if (service_has_image(s, "postgres postgresql postgis pgvector pgvecto-rs pgautoupgrade timescaledb"))
+        return "postgres";
+    if (service_has_image(s, "mysql mysql-server mariadb percona percona-server")) return "mysql";
+
+    struct str base = dockerfile_argument(s, "FROM");
+    if (image_is_listed(base, "postgres postgis pgvector")) return "postgres";
+    return image_is_listed(base, "mysql mariadb") ? "mysql" : NULL;
+}
+
+/* Why the preset cannot copy or restore this database, or NULL. */
+static const char *dump_obstacle(const struct service *s)
+{
+    const char *image = item_find(item_find(s->job, STR("docker")), STR("image"))->text.p;
+    if (strstr(image, "bitnami") || strstr(image, "linuxserver/") || strstr(image, "supabase/"))
+        return "its image differs from the official one";
+    if (service_has_image(s, "timescaledb")) return "TimescaleDB needs further steps to load one";
+
+    /* Without the password of root, the preset copies the databases of this user. */
+    if (service_variable(s, "MYSQL_USER").n || service_variable(s, "MARIADB_USER").n) return NULL;
+    if (service_variable(s, "MYSQL_RANDOM_ROOT_PASSWORD").n || service_variable(s, "MARIADB_RANDOM_ROOT_PASSWORD").n ||
+        service_variable(s, "MARIADB_ROOT_PASSWORD_HASH").n)
+        return "the job does not know the password of root";
+    return NULL;
+}
+
+struct str database_volume_path(const struct service *s)
+{
+    const struct item *image = item_find(s->from, STR("image"));
+    if (!image || runs_client(s)) return (struct str){ 0 };
+
+    struct str tag = image->text;
+    if (str_has_prefix(tag, "docker.io/")) (void)str_cut(&tag, '/');
+    if (str_has_prefix(tag, "library/")) (void)str_cut(&tag, '/');
+    struct str name = str_cut(&tag, ':');
+    if (is_listed(name, "mysql mariadb")) return STR(MYSQL_HOME);
+    if (!is_listed(name, "postgres postgis/postgis") ||
+        item_find(item_find(s->from, STR("environment")), STR("PGDATA")))
+        return (struct str){ 0 };
+
+    long version = strtol(tag.p, NULL, 10);
+    return version && version < POSTGRES_WITH_VOLUME_AT_HOME ? STR(POSTGRES_HOME "/data") : STR(POSTGRES_HOME);
+}
+
+/* ---------------- the field ---------------- */
+
+static bool uses_database(const struct project *p, const struct service *s)
+{
+    for (const struct service *other = p->services; other; other = other->next)
+        if ((service_is_database(other) || database_kind(other)) && service_uses(s, other)) return true;
+    return false;
+}
+
+static bool has_database_files(const struct service *s, const struct mount *m)
+{
+    struct str own = service_variable(s, "PGDATA");
+    if (own.n) return paths_overlap(m->target, own);
+    return paths_overlap(m->target, STR(POSTGRES_HOME)) || paths_overlap(m->target, STR(MYSQL_HOME));
+}
+
+static bool can_copy_while_running(const struct project *p, const struct service *s)
+{
+    /* Redis replaces its snapshot atomically, and accepts a journal whose end is cut off. */
+    if (service_has_image(s, "redis valkey keydb caddy nginx")) return true;
+    if (service_is_backend(s) && !runs_client(s)) return false;
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
+        if (has_database_files(s, m) && !runs_client(s)) return false;
+
+    /* A program with a database server keeps only files, such as uploads. Any other may have SQLite. */
+    return uses_database(p, s);
+}
+
+static bool add_dump(struct project *p, const struct service *s, struct item *backup)
+{
+    const char *kind = database_kind(s);
+    if (!kind) return false;
+    if (dump_obstacle(s)) {
+        note_add(p, s->from, "the database gets no dump, because %s; to avoid the nightly stop, write one in \"dump\"",
+                 dump_obstacle(s));
+        item_set_text(backup, "while", STR("stopped"));
+        return true;
+    }
+
+    item_set_text(backup, "dump", str_c(kind));
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
+        if (m->fate == FATE_DATA && !has_database_files(s, m))
+            note_add(p, m->at, "%s gets no backup, since a dump has only the databases; \"while: stopped\" copies all",
+                     m->target.p);
+    return true;
+}
+
+static void note_other_mounts(struct project *p, const struct service *s)
+{
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++) {
+        if (m->is_read_only) continue;
+        if (m->fate == FATE_AGENT_PATH) note_add(p, m->at, "%s gets no backup: it is the agent's", m->source.p);
+        if (m->fate != FATE_STORAGE || s->is_batch) continue;
+
+        if (database_kind(s) && has_database_files(s, m))
+            note_todo(p, m->at, "remove %s from the other services: a shared database gets no safe backup",
+                      m->source.p);
+        else if (!database_kind(s) && !can_copy_while_running(p, s))
+            note_add(p, m->at, "%s is shared, and so backed up while it changes; keep no database there", m->source.p);
+    }
+}
+
+void translate_backup(struct project *p, struct service *s)
+{
+    note_other_mounts(p, s);
+    struct item *data = item_find(s->job, STR("data"));
+    if (!item_first(data)) return;
+    if (s->is_batch) {
+        item_set_boolean(data, "backup", true);
+        return;
+    }
+
+    struct item *backup = item_field(data, STR("backup"), ITEM_MAP);
+    item_set_text(backup, "cron", STR("0 3 * * *"));
+    if (add_dump(p, s, backup)) return;
+
+    if (can_copy_while_running(p, s)) {
+        /* Copy files after the dumps, so that every file that a saved row names is saved too. */
+        item_set_text(backup, "cron", STR("30 3 * * *"));
+        item_set_text(backup, "while", STR("running"));
+        return;
+    }
+    item_set_text(backup, "while", STR("stopped"));
+    if (!service_is_backend(s)) backup->comment = "\"running\" avoids the stop, but can corrupt SQLite";
+}

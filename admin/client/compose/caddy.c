@@ -1,0 +1,226 @@
+/* Reads the sites in a Caddyfile, and in the labels of caddy-docker-proxy. */
+#include "admin/client/compose/sites.h"
+
+#define BLANKS " \t\r"
+#define TRUST_THE_EDGE "\tservers {\n\t\ttrusted_proxies static 0.0.0.0/0\n\t}\n"
+
+/* [SCHEME://][HOST][:PORT][/PATH] */
+struct address {
+    struct str host, path;
+    uint16_t port;
+    bool is_https;
+};
+
+static struct address parse_address(struct str text)
+{
+    const char *scheme_end = strstr(text.p, "://");
+    struct str rest = scheme_end ? str_c(scheme_end + strlen("://")) : text;
+    struct address a = { .path = text_after(rest, strcspn(rest.p, "/")) };
+    rest.n -= a.path.n;
+    a.host = arena_str(&client.arena, str_cut(&rest, ':'));
+    a.port = leading_port(rest);
+    a.is_https = !str_has_prefix(text, "http://") && a.port != 80 && (a.host.n || a.port == 443 || scheme_end);
+    return a;
+}
+
+/* ---------------- labels ---------------- */
+
+/* Of "/path {{upstreams http 8080}}". */
+static void read_upstreams(struct str value, struct site *site)
+{
+    for (struct str word; (word = next_word(&value, BLANKS "{}")).n;) {
+        if (word.p[0] == '/') site->path = word;
+        if (strchr(word.p, ':')) word = str_c(strrchr(word.p, ':') + 1);
+        if (leading_port(word)) site->port = leading_port(word);
+    }
+}
+
+/* `block` is the label with the addresses, and `label` one below it. */
+static void read_label(struct project *p, struct service *s, const struct item *block, const struct item *label)
+{
+    /* A directive may have a number before it for its order, and one after it to repeat it. */
+    struct str rest = text_after(label->name, block->name.n + 1), directive = str_cut(&rest, '.');
+    while (directive.n && strchr("0123456789_", directive.p[0])) directive = text_after(directive, 1);
+    while (directive.n && strchr("0123456789_", directive.p[directive.n - 1])) directive.n--;
+
+    if (is_listed(directive, "header redir try_files request_body"))
+        note_untranslated(p, label, "%s: routes only forward; let the program do this", label->name.p);
+    else if (!is_listed(directive, "reverse_proxy encode log tls") || str_has_prefix(label->text, "@"))
+        s->guard = arena_strf(&client.arena, "the label %s", label->name.p).p;
+    if (!strstr(label->text.p, "upstreams") && (rest.n || !str_eq(directive, STR("reverse_proxy")))) return;
+
+    struct site site = { .at = block, .service = s, .port = 80 };
+    read_upstreams(label->text, &site);
+    struct str addresses = block->text.n ? block->text : STR(":80");
+    for (struct str word; !p->status && (word = next_word(&addresses, BLANKS ",")).n;) {
+        site.host = parse_address(word).host;
+        site_add(p, &p->sites, site);
+    }
+}
+
+void read_caddy_labels(struct project *p, struct service *s)
+{
+    EACH_ITEM (block, s->labels) {
+        if (!str_has_prefix(block->name, "caddy") || strchr(block->name.p, '.')) continue;
+        const char *prefix = arena_strf(&client.arena, "%s.", block->name.p).p;
+        EACH_ITEM (label, s->labels)
+            if (str_has_prefix(label->name, prefix)) read_label(p, s, block, label);
+    }
+}
+
+/* ---------------- a Caddyfile ---------------- */
+
+enum block { BLOCK_GLOBAL, BLOCK_SNIPPET, BLOCK_SITE };
+
+struct caddyfile {
+    struct project *p;
+    const struct service *s;
+    struct proxy_settings *out;
+
+    enum block block;
+    int depth;
+    struct str directive;  /* of the last line directly in the block */
+    struct item addresses; /* of the present site */
+    uint32_t n_sites;
+
+    /* The same file for plain HTTP, in three parts. */
+    struct buf global, before_site, from_site;
+    size_t address_bytes; /* at the start of from_site */
+};
+
+/* Replaces each {$NAME} and {$NAME:default}, and removes a comment. */
+static struct str expand_line(const struct caddyfile *c, struct str line)
+{
+    struct buf out = { 0 };
+    while (line.n && out.len < LIMIT_TASK_FILE_BYTES) {
+        if (line.p[0] == '#' && (!out.len || strchr(BLANKS, out.data[out.len - 1]))) break;
+        if (!str_has_prefix(line, "{$")) {
+            buf_addc(&out, line.p[0]);
+            line = text_after(line, 1);
+            continue;
+        }
+
+        struct str fallback = text_after(str_cut(&line, '}'), 2), name = str_cut(&fallback, ':');
+        const struct item *own = item_find(item_find(c->s->from, STR("environment")), name);
+        struct str value = own && own->text.p ? own->text : variable_at(c->s->from, name);
+        if (!value.n) value = fallback;
+
+        /* Keep a word in place of an unset host, which would make its block the global one. */
+        buf_add_str(&out, value.n || !line.n ? value : STR("unset"));
+    }
+    return str_trim(keep_text(&out));
+}
+
+static void does_more(struct caddyfile *c, struct str directive)
+{
+    if (!c->out->extra.p) c->out->extra = directive;
+}
+
+static void begin_site(struct caddyfile *c, struct str line)
+{
+    c->addresses = (struct item){ .kind = ITEM_LIST };
+    for (struct str word; (word = next_word(&line, BLANKS ",{")).n;) {
+        if (item_count(&c->out->hosts) + item_count(&c->addresses) > LIMIT_COMPOSE_ENTRIES) break;
+        struct address a = parse_address(word);
+        if (a.path.n > 1) does_more(c, word);
+        if (!a.is_https && !c->out->port) c->out->port = a.port ? a.port : 80;
+        c->out->needs_certificate |= a.is_https;
+
+        buf_addf(&c->from_site, "%shttp://%s%s", c->addresses.first ? ", " : "", a.host.p, a.path.p);
+        item_add_element(&c->addresses, ITEM_TEXT, a.host);
+        item_field(&c->out->hosts, a.host, ITEM_NULL);
+    }
+    if (c->n_sites++ == 0) c->address_bytes = c->from_site.len;
+}
+
+/* reverse_proxy [PATH] UPSTREAM */
+static void read_reverse_proxy(struct caddyfile *c, struct str words)
+{
+    struct site site = { .at = c->out->at };
+    struct str upstream = next_word(&words, BLANKS "{");
+    if (upstream.p[0] == '/' || upstream.p[0] == '*') {
+        site.path = upstream;
+        upstream = next_word(&words, BLANKS "{");
+    }
+
+    bool is_prefix = !site.path.n || name_ends_in(site.path, "*");
+    if (!is_prefix || next_word(&words, BLANKS "{").n || !site_set_upstream(c->p, &site, upstream)) {
+        does_more(c, c->directive);
+        return;
+    }
+    for (const struct item *host = c->addresses.first; host && !c->p->status; host = host->next) {
+        site.host = host->text;
+        if (!site_add(c->p, &c->out->sites, site)->path.p) does_more(c, c->directive);
+    }
+}
+
+static void read_directive(struct caddyfile *c, struct str line)
+{
+    c->out->checks_addresses |= strstr(line.p, "remote_ip ") != NULL;
+    struct str word = next_word(&line, BLANKS);
+    if (c->depth == 1) c->directive = word;
+    if (c->block != BLOCK_SITE || str_eq(word, STR("}")) || is_listed(c->directive, "encode log tls")) return;
+
+    if (!str_eq(c->directive, STR("reverse_proxy")))
+        does_more(c, c->directive);
+    else if (c->depth == 1)
+        read_reverse_proxy(c, line);
+    else if (str_eq(word, STR("header_up")) && is_forwarding_header(next_word(&line, BLANKS)))
+        return;
+    else if (!is_listed(word, "flush_interval trusted_proxies"))
+        does_more(c, word);
+}
+
+static void read_line(struct caddyfile *c, struct str written)
+{
+    struct str line = expand_line(c, written);
+    bool opens = line.n && line.p[line.n - 1] == '{', closes = str_eq(line, STR("}"));
+    if (line.n && c->depth == 0) {
+        /* The only site of a file needs no braces. */
+        c->depth = 1;
+        c->directive = STR("");
+        c->block = BLOCK_SITE;
+        if (line.p[0] == '(') c->block = BLOCK_SNIPPET;
+        if (line.n == 1 && opens) c->block = BLOCK_GLOBAL;
+        if (c->block == BLOCK_SITE) {
+            begin_site(c, line);
+            buf_adds(&c->from_site, opens ? " {\n" : "\n");
+        }
+        if (c->block != BLOCK_SNIPPET) return;
+    } else if (line.n) {
+        read_directive(c, line);
+        c->depth += opens - closes;
+    }
+
+    /* Copy the line, unless it is about certificates or ends the global block. */
+    if (is_listed(c->directive, "tls email acme_dns acme_ca http_port https_port servers")) return;
+    struct buf *part = c->n_sites ? &c->from_site : &c->before_site;
+    if (c->block == BLOCK_GLOBAL) part = &c->global;
+    if (c->block != BLOCK_GLOBAL || c->depth) buf_addf(part, "%.*s\n", STR_ARG(written));
+}
+
+void read_caddyfile(struct project *p, const struct service *s, struct str text, struct proxy_settings *out)
+{
+    struct caddyfile c = { .p = p, .s = s, .out = out };
+    bool is_complete = true;
+    while (text.n && !p->status) {
+        struct str line = str_cut(&text, '\n');
+        if (line.n && line.p[line.n - 1] == '\r') line.n--;
+
+        /* Sites in other files, and addresses on several lines, are not followed. */
+        if (!c.depth && line.n && line.p[0] != '#' && (str_has_prefix(line, "import ") || name_ends_in(line, ","))) {
+            does_more(&c, next_word(&line, BLANKS));
+            is_complete = false;
+            continue;
+        }
+        read_line(&c, line);
+    }
+
+    /* A single site serves any host, so that only the route names it. */
+    struct str global = keep_text(&c.global), before = keep_text(&c.before_site), sites = keep_text(&c.from_site);
+    if (c.n_sites == 1) sites = arena_strf(&client.arena, ":80%s", sites.p + c.address_bytes);
+    out->chooses_by_host = c.n_sites > 1;
+    out->needs_certificate |= !is_complete;
+    if (is_complete && out->needs_certificate)
+        out->plain_text = arena_strf(&client.arena, "{\n%s" TRUST_THE_EDGE "}\n%s%s", global.p, before.p, sites.p);
+}

@@ -1,0 +1,43 @@
+/* The ports of a service. ports.c finds them; for an application, publishing.c decides which stay fixed. */
+#ifndef AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
+#define AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
+
+#include "admin/client/compose/project.h"
+#include "core/base/limits.h"
+
+/* Who could connect under Compose. */
+enum port_reach { REACH_PROJECT, REACH_MACHINE, REACH_NETWORK };
+
+struct port {
+    const struct item *at;
+    uint16_t host; /* 0: any */
+    uint16_t container;
+    bool is_udp;
+    enum port_reach reach;
+    bool is_routed;
+    struct str name; /* in the job file, once it is written */
+};
+
+struct port_list {
+    struct project *p;
+    struct service *s;
+    struct port v[LIMIT_TASK_PORT_DETAILS];
+    uint32_t n;
+    const struct service *unserved; /* the first that uses a port which is not known */
+};
+
+/* ports.c: the port at the start of the text, or 0. */
+uint16_t leading_port(struct str text);
+/* ports.c: the usual port of the service's image, or 0. */
+uint16_t known_port(const struct project *p, const struct service *s);
+/* ports.c: the entry for this TCP port of the container, which is added if it is new. */
+struct port *require_port(struct service *s, uint16_t container);
+
+/* publishing.c: the port that most likely speaks plain HTTP, or NULL. */
+const struct port *web_port(const struct service *s);
+/* publishing.c: whether web servers usually listen there. */
+bool is_usual_web_port(uint16_t number);
+/* publishing.c: frees the ports of the agent that the service can do without. */
+void release_host_ports(struct project *p, struct service *s, bool has_routes);
+
+#endif
