@@ -37,6 +37,12 @@ static const char *database_kind(const struct service *s)
     return image_is_listed(base, "mysql mariadb") ? "mysql" : NULL;
 }
 
+static bool lacks_root_password(const struct service *s)
+{
+    return service_variable(s, "MYSQL_RANDOM_ROOT_PASSWORD").n ||
+           service_variable(s, "MARIADB_RANDOM_ROOT_PASSWORD").n || service_variable(s, "MARIADB_ROOT_PASSWORD_HASH").n;
+}
+
 /* Why the preset cannot copy or restore this database, or NULL. */
 static const char *dump_obstacle(const struct service *s)
 {
@@ -47,9 +53,7 @@ static const char *dump_obstacle(const struct service *s)
 
     /* Without the password of root, the preset copies the databases of this user. */
     if (service_variable(s, "MYSQL_USER").n || service_variable(s, "MARIADB_USER").n) return NULL;
-    if (service_variable(s, "MYSQL_RANDOM_ROOT_PASSWORD").n || service_variable(s, "MARIADB_RANDOM_ROOT_PASSWORD").n ||
-        service_variable(s, "MARIADB_ROOT_PASSWORD_HASH").n)
-        return "the job does not know the password of root";
+    if (lacks_root_password(s)) return "the job does not know the password of root";
     return NULL;
 }
 
@@ -111,6 +115,8 @@ static bool add_dump(struct project *p, const struct service *s, struct item *ba
     }
 
     item_set_text(backup, "dump", str_c(kind));
+    if (lacks_root_password(s))
+        note_add(p, s->from, "a dump omits the accounts, and the databases of other users; give root a known password");
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         if (m->fate == FATE_DATA && !has_database_files(s, m))
             note_add(p, m->at, "%s gets no backup, since a dump has only the databases; \"while: stopped\" copies all",

@@ -297,7 +297,9 @@ static void write_data(const struct mounter *m)
 {
     if (!m->data->first) return;
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
-    item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
+    struct item *size = item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
+    if (m->p->application && !m->p->data_size)
+        size->comment = "a guess; raise it as the data grows, or a restore will not fit";
     data->comment = "starts empty; \"tier: preferred\" (needs quota) prevents preemption";
     if (m->p->application) data->comment = STARTS_EMPTY;
 

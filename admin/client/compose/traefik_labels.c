@@ -129,7 +129,7 @@ static void read_rule(struct project *p, struct site router)
 {
     struct matchers m = { .hosts.kind = ITEM_LIST, .paths.kind = ITEM_LIST };
     struct str matcher = STR("");
-    int depth = 0;
+    int depth = 0, negated_depth = -1; /* of the "!" that applies here, if any */
     for (struct str rest = router.at->text; rest.n;) {
         static const char punctuation[] = "`\"()|&!, \t\n";
         char c = rest.p[0];
@@ -142,9 +142,15 @@ static void read_rule(struct project *p, struct site router)
         if (!depth && str_has_prefix(rest, "||")) add_sites(p, router, &m);
         rest = text_after(rest, 1);
         if (c == '(') depth++;
-        if (c == ')') depth--;
-        if (c == '!') router.service->guard = "the exception in its rule";
-        if (c == '`' || c == '"') add_matcher(router.service, &m, matcher, str_cut(&rest, c));
+        if (c == ')' && --depth == negated_depth) negated_depth = -1;
+        if (c == '!' && negated_depth < 0) {
+            router.service->guard = "the exception in its rule";
+            negated_depth = depth;
+        }
+        if (c != '`' && c != '"') continue;
+
+        struct str value = str_cut(&rest, c);
+        if (negated_depth < 0) add_matcher(router.service, &m, matcher, value);
     }
     add_sites(p, router, &m);
 }
