@@ -1,4 +1,4 @@
-"""docs/compose.md: its example runs unchanged, on the trial, or with $TEST_MESOS_BIN on two real agents."""
+"""docs/compose.md: its example runs on a server, and with --key on the trial or on two agents of $TEST_MESOS_BIN."""
 
 import os
 import re
@@ -9,7 +9,11 @@ from pathlib import Path
 import official_images
 from cluster import Cluster, Process, free_port, wait_until
 from container_agents import AGENT_IP, container_agents
+from debian_image import install_build
 from engines import Engine
+from machines import Machines
+from one_server import SERVER, ServerTest
+from production import Docker, enable_docker, feed
 from task_client import DEADLINE_S, TaskClientTest
 from test_containers import get
 from tiers import in_ci
@@ -92,12 +96,12 @@ class Example(TaskClientTest):
             self.c.start()
         wait_until(lambda: len(self.running() - before) == len(JOBS), DEADLINE_S, what="new tasks")
 
-    def test_it_runs_as_the_guide_says_and_keeps_its_data(self):
-        *commands, visit, shown = re.search(r"```console\n(.*?)\n```", GUIDE, re.S)[1].replace("$ ", "").split("\n")
-        for command in commands:
-            self.type(command)
+    def test_its_jobs_run_and_keep_their_data(self):
+        self.type("aurora job import --key shop/prod docs/examples/compose/compose.yaml >shop.yaml")
+        self.type("aurora job run shop.yaml")
+        visit = "curl -s http://$(aurora job endpoints shop/prod/web)/visit"
         self.assertEqual(self.page("/"), "PostgreSQL: 0, Redis: 0\n")
-        self.assertEqual(self.type(visit), shown + "\n")
+        self.assertEqual(self.type(visit), "PostgreSQL: 1, Redis: 1\n")
         self.assertEqual([], self.c.tasks(role="shop", statuses=["FAILED", "LOST"]))
 
         owners = {p.name: p.stat().st_uid for p in Path(self.c.dir).glob("**/volumes/**/roles/*/*/*")}
@@ -120,6 +124,31 @@ class Example(TaskClientTest):
         (command,) = re.findall(r"^#   (aurora .*)", jobs, re.M)
         self.type(command, **password)
         self.assertNotIn("Secret shop", self.type("aurora job plan t.yaml 2>&1"))
+
+
+@unittest.skipIf(IS_REAL, "one server has no Mesos")
+class Guide(ServerTest):
+    def test_two_projects_share_a_server(self):
+        self.server = self.enterContext(Machines()).add("server", SERVER)
+        self.server.run("ln -s / /host && useradd -m ops")
+        install_build(self.server)
+        enable_docker(self.server)
+        official_images.add_postgres(Docker(self.server), "postgres:17")
+        official_images.add_redis(Docker(self.server), "redis:7")
+        example = subprocess.check_output(["tar", "-C", f"{ROOT}/docs/examples/compose", "-c", "."])
+        feed(self.server, "tar -C ~ops -x --no-overwrite-dir", example)
+
+        # The server's disk is in this machine's memory, which may be small.
+        self.server.run("""echo 'LOCAL_FLAGS="--agent-resources=mem:1024;disk:20000;ports:[31000-32000]"' \\
+            >>/etc/default/aurora-local && SUDO_USER=ops aurora-setup init""")
+
+        typed = re.search(r"```console\n(.*?)\n```", GUIDE, re.S)[1].replace("$ ", "")
+        for role in "shop", "blog":
+            self.save(".env", f"DB_PASSWORD=sesame-of-{role}")
+            *commands, shown = typed.replace("shop", role).split("\n")
+            self.assertIn(shown, self.type(" && ".join(commands)))
+            page = self.type(f"curl -sSk --connect-to ::{SERVER}: https://{role}.example.com/visit")
+            self.assertEqual(page, "PostgreSQL: 1, Redis: 1\n")
 
 
 if __name__ == "__main__":

@@ -132,6 +132,7 @@ class Import(TaskClientTest):
         values = ["", " ", "true", "no", "null", "~", "1e3", "0x1f", "010", "1_000", "12:30", "10s", "-", "- a", "--"]
         values += ["a: b", "a #b", "[a]", "a, b", "*a", "'", '"\\', "50%", "%secret:x%", "a  b", "x" * 300, "é€😀"]
         values += ["\t", "a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n b\n\nc\n", "\x1b[2J\x7f\x85\u2028\ufeff"]
+        values += ["\ta\nb", "a\n\tb\n\t\ncd", "a\nb\t"]
         env = {f"V{i}": value for i, value in enumerate(values)} | {"a.b": "c", "no": "y"}
         words = json.dumps(env, ensure_ascii=False)
         words = re.sub("[\x7f\x85\u2028\ufeff]", lambda m: f"\\u{ord(m[0]):04x}", words)
