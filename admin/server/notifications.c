@@ -26,12 +26,23 @@ static void store(struct api_notified_problems *notified, void *app)
     pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_NOTIFIED, .notified = notified });
 }
 
+static void write_web_origin(const struct app *a, struct buf *out)
+{
+    struct str given = flag_str(a->flags, FLAG_web_url);
+    if (!given.n) {
+        ports_write_origin(a, out);
+        return;
+    }
+    if (given.p[given.n - 1] == '/') given.n--;
+    buf_add_str(out, given);
+}
+
 void notifications_open(struct app *a)
 {
     if (!flag_text(a->flags, FLAG_notify_config)) return;
 
     struct buf origin = { 0 };
-    ports_write_origin(a, &origin);
+    write_web_origin(a, &origin);
     struct notifier_config c = { .loop = a->loop,
                                  .stats = a->stats,
                                  .sched = a->sched,

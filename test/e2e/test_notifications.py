@@ -130,6 +130,26 @@ class NotificationsTest(unittest.TestCase):
         self.assert_url_is_secret()
 
     @extended
+    def test_a_failed_release_is_one_message_with_a_link_for_users(self):
+        everyone, team, others = Receiver(self), Receiver(self), Receiver(self)
+        c = self.prepare({"url": everyone.url}, {"url": team.url, "jobs": ["www/prod/web"]},
+                         {"url": others.url, "jobs": ["www/prod/late"]})
+        for wrong in ("aurora.test", "https://aurora.test/sub", "https://me:pw@aurora.test"):
+            done = subprocess.run([*c.scheduler.argv, f"-web_url={wrong}"], capture_output=True, timeout=60, check=False)
+            self.assertIn(b"-web_url must be", done.stderr)
+        c.scheduler.argv.append("-web_url=https://aurora.test:444/")
+        c.start()
+
+        for command, status in (("exec sleep 999", 0), ("exit 1", None)):
+            web = {"job": "www/prod/web", "command": command, "update": {"watch": "3s"}}
+            self.aurora("job", "run", "-", job={"application": "www/prod/store", "jobs": [web]}, status=status)
+        failed, late = "release_failed/www/prod/store", self.fail_a_run("late")
+        for receiver, expected in ((everyone, [failed, late]), (team, [failed]), (others, [late])):
+            receiver.wait_for("began", expected[-1])
+            self.assertEqual(receiver.ids("began"), expected)
+        self.assertIn(" https://aurora.test:444/applications/www/prod/store", team.messages[0]["text"])
+
+    @extended
     def test_heartbeats_stop_with_the_agents(self):
         monitor, chat = Receiver(self, 503), Receiver(self)
         self.prepare({"url": monitor.url, "format": "heartbeat"}, {"url": chat.url}, simulate=True).start()

@@ -3,7 +3,9 @@
 #include "admin/api/events/notify_patterns.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "core/store/feature_records.h"
 #include "core/store/store.h"
+#include "core/thrift/job_key.h"
 #include "net/http_post.h"
 
 #include <assert.h>
@@ -164,7 +166,29 @@ static void report_failures(struct notifier *n)
     buf_release(&reason);
 }
 
-static bool is_wanted(const struct receiver *r, const struct problem *p)
+static bool matches_patterns(const struct receiver *r, struct str job)
+{
+    assert(job.p[job.n] == '\0');
+    for (uint32_t i = 0; i < r->settings.n_jobs; i++)
+        if (fnmatch(r->settings.jobs[i].p, job.p, FNM_PATHNAME) == 0) return true;
+    return false;
+}
+
+static bool matches_job_of_application(const struct receiver *r, const struct store *store, struct str application)
+{
+    const struct api_feature_record *record = store_record(store, API_RECORD_KIND_APPLICATION, application);
+    const struct api_stored_application *app = record ? record->application : NULL;
+    struct arena scratch = { 0 };
+    bool matches = false;
+    for (uint32_t i = 0; app && i < app->n_job_names && !matches; i++) {
+        struct api_job_key job = { app->key->role, app->key->environment, app->job_names[i] };
+        matches = matches_patterns(r, job_key_text(&job, &scratch));
+    }
+    arena_release(&scratch);
+    return matches;
+}
+
+static bool is_wanted(const struct notifier *n, const struct receiver *r, const struct problem *p)
 {
     /* It would learn of its own failure only when that is over. */
     if (p->kind == PROBLEM_NOTIFY_FAILING && r->backoff_ms) return false;
@@ -172,10 +196,10 @@ static bool is_wanted(const struct receiver *r, const struct problem *p)
     if (!r->settings.n_jobs) return true;
     if (problem_kinds[p->kind].subject != SUBJECT_JOB) return false;
 
-    assert(p->subject.p[p->subject.n] == '\0');
-    for (uint32_t i = 0; i < r->settings.n_jobs; i++)
-        if (fnmatch(r->settings.jobs[i].p, p->subject.p, FNM_PATHNAME) == 0) return true;
-    return false;
+    if (matches_patterns(r, p->subject)) return true;
+
+    /* A failed release stands for the updates that it has rolled back, so the receivers of its jobs get it too. */
+    return p->kind == PROBLEM_RELEASE_FAILED && matches_job_of_application(r, sched_store(n->c.sched), p->subject);
 }
 
 static void serve_heartbeat(struct notifier *n, struct receiver *r, int64_t now_ms)
@@ -201,7 +225,7 @@ static void serve_receiver(struct notifier *n, struct receiver *r, int64_t now_m
     if (!r->walk.at) problems_walk(n->c.sched, &r->walk);
     const struct problem *p;
     for (int i = 0; i < LIMIT_READ_ROWS && (p = problems_next(&r->walk)); i++)
-        if (is_wanted(r, p)) notify_ledger_watch(&r->ledger, p, now_ms);
+        if (is_wanted(n, r, p)) notify_ledger_watch(&r->ledger, p, now_ms);
 
     /* Without news there is no retry that could end a failure. */
     if (!notify_ledger_review(&r->ledger, n->c.sched, now_ms)) r->backoff_ms = 0;

@@ -333,6 +333,19 @@ static int check_tls(const struct flags *f, struct buf *err_text)
     return ERR_INVALID;
 }
 
+/* The pages work only at the root of a host, and a login in the URL would be sent to every receiver. */
+static int check_web_url(const struct flags *f, struct buf *err_text)
+{
+    const char *text = flag_text(f, FLAG_web_url);
+    if (!text) return 0;
+
+    struct url_server url;
+    bool is_url = !strpbrk(text, " \t\r\n") && url_read_server(str_c(text), &url);
+    if (is_url && !url.login.p && (!*url.rest || strcmp(url.rest, "/") == 0)) return 0;
+    buf_adds(err_text, "flag -web_url must be http[s]://HOST[:PORT], without a path or a login");
+    return ERR_INVALID;
+}
+
 static int check_files_url(const struct flags *f, struct buf *err_text)
 {
     const char *url = flag_text(f, FLAG_task_files_url);
@@ -424,7 +437,7 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
         return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_webhook_config, &webhook, err_text) != 0) return ERR_INVALID;
     if (webhook.path && webhook_file_read(&s->webhook, &webhook) != 0) return ERR_INVALID;
-    if (read_notify_config(s, f, err_text) != 0) return ERR_INVALID;
+    if (check_web_url(f, err_text) != 0 || read_notify_config(s, f, err_text) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_secrets_key_file, &keys, err_text) != 0) return ERR_INVALID;
     if (keys.path && secret_keys_read(&s->secret_keys, keys.path, keys.text, err_text) != 0) return ERR_INVALID;
     return 0;
