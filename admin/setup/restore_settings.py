@@ -18,11 +18,11 @@ OF_THE_SETUP = re.compile(
     r"allow_secrets_on_command_lines")
 # These may name an address or a path that the new machines lack, so the operator is told of them.
 OF_THE_MACHINES = re.compile(
-    r"hostname|ip|allowed_hosts|trusted_(proxies|edges)|task_files_url|tls_.*|audit_log|cni_network")
+    r"hostname|ip|allowed_hosts|trusted_(proxies|edges)|task_files_url|web_url|tls_.*|audit_log|cni_network")
 # One server has these by default, and they would harm a larger cluster.
 OF_ONE_SERVER = ("max_leading_duration", "reconciliation_initial_delay", "mass_failure_max_tasks",
                  "initial_flapping_task_delay", "hostname", "ip", "task_files_url", "reject_unplaceable_jobs",
-                 "data_disk_marker")
+                 "data_disk_marker", "web_url")
 # The operator's own users. They come last, since `operator` may not be among them.
 OF_USERS = re.compile(r"(shiro|kerberos)_.*|http_authentication_mechanism")
 # A rehearsal has none of these, since they reach beyond the cluster.
