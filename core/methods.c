@@ -68,7 +68,7 @@ const struct method method_table[] = {
     READS(GET_APPLICATION, .needs_leader = true, .job = "application", .is_for_application = true,
           .run = cmd_get_application),
     READS(GET_RELEASE, .needs_leader = true, .job = "application", .is_for_application = true,
-          .optional = "number withChanges", .run = cmd_get_release),
+          .optional = "number withChanges withFile", .run = cmd_get_release),
     READS(PLAN_RELEASE, .needs_leader = true, .job = "request.application", .is_for_application = true,
           .checks_arguments = true, .run = cmd_plan_release),
     READS(GET_TASK_RELEASES, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_task_releases),

@@ -363,6 +363,8 @@
 #define LIMIT_RELEASE_JOBS 64
 #define LIMIT_RELEASE_BYTES (2u << 20)
 #define LIMIT_RELEASE_VALUES_BYTES (16u << 10)
+/* The text of a longer file is not kept with its release. */
+#define LIMIT_RELEASE_TEXT_BYTES (64u << 10)
 /* Extra instances of one job: update.surge. */
 #define LIMIT_SURGE 100
 /* Entries of `routes` in one job. */

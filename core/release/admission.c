@@ -422,8 +422,14 @@ static void decide(struct command *c, struct batched_read *read)
 
 static const struct batched_read_kind admission_kind = { check_next_job, decide };
 
-static void admit(struct command *c, const struct api_release_request *request, bool is_plan)
+static void admit(struct command *c, const struct api_release_request *given, bool is_plan)
 {
+    /* The text of the file counts neither for the size of a request nor for whether it is a repeated one. */
+    struct api_release_request *request = ARENA_NEW(c->a, struct api_release_request);
+    if (given) *request = *given;
+    struct str text = request->file_text;
+    request->file_text = (struct str){ 0 };
+
     if (!form_ok(c, request) || !command_ready(c) || !long_command_room(c)) return;
     if (!application_is_settled(c, request->application)) return;
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_7)) {
@@ -434,6 +440,7 @@ static void admit(struct command *c, const struct api_release_request *request, 
     struct admission *m = xcalloc(1, sizeof(*m));
     struct arena *a = &m->read.arena;
     m->request = thrift_clone(&api_release_request_desc, request, a);
+    request_keep_text(m->request, text, a);
     m->user = arena_str(a, command_author(c));
     m->digest = digest_of(request);
     m->deploys_whole_role = c->deploys_whole_role;

@@ -244,4 +244,10 @@ struct api_stored_job_version version_of_request(const struct api_deploy_request
 void release_compare_job(struct api_release_job *j, const struct api_deploy_request *before,
                          const struct api_deploy_request *after, struct arena *a);
 
+/* ---- release_file.c ---- */
+
+/* Sets request->file_text to a copy of the text, if that fits the limits. */
+void request_keep_text(struct api_release_request *request, struct str text, struct arena *a);
+void release_respond_with_file(struct command *c, const struct api_release *r);
+
 #endif

@@ -206,6 +206,14 @@ void cmd_get_release(struct command *c)
     const struct api_stored_application *app = application_of_call(c, args->application);
     const struct api_stored_release *r = app ? release_of_call(c, app, args->number) : NULL;
     if (!r) return;
+    if (args->with_file && args->with_changes) {
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "withFile cannot be combined with withChanges.");
+        return;
+    }
+    if (args->with_file) {
+        release_respond_with_file(c, r->info);
+        return;
+    }
     if (!args->with_changes) {
         release_respond(c, r->info);
         return;

@@ -76,6 +76,7 @@ static struct str expand_release(struct api_release_request *request, struct str
     if (!specs) return report->error.text;
 
     struct str error = { 0 };
+    request->file_text = request->file;
     request->file = (struct str){ 0 };
     THRIFT_SET(request, jobs, ARENA_ARRAY(report->arena, struct api_deploy_request, request->n_jobs));
     for (uint32_t i = 0; i < request->n_jobs && !error.p; i++)

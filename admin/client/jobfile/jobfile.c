@@ -229,6 +229,7 @@ static const struct node *parse_application(struct source *s, struct str written
 
     struct jobspec_report found = { .arena = &client.arena };
     ret->release = jobspec_begin_release(application, &s->bindings, &found);
+    if (ret->release && written.n <= LIMIT_RELEASE_TEXT_BYTES) ret->release->file_text = written;
     print_report(s, &found);
     return ret->release ? root : NULL;
 }

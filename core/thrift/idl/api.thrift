@@ -1694,6 +1694,8 @@ struct ReleaseRequest {
   9: optional bool fullWatch
   /** Make a release even if nothing has changed, and restart the unchanged services. */
   30: optional bool force
+  /** The file that `jobs` come from, with its placeholders. It is only kept for getRelease, and only up to 64 KiB. */
+  60: optional string fileText
 }
 
 /** A release has ended from SUCCEEDED on. */
@@ -1818,6 +1820,10 @@ struct ReleaseResult {
   30: optional list<JobKey> dataJobs
   /** With UNCHANGED: the services that are failing, and have no available instance. */
   31: optional list<JobKey> downJobs
+  /** From getRelease with withFile: ReleaseRequest.fileText, if it was kept. A revert has that of its target. */
+  60: optional string fileText
+  /** From getRelease with withFile: a job file that is written from the release's jobs, and needs no values. */
+  61: optional string exportedFile
 }
 
 enum ApplicationState {
@@ -2616,8 +2622,8 @@ service ReadOnlyScheduler {
   Response listApplications(1: string role)
   /** An application with its jobs and its last releases. */
   Response getApplication(1: JobKey application)
-  /** A release with its progress; by default the newest. */
-  Response getRelease(1: JobKey application, 2: i32 number, 3: bool withChanges)
+  /** A release with its progress; by default the newest. It can include either its changes or its file. */
+  Response getRelease(1: JobKey application, 2: i32 number, 3: bool withChanges, 4: bool withFile)
   /** The release that startRelease would make, or the same rejection. In /api/v1 the body may be the job file itself. */
   Response planRelease(1: ReleaseRequest request)
   /** The application of a job, and the release that each of its tasks belongs to. */

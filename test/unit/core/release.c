@@ -723,6 +723,33 @@ CASE(force_runs_the_batch_jobs_and_restarts_the_services)
     assert_int_equal(start(SHOP(1))->origin, API_RELEASE_ORIGIN_UNCHANGED);
 }
 
+static struct str kept_text(void)
+{
+    const struct api_release_result *r = result_of(call("getRelease", ",'withFile':true"));
+    EXPECT_IN(r->exported_file.p, "\"application\": \"role/prod/");
+    return r->file_text;
+}
+
+CASE(a_release_keeps_the_text_of_its_file)
+{
+    result_of(send_file("startRelease", "web=1", ",'fileText':'one'"));
+    assert_int_equal(start("web=1")->origin, API_RELEASE_ORIGIN_UNDER_WAY);
+    finish();
+    run("web=2");
+    assert_null(kept_text().p);
+
+    small_fail_over(m);
+    revert();
+    assert_string_equal(kept_text().p, "one");
+
+    for (int excess = 0; excess <= 1; excess++) {
+        const char *text = TEXT(",'force':true,'fileText':'%*s'", (int)LIMIT_RELEASE_TEXT_BYTES + excess, "");
+        result_of(send_file("startRelease", "web=1", text));
+        assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+        assert_int_equal(kept_text().n, excess ? 0 : LIMIT_RELEASE_TEXT_BYTES);
+    }
+}
+
 CASE(a_failed_release_is_one_problem)
 {
     run("web=1 worker=1");
@@ -938,6 +965,7 @@ int main(void)
         TEST(a_drain_waits_for_a_migration_and_says_so),
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
+        TEST(a_release_keeps_the_text_of_its_file),
         TEST(a_failed_release_is_one_problem),
         TEST(a_restored_release_does_not_continue),
         TEST(failures_do_not_displace_the_good_releases),
