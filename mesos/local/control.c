@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "mesos/local/agent/machine_use.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/wire.h"
 
@@ -14,7 +15,8 @@
 
 /* A request, and its answer in `out`. */
 struct control {
-    struct memory_census census; /* for /monitor/statistics */
+    struct memory_census census; /* for /monitor/statistics and /monitor/machine */
+    struct machine_use *machine; /* for /monitor/machine */
     struct wire *w;
     struct http_request *r;
     const cJSON *body; /* of a POST; NULL: there is none */
@@ -131,6 +133,13 @@ static int get_statistics(struct control *c)
         runner_write_statistics(c->w->runner, &c->census, (double)now.tv_sec + (double)now.tv_nsec / 1e9, &c->out);
     else
         buf_adds(&c->out, "[]\n"); /* simulated tasks use nothing */
+    return 200;
+}
+
+static int get_machine(struct control *c)
+{
+    if (!c->machine || !c->w->runner) return refuse(c, 404, "simulated tasks have no machine");
+    machine_use_write(c->machine, c->w->runner, &c->census, &c->out);
     return 200;
 }
 
@@ -456,6 +465,7 @@ static const struct {
     { "GET", "/slaves", get_slaves },
     { "GET", "/master/slaves", get_slaves },
     { "GET", "/monitor/statistics", get_statistics },
+    { "GET", "/monitor/machine", get_machine },
     { "GET", "/files/read", get_read },
     { "GET", "/files/download", get_download },
     { "GET", "/files/browse", get_browse },
@@ -520,10 +530,15 @@ struct file_request {
     struct file_request *next;
 };
 
+static bool is_for_machine(const struct http_request *r)
+{
+    return str_eq(r->path, STR("/monitor/machine"));
+}
+
 /* Only the search of /proc happens in the pool for these. */
 static bool is_for_statistics(const struct http_request *r)
 {
-    return str_eq(r->path, STR("/monitor/statistics"));
+    return str_eq(r->path, STR("/monitor/statistics")) || is_for_machine(r);
 }
 
 static void read_files(uv_work_t *work)
@@ -533,6 +548,7 @@ static void read_files(uv_work_t *work)
         memory_census_take(&f->c.census);
     else
         f->status = dispatch(&f->c);
+    if (f->c.machine) machine_use_measure(f->c.machine, &f->c.census);
 }
 
 static void on_files_read(uv_work_t *work, int status)
@@ -555,6 +571,7 @@ static void queue_file_request(const struct control *c)
     f->copy.path = arena_str(&f->arena, c->r->path);
     f->copy.query = arena_str(&f->arena, c->r->query);
     f->c.r = &f->copy;
+    if (is_for_machine(c->r) && c->w->runner) f->c.machine = machine_use_begin(c->w->runner, &f->arena);
     LL_PREPEND(c->w->file_requests, f);
     uv_queue_work(c->w->loop, &f->work, read_files, on_files_read);
 }

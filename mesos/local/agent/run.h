@@ -68,6 +68,8 @@ Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info);
 
 const struct runner_config *runner_config(const struct runner *r);
 struct engine *runner_engine(struct runner *r);
+/* upkeep_inventory(); NULL before the start and after the end. */
+const struct inventory *runner_inventory(struct runner *r);
 /* The first of all runs. */
 struct run *runner_runs(struct runner *r);
 /* The run with this container id, if it is running; otherwise NULL. */
@@ -84,6 +86,10 @@ void run_complain(const struct run *run, const char *what, const char *detail);
 
 /* statistics.c: the session whose processes, and those of the sessions that it has started, count as the task's. */
 int run_session(struct run *run, const struct memory_census *census);
+/* statistics.c: sets `used` of each run. The first running task of an executor stands for all, and has their sum. */
+void runner_count_use(struct runner *r, const struct memory_census *census);
+bool run_stands_for_executor(const struct run *run);
+struct session_process run_executor_use(const struct run *run);
 /* statistics.c: the limits of the executor of a task group. */
 struct task_limits run_group_limits(const struct run *run);
 

@@ -1024,6 +1024,11 @@ struct engine *runner_engine(struct runner *r)
     return &r->engine;
 }
 
+const struct inventory *runner_inventory(struct runner *r)
+{
+    return r->upkeep ? upkeep_inventory(r->upkeep) : NULL;
+}
+
 struct run *runner_runs(struct runner *r)
 {
     return r->runs;

@@ -37,10 +37,12 @@ static bool is_listed(const struct run *run)
     return run->running && run->task;
 }
 
-/* The first listed task of an executor stands for all of them. */
-static bool leads_executor(const struct run *run, const struct run *first)
+bool run_stands_for_executor(const struct run *run)
 {
+    if (!is_listed(run)) return false;
     if (!run->member.group) return true;
+
+    const struct run *first = runner_runs(run->r);
     while (first->member.group != run->member.group || !is_listed(first)) first = first->next;
     return first == run;
 }
@@ -85,12 +87,18 @@ static void write_disk(const struct run_disk *disk, struct buf *out)
                            (long long)disk->volume_used_bytes, (long long)disk->volume_limit_bytes);
 }
 
-static void write_executor(const struct run *run, double now_secs, struct buf *out)
+struct session_process run_executor_use(const struct run *run)
 {
     struct session_process used = run->used;
-    struct task_limits limits = run->sandbox.parent ? run_group_limits(run) : run->limits;
     for (const struct run *other = run->next; run->member.group && other; other = other->next)
         if (other->member.group == run->member.group && is_listed(other)) add_usage(&used, &other->used);
+    return used;
+}
+
+static void write_executor(const struct run *run, double now_secs, struct buf *out)
+{
+    struct session_process used = run_executor_use(run);
+    struct task_limits limits = run->sandbox.parent ? run_group_limits(run) : run->limits;
 
     json_begin_object_element(out);
     json_add_string_field(out, "framework_id", str_c(task_framework_id(run->task)));
@@ -109,16 +117,20 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_end_objects(out, 2);
 }
 
-void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out)
+void runner_count_use(struct runner *r, const struct memory_census *census)
 {
     for (struct run *run = runner_runs(r); run; run = run->next) {
         run->used = (struct session_process){ 0 };
         if (run->pid) (void)run_session(run, census);
     }
     for (uint32_t i = 0; i < census->n; i++) add_process(&census->processes[i], r);
+}
 
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out)
+{
+    runner_count_use(r, census);
     buf_addc(out, '[');
     for (const struct run *run = runner_runs(r); run; run = run->next)
-        if (is_listed(run) && leads_executor(run, runner_runs(r))) write_executor(run, now_secs, out);
+        if (run_stands_for_executor(run)) write_executor(run, now_secs, out);
     buf_adds(out, "]\n");
 }

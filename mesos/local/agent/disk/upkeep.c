@@ -3,6 +3,7 @@
 #include "mesos/local/agent/process/child.h"
 #include "mesos/local/agent/disk/collector.h"
 #include "mesos/local/agent/disk/disk_survey.h"
+#include "mesos/local/agent/disk/inventory.h"
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/local/agent/disk/volume_store.h"
 #include "mesos/output/file_system.h"
@@ -30,6 +31,7 @@ struct upkeep {
     uv_timer_t timer;
     int notice_fd; /* a file in memory, from which the trimmer reports the survey's notice; -1: none */
     struct child *trimmer, *remover, *sweeper, *pruner;
+    struct inventory inventory;
     bool needs_trimmer, is_surveying, is_searching;
     uint32_t failed_sweeps;        /* in a row */
     uint64_t survey_ms;            /* when the survey in progress began, or else when the next is due */
@@ -45,12 +47,14 @@ static void on_closed(uv_handle_t *timer)
     struct upkeep *u = timer->data;
     if (u->notice_fd >= 0) close(u->notice_fd);
     u->close_cb(u->close_arg);
+    free(u->inventory.lines);
     free(u);
 }
 
 static void close_if_idle(struct upkeep *u)
 {
-    if (u->trimmer || u->remover || u->sweeper || u->pruner || u->is_surveying || u->is_searching) return;
+    if (u->trimmer || u->remover || u->sweeper || u->pruner || u->inventory.child) return;
+    if (u->is_surveying || u->is_searching) return;
     if (u->close_cb) uv_close((uv_handle_t *)&u->timer, on_closed);
 }
 
@@ -63,6 +67,7 @@ void upkeep_close(struct upkeep *u, void (*cb)(void *arg), void *arg)
     child_kill(u->remover);
     child_kill(u->sweeper);
     child_kill(u->pruner);
+    child_kill(u->inventory.child);
     close_if_idle(u);
 }
 
@@ -194,6 +199,23 @@ static void tend_engine(struct upkeep *u, uint64_t now_ms)
     if (now_ms < u->prune_ms) return;
     u->prune_ms = now_ms + (uint64_t)short_delay_ms / 2;
     u->pruner = engine_prune_images(engine, delay_ms, short_delay_ms, u->config->gc_headroom, on_pruned, u);
+}
+
+/* ---------------- the inventory ---------------- */
+
+static void on_inventory(const struct child_result *result, void *arg)
+{
+    struct upkeep *u = arg;
+    inventory_take(&u->inventory, result, uv_now(u->config->loop));
+    if (result->status && !u->close_cb)
+        logline(LOG_WARN, "disk-not-measured", "error=%s", log_value(str_c(result->error)).text);
+    close_if_idle(u);
+}
+
+const struct inventory *upkeep_inventory(struct upkeep *u)
+{
+    if (!u->close_cb) inventory_refresh(&u->inventory, u->runner, on_inventory, u);
+    return &u->inventory;
 }
 
 /* ---------------- the timer ---------------- */

@@ -1,0 +1,183 @@
+#include "mesos/local/agent/machine_use.h"
+
+#include "mesos/local/agent/disk/inventory.h"
+#include "mesos/local/agent/run.h"
+#include "mesos/output/paths.h"
+
+#include "core/json/write.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { PROC_TEXT_BYTES = 4096 };
+enum { DISK_OF_DATA, DISK_OF_IMAGES, DISK_OF_SYSTEM, DISKS };
+
+struct disk {
+    const char *path; /* NULL: it is not known, or on the file system of an earlier one */
+    dev_t device;
+    struct statvfs space;
+};
+
+struct machine_use {
+    struct timespec at;
+    double cpu_secs; /* of all CPUs since the boot, without idle time */
+    long cpus;
+    char meminfo[PROC_TEXT_BYTES];
+    struct disk disks[DISKS];
+};
+
+struct machine_use *machine_use_begin(struct runner *r, struct arena *a)
+{
+    const struct inventory *stored = runner_inventory(r);
+    struct machine_use *m = ARENA_NEW(a, struct machine_use);
+    m->disks[DISK_OF_DATA].path = arena_str(a, str_c(runner_config(r)->work_dir)).p;
+    if (stored) m->disks[DISK_OF_IMAGES].path = arena_str(a, inventory_engine_root(stored)).p;
+    m->disks[DISK_OF_SYSTEM].path = "/";
+    return m;
+}
+
+/* ---------------- in the pool ---------------- */
+
+/* Reads the beginning of a file in /proc. The text is empty after a failure. */
+static void read_proc(const char *path, char text[static PROC_TEXT_BYTES])
+{
+    FILE *file = fopen(path, "re");
+    text[file ? fread(text, 1, PROC_TEXT_BYTES - 1, file) : 0] = 0;
+    if (file) (void)fclose(file);
+}
+
+/* The value of a line such as "MemTotal: 4096 kB"; 0 if there is none. */
+static int64_t proc_bytes(const char *text, const char *label)
+{
+    const char *line = strstr(text, label);
+    return line ? strtoll(line + strlen(label), NULL, 10) * 1024 : 0;
+}
+
+static double busy_cpu_secs(void)
+{
+    enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, COLUMNS };
+    char text[PROC_TEXT_BYTES];
+    read_proc("/proc/stat", text);
+
+    double ticks = 0;
+    char *at = text + strcspn(text, " ");
+    for (int column = USER; column < COLUMNS; column++) {
+        double value = strtod(at, &at);
+        if (column != IDLE && column != IOWAIT) ticks += value;
+    }
+    return ticks / (double)sysconf(_SC_CLK_TCK);
+}
+
+/* Resident sizes count shared pages once for each process, so those of a database can add up to more than the machine
+ * has. Mapped files are left out, as in the machine's own figure. */
+static void apportion_memory(struct session_process *p)
+{
+    char path[sizeof("/proc/2147483647/smaps_rollup")], text[PROC_TEXT_BYTES];
+    (void)snprintf(path, sizeof(path), "/proc/%d/smaps_rollup", (int)p->pid);
+    read_proc(path, text);
+    int64_t bytes = proc_bytes(text, "Pss_Anon:") + proc_bytes(text, "Pss_Shmem:");
+    if (bytes) p->memory_bytes = (uint64_t)bytes;
+}
+
+static bool is_same_disk(const struct disk *a, const struct disk *b)
+{
+    if (a->device == b->device) return true;
+
+    /* An overlay or a subvolume of Btrfs has a device number of its own, but the figures of its file system. */
+    return a->space.f_blocks == b->space.f_blocks && a->space.f_bfree == b->space.f_bfree;
+}
+
+static void measure_disks(struct disk *disks)
+{
+    for (struct disk *d = disks; d < disks + DISKS; d++) {
+        struct stat st;
+        if (!d->path || stat(d->path, &st) != 0 || statvfs(d->path, &d->space) != 0) {
+            d->path = NULL;
+            continue;
+        }
+        d->device = st.st_dev;
+        for (const struct disk *earlier = disks; earlier < d; earlier++)
+            if (earlier->path && is_same_disk(earlier, d)) d->path = NULL;
+    }
+}
+
+void machine_use_measure(struct machine_use *m, struct memory_census *census)
+{
+    clock_gettime(CLOCK_REALTIME, &m->at);
+    m->cpu_secs = busy_cpu_secs();
+    m->cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    read_proc("/proc/meminfo", m->meminfo);
+    measure_disks(m->disks);
+    for (uint32_t i = 0; i < census->n; i++)
+        if (census->processes[i].memory_bytes) apportion_memory(&census->processes[i]);
+}
+
+/* ---------------- on the loop ---------------- */
+
+static void add_megabytes(struct buf *out, const char *name, int64_t bytes)
+{
+    json_add_raw_field(out, name, "%.1f", (double)bytes / (double)MEGABYTE);
+}
+
+/* Memory counts as used unless a new process could get it, so the page cache does not. */
+static void write_memory(const char *meminfo, struct buf *out)
+{
+    int64_t total = proc_bytes(meminfo, "MemTotal:");
+    add_megabytes(out, "ramTotalMb", total);
+    add_megabytes(out, "ramMb", total - proc_bytes(meminfo, "MemAvailable:"));
+    add_megabytes(out, "swapMb", proc_bytes(meminfo, "SwapTotal:") - proc_bytes(meminfo, "SwapFree:"));
+}
+
+/* As in df, the blocks that only root may use are neither used nor free. */
+static void write_disks(const struct disk *disks, struct buf *out)
+{
+    json_begin_array_field(out, "disks");
+    for (const struct disk *d = disks; d < disks + DISKS; d++) {
+        if (!d->path) continue;
+        json_begin_object_element(out);
+        json_add_string_field(out, "path", str_c(d->path));
+        add_megabytes(out, "usedMb", (int64_t)((d->space.f_blocks - d->space.f_bfree) * d->space.f_frsize));
+        add_megabytes(out, "freeMb", (int64_t)(d->space.f_bavail * d->space.f_frsize));
+        json_end_object(out);
+    }
+    json_end_array(out);
+}
+
+static void write_tasks(struct runner *r, struct buf *out)
+{
+    json_begin_array_field(out, "tasks");
+    for (const struct run *run = runner_runs(r); run; run = run->next) {
+        if (!run_stands_for_executor(run)) continue;
+
+        struct session_process used = run_executor_use(run);
+        json_begin_object_element(out);
+        json_add_string_field(out, "task", str_c(run->info->task_id->value));
+        json_add_string_field(out, "name", str_c(run->info->name));
+        json_add_raw_field(out, "cpuSecs", "%.2f", used.user_secs + used.system_secs);
+        add_megabytes(out, "ramMb", (int64_t)used.memory_bytes);
+        add_megabytes(out, "diskMb", run->disk.used_bytes);
+        json_end_object(out);
+    }
+    json_end_array(out);
+}
+
+void machine_use_write(const struct machine_use *m, struct runner *r, const struct memory_census *census,
+                       struct buf *out)
+{
+    json_begin_object(out);
+    json_add_int_field(out, "at", (int64_t)m->at.tv_sec * 1000 + m->at.tv_nsec / 1000000);
+    json_add_int_field(out, "cpuTotal", m->cpus);
+    json_add_raw_field(out, "cpuSecs", "%.2f", m->cpu_secs);
+    write_memory(m->meminfo, out);
+    write_disks(m->disks, out);
+
+    runner_count_use(r, census);
+    write_tasks(r, out);
+
+    const struct inventory *stored = runner_inventory(r);
+    if (stored) inventory_write(stored, out);
+    json_end_object(out);
+}
