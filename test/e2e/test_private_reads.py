@@ -182,6 +182,24 @@ class PrivateReadsTest(unittest.TestCase):
         done = aurora(self.c, "job history local/www/prod/web", user="stranger")
         self.assertEqual(done.returncode, 10, done.stdout)
 
+    @in_ci
+    def test_only_the_web_interface_goes_without_the_basic_challenge(self):
+        def ask(path, headers):
+            connection = http.client.HTTPConnection("127.0.0.1", self.c.scheduler.http_port, timeout=60)
+            self.addCleanup(connection.close)
+            connection.request("GET", path, headers=headers)
+            response = connection.getresponse()
+            return response.status, response.getheader("WWW-Authenticate", "").partition(" ")[0]
+
+        powershell, java = {"User-Agent": "Mozilla/5.0"}, {"Accept": "text/html, */*"}
+        browser = powershell | java | {"Upgrade-Insecure-Requests": "1"}
+        data = ("/vars", "/api/v1/getRoleSummary", "/api/v1/events", "/api/v1/machine")
+        for headers in ({}, powershell, java, powershell | java):
+            self.assertEqual({ask(path, headers) for path in ("/", "/scheduler", "/login", *data)}, {(401, "BASIC")})
+        self.assertEqual({ask(path, browser) for path in ("/login", "/index.html", *data)}, {(401, "BASIC")})
+        self.assertEqual([ask(path, browser) for path in ("/", "/scheduler")], [(303, ""), (200, "")])
+        self.assertEqual({ask(path, {"Aurora-Login": "form"}) for path in data}, {(401, "Bearer")})
+
     def test_browser(self):
         address = f"127.0.0.1:{self.c.scheduler.http_port}"
         browser = Browser(f"http://{address}")

@@ -191,6 +191,10 @@ static void write_target(struct reader *r)
         buf_adds(t, "/monitor/statistics");
         return;
     }
+    if (r->q.want == SANDBOX_MACHINE) {
+        buf_adds(t, "/monitor/machine");
+        return;
+    }
 
     if (r->asked_executor_log) {
         buf_adds(t, "/files/read?path=");
@@ -444,6 +448,12 @@ static void on_usage(struct reader *r, struct str body)
              err == ERR_NOT_FOUND ? "The task is not running" : "The agent's response cannot be parsed");
 }
 
+static void on_machine(struct reader *r, struct str body)
+{
+    buf_add_str(&r->x.answer.body, body);
+    reply(r);
+}
+
 static void on_not_found(struct reader *r)
 {
     if (!r->q.other_path.p || r->streaming || r->gap_question != GAP_NOT_ASKED) {
@@ -516,6 +526,8 @@ static void on_success(struct reader *r, struct str body)
     int64_t offset;
     if (r->q.want == SANDBOX_USAGE)
         on_usage(r, body);
+    else if (r->q.want == SANDBOX_MACHINE)
+        on_machine(r, body);
     else if (r->asked_executor_log)
         on_executor_log(r, body);
     else if (r->q.mounts_in.p)

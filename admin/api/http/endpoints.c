@@ -92,6 +92,8 @@ const struct route endpoint_routes[] = {
     { "/api/v1/jobusage", "GET, OPTIONS", page_job_usage, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,
       .about = "resource usage of a job's instances (?job=ROLE/ENVIRONMENT/NAME)",
       .parameters = "job:string from:integer" },
+    { "/api/v1/machine", "GET, OPTIONS", page_machine, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,
+      .about = "on one server, the real use of memory, CPUs and disks, and what uses them" },
     { "/api/v1/exec", POST, page_exec, TYPE_JSON, .traits = LEADER | STORAGE,
       .about = "runs a command in a task's container", .body_type = TYPE_JSON, .file_type = "application/x-ndjson",
       .own_permission = "task:exec" },
@@ -316,6 +318,13 @@ static enum lead_who who_leads(const struct view *v)
 /* Programs get the list with status 200. Without a leader there is no web interface, so browsers stay too. */
 void page_root(struct page *p)
 {
+    /* A browser that must log in first gets only the way to the form. */
+    if (auth_reads_are_private(p->site->c.auth) && !p->user.p) {
+        p->status = 303;
+        buf_adds(&p->location, "/scheduler");
+        return;
+    }
+
     write_index(p,
                 who_leads(p->view) == LEAD_NOBODY ? "" : "<meta http-equiv=\"refresh\" content=\"0;url=/scheduler\">");
 }

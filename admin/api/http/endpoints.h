@@ -145,6 +145,7 @@ void page_files(struct page *p);
 void page_download(struct page *p);
 void page_usage(struct page *p);
 void page_job_usage(struct page *p);
+void page_machine(struct page *p);
 /* A decoded parameter of the query, in the arena, or unset. */
 struct str page_param(const struct page *p, const char *name, struct arena *a);
 /* A parameter that is a number from 0, cut to max. */

@@ -454,6 +454,7 @@ static void write_state(struct overview *o, const struct view *v, struct buf *ou
         buf_adds(out, "null");
     else
         buf_addf(out, "%lld", (long long)(now - (int64_t)age));
+    if (survey_results(o->site->c.survey)->master.facts.server_features) buf_adds(out, ",\"oneServer\":true");
     write_tasks(store, out);
     write_waiting(&o->waiting, out);
     write_replicas(v, out);

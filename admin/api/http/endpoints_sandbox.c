@@ -1,4 +1,4 @@
-/* Files of tasks and what tasks use: /api/v1/output, /files, /download, /usage and /jobusage. */
+/* Files of tasks and what tasks use: /api/v1/output, /files, /download, /usage, /jobusage and /machine. */
 #include "admin/api/http/endpoints.h"
 
 #include "admin/api/agents/task_place.h"
@@ -167,6 +167,26 @@ void page_download(struct page *p)
 void page_usage(struct page *p)
 {
     serve(p, (struct sandbox_query){ .want = SANDBOX_USAGE }, "", false);
+}
+
+void page_machine(struct page *p)
+{
+    static const char unavailable[] = "Only mesos-local 0.8 or later reports the use of its machine";
+    const struct survey_results *known = survey_results(p->site->c.survey);
+    if (known->master.facts.program != PROGRAM_LOCAL || !known->list || !known->list->n) {
+        refuse(p, 404, unavailable);
+        return;
+    }
+
+    /* All its agents are one process, so any of them can be asked. */
+    struct sandbox_query q = { .want = SANDBOX_MACHINE,
+                               .client = auth_client(p->site->c.auth, p->request),
+                               .agent_id = known->list->v[0].id,
+                               .host = known->list->v[0].host,
+                               .path = STR(""),
+                               .not_found = unavailable };
+    sandbox_serve(p->site->c.sandbox, p->request, &q);
+    p->taken = true;
 }
 
 static void add_volume(const struct sched *s, const struct task *t, struct usage_instance *instance)

@@ -2,6 +2,7 @@
 
 #include "admin/api/auth/token_login.h"
 #include "admin/api/http/rejection.h"
+#include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/limits.h"
 #include "core/tokens/token_text.h"
@@ -41,7 +42,7 @@ void gate_free(struct gate *g)
 
 void gate_ask_login(struct gate *g, struct http_request *r, const char *text)
 {
-    struct http_header header = { STR("WWW-Authenticate"), auth_challenge(g->auth) };
+    struct http_header header = challenge_header(g->auth, r);
     rejection_send(r, 401, &header, text);
 }
 

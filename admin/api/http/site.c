@@ -3,6 +3,7 @@
 #include "admin/api/http/endpoints.h"
 #include "admin/api/http/redirect.h"
 #include "admin/api/http/rejection.h"
+#include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/dry_run.h"
 #include "core/base/logline.h"
 
@@ -227,6 +228,11 @@ static bool refuse_user(struct site *s, const struct visit *v)
     struct http_request *r = v->request;
     struct denial why = { 0 };
     if (v->route->own_permission) return false;
+
+    /* A browser gets the web interface without a login. It contains no data, and has the form to log in. */
+    bool is_ui = v->route->handler == page_ui || v->route->handler == page_root;
+    if (is_ui && auth_is_on(s->c.auth) && challenge_can_be_form(s->c.auth, r)) return false;
+
     enum auth_verdict verdict = is_change(r, v->route) ? auth_page(s->c.auth, v->user, v->route->path + 1, &why)
                                                        : access_check_read(s->c.auth, v->user, v->route, &why);
     if (verdict == AUTH_ALLOWED) return false;

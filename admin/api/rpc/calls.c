@@ -3,6 +3,7 @@
 #include "admin/api/auth/audit_target.h"
 #include "admin/api/auth/reads.h"
 #include "admin/api/rpc/body_stream.h"
+#include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/dry_run.h"
 #include "admin/api/rpc/origin.h"
 #include "admin/api/rpc/required.h"
@@ -435,8 +436,7 @@ static void refuse_user(struct rpc_call *call, enum auth_verdict verdict, const 
     rpc_write(&call->request, &r, &call->x.answer);
     if (verdict == AUTH_LOGIN && call->can_login) {
         call->x.answer.status = 401;
-        call->headers[call->x.n_headers++] =
-            (struct http_header){ STR("WWW-Authenticate"), auth_challenge(call->calls->c.auth) };
+        call->headers[call->x.n_headers++] = challenge_header(call->calls->c.auth, call->x.request);
         if (form == RPC_TJSON || form == RPC_TBINARY) buf_reset(&call->x.answer.body);
     }
     send_response(call, &r);
