@@ -2,6 +2,7 @@
 import { Component } from "react";
 import { createRoot } from "react-dom/client";
 import { startLive, useCluster } from "./lib/live.js";
+import { followLoginOfOtherTabs, useLogin } from "./lib/login";
 import { parseAddress, startRoutes, useAddress } from "./lib/route.js";
 import { Note, Panel } from "./parts/basics.jsx";
 import { Head, Top } from "./parts/frame.jsx";
@@ -13,6 +14,7 @@ import { ClusterPage } from "./pages/cluster.jsx";
 import { InstancePage } from "./pages/instance.jsx";
 import { JobPage } from "./pages/job.jsx";
 import { FindPage, JobsPage } from "./pages/jobs.jsx";
+import { LoginPage } from "./pages/login";
 import { RolePage } from "./pages/role.jsx";
 import { SecretsPage } from "./pages/secrets";
 import { StatisticsPage } from "./pages/statistics.jsx";
@@ -74,6 +76,17 @@ function App() {
     const cluster = useCluster();
     const found = parseAddress(address);
     const [tab, Page] = PAGES[found.page] ?? [null, Nothing];
+
+    // A login that ends later leaves the page as it is, with a banner.
+    const { login, rejection } = useLogin();
+    if (rejection && !login) {
+        return (
+            <>
+                <Shapes />
+                <LoginPage reason={rejection.message} />
+            </>
+        );
+    }
     return (
         <>
             <Shapes />
@@ -93,4 +106,5 @@ function App() {
 
 startRoutes();
 startLive();
+followLoginOfOtherTabs();
 createRoot(document.getElementById("root")).render(<App />);

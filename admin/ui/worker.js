@@ -1,10 +1,15 @@
 // One stream of events for all tabs of the browser, which opens only six connections to a host.
 //
-// A tab sends {want: {kinds, role, job}} or {bye: true}. It gets {state}, at once and whenever it changes, and {events:
-// [...]} with what it wants. The state is {live, since, hello, gap}: `gap` grows when events may have been missed.
+// A tab sends {want: {kinds, role, job}, headers} or {bye: true}. It gets {state}, at once and whenever it changes, and
+// {events: [...]} with what it wants. The state is {live, since, hello, gap}: `gap` grows when events may have been missed.
+import { readEvents } from "./lib/event-stream";
+
+const KINDS = ["task", "update", "host", "job"];
 const SILENCE_MS = 40000;
 const tabs = new Map(); // port -> what it wants
-let source = null;
+let source = null; // the AbortController of the stream
+let headers = {}; // with the login
+let retry = null;
 let lastId = "";
 let heard = 0; // when the server last showed a sign of life; 0: it sends none
 let retryMs = 500;
@@ -32,44 +37,48 @@ function flush() {
     }
 }
 
-function onEvent(kind, e) {
-    heard = heard && Date.now();
-    if (e.lastEventId) lastId = e.lastEventId;
+function onEvent({ event: kind, data, id }) {
+    if (kind === "hello") {
+        retryMs = 500;
+        // Without an id to resume from, what happened since the last connection is unknown.
+        setState({ live: true, hello: JSON.parse(data), gap: state.gap + (lastId || !state.hello ? 0 : 1) });
+    }
+    if (kind === "leader") setState({ hello: JSON.parse(data) });
+    if (kind === "reset") setState({ gap: state.gap + 1 });
+    if (kind === "ping" || heard) heard = Date.now();
+    if (id) lastId = id;
+    if (!KINDS.includes(kind)) return;
+
     if (!batch.length) setTimeout(flush, 50);
-    batch.push({ kind, ...JSON.parse(e.data) });
+    batch.push({ kind, ...JSON.parse(data) });
 }
 
 function reconnect() {
-    source?.close();
+    source?.abort();
     source = null;
     setState({ live: false });
-    setTimeout(connect, retryMs);
+    clearTimeout(retry);
+    retry = setTimeout(connect, retryMs);
     retryMs = Math.min(retryMs * 2, 10000);
 }
 
 /** Nobody listens. The next tab reads the state anew, so that there is nothing to resume. */
 function rest() {
-    source?.close();
+    source?.abort();
     source = null;
     lastId = "";
     state = { ...state, live: false, hello: null };
 }
 
-function connect() {
+async function connect() {
     if (source || !tabs.size) return;
     heard = 0;
-    source = new EventSource("/api/v1/events" + (lastId ? `?lastEventId=${encodeURIComponent(lastId)}` : ""));
-    source.addEventListener("hello", (e) => {
-        retryMs = 500;
-        // Without an id to resume from, what happened since the last connection is unknown.
-        setState({ live: true, hello: JSON.parse(e.data), gap: state.gap + (lastId || !state.hello ? 0 : 1) });
-        if (e.lastEventId) lastId = e.lastEventId;
-    });
-    source.addEventListener("leader", (e) => setState({ hello: JSON.parse(e.data) }));
-    source.addEventListener("reset", () => setState({ gap: state.gap + 1 }));
-    source.addEventListener("ping", () => (heard = Date.now()));
-    for (const kind of ["task", "update", "host", "job"]) source.addEventListener(kind, (e) => onEvent(kind, e));
-    source.onerror = reconnect;
+    const own = (source = new AbortController());
+    const path = "/api/v1/events" + (lastId ? `?lastEventId=${encodeURIComponent(lastId)}` : "");
+    const options = { headers: { ...headers, Accept: "text/event-stream" }, cache: "no-store", signal: own.signal };
+    const response = await fetch(path, options).catch(() => null);
+    if (response?.ok) await readEvents(response.body, onEvent).catch(() => null);
+    if (source === own) reconnect();
 }
 
 function attach(port) {
@@ -82,6 +91,10 @@ function attach(port) {
         const isNew = !tabs.has(port);
         tabs.set(port, data.want);
         if (isNew) port.postMessage({ state });
+
+        const hasOtherLogin = data.headers.Authorization !== headers.Authorization;
+        headers = data.headers;
+        if (hasOtherLogin && source) reconnect();
         connect();
     };
     port.start?.();

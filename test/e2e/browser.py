@@ -1,18 +1,15 @@
 """Drives Debian's Chromium for the tests of the web UI."""
-import json
 import os
 import subprocess
 import tempfile
 import time
 
-import trio
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.chrome.options import Options
 from selenium.webdriver.chrome.service import Service
-from trio_websocket import open_websocket_url
 
 from cluster import wait_until
 from tree import ROOT
@@ -97,28 +94,10 @@ class Browser:
                 return False
         wait_until(click, what=f"a button {name!r}")
 
-    def answer_prompt(self, button, user, password):
-        """Presses a button that asks for /login, and fills in the browser's prompt. Without a user, it cancels."""
-        address = self.driver.capabilities["goog:chromeOptions"]["debuggerAddress"]
-        answer = {"response": "ProvideCredentials" if user else "CancelAuth", "username": user, "password": password}
-
-        async def converse():
-            with trio.fail_after(60):
-                async with open_websocket_url(f"ws://{address}/devtools/page/{self.driver.current_window_handle}") as page:
-                    async def call(method, until=None, **params):
-                        """Returns the parameters of the event `until`. Without one, it waits for the response."""
-                        await page.send_message(json.dumps({"id": 1 if until else 2, "method": method, "params": params}))
-                        while True:
-                            message = json.loads(await page.get_message())
-                            if message.get("method") == until if until else message.get("id") == 2:
-                                return message.get("params")
-
-                    await call("Fetch.enable", patterns=[{"urlPattern": "*/login"}], handleAuthRequests=True)
-                    self.press(button)
-                    request = json.loads(await page.get_message())["params"]["requestId"]
-                    await call("Fetch.continueRequest", until="Fetch.authRequired", requestId=request)
-                    await call("Fetch.continueWithAuth", requestId=request, authChallengeResponse=answer)
-        trio.run(converse)
+    def log_in(self, user, password):
+        """Sends the login form, which must be open."""
+        self.type(".login [name=username]", user or Keys.DELETE)
+        self.type(".login [name=password]", password + Keys.ENTER)
 
     def type(self, css, text):
         """Replaces what is in a field, as a person does."""

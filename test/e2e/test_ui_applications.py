@@ -1,6 +1,7 @@
 """Applications and logins in the web interface, on agents that run real commands."""
 import os
 import unittest
+from pathlib import Path
 
 import test_kerberos
 from browser import Browser, axe_source, violations
@@ -70,10 +71,19 @@ class Case(unittest.TestCase):
         self.b.js("const [e, text] = arguments; e.focus(); e.select(); document.execCommand('insertText', false, text)",
                   self.b.find("textarea"), text)
 
-    def token(self, *words):
+    def editor(self):
+        return self.b.find("textarea").get_attribute("value")
+
+    def troubles(self):
+        return self.b.js("return [...document.querySelectorAll('.todo li')].map(e => e.innerText)")
+
+    def aurora(self, *words):
         write(self.c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
         env = client_env(self.c.scheduler.http_port, HOME=self.c.dir)
-        return run_aurora("token", *words, env=env).stdout.strip()
+        return run_aurora(*words, env=env).stdout.strip()
+
+    def token(self, *words):
+        return self.aurora("token", *words)
 
     def buttons(self):
         return self.b.js("return [...document.querySelectorAll('main .btn')].map(e => e.innerText)")
@@ -99,10 +109,10 @@ class ApplicationTest(Case):
         self.release(1)
         figures = {"requests": 100, "errors": 5, "responseMs": 20}
         succeed(self.c, "reportTraffic", report={"jobs": [{"job": key("www/prod/web"), "figures": figures}]})
-        self.log_in("owner")
-        self.b.open(f"{PAGE}?new", "User owner")
-        self.paste(FILE)
+        self.b.open(f"{PAGE}?new")
+        self.b.log_in("owner", "pw-owner")
         self.b.wait("Release 1 already matches this file")
+        self.assertEqual(self.editor(), FILE)
         self.b.type("input[name=value-build]", "2")
         self.b.press("Start the release")
         self.b.wait("Release 2 is running")
@@ -138,6 +148,7 @@ class ApplicationTest(Case):
         self.b.open("/scheduler", "Release failed")
         self.b.wait("https://test.example.com")
         self.look("list")
+        self.assertEqual(len(self.troubles()), 1, self.troubles())
         self.b.press("Open release")
         self.b.wait("column 42 does not exist")
         self.b.wait("Not reached")
@@ -160,9 +171,104 @@ class ApplicationTest(Case):
         self.b.open(f"{PAGE}?release=99", "Release 99 is not in the history")
         self.b.open("/applications/www/prod/none", "Can't show the application")
 
+    def test_one_trouble_is_one_row_and_a_rollback_needs_no_revert(self):
+        self.release(1)
+        self.release(2)
+        broken = FILE.replace("exec sleep 999", "exit 1").replace("watch: 0s", "watch: 5s")
+        values = {"env": "prod", "build": "3", "migration": "true"}
+        succeed(self.c, "startRelease", request={"file": broken, "values": values})
+        wait_until(lambda: self.application()["state"] == "RELEASE_FAILED", 180, pause=0.5)
+        self.log_in("owner")
+        self.b.open(PAGE, "Release 2 is running. Release 3 of www/prod/store failed")
+        wait_until(lambda: self.buttons() == ["New release…"], DEADLINE_S, pause=0.2)
+        self.look("rolled-back")
+        self.b.press("Release 1")
+        self.b.wait("Revert to 1…")
+        self.b.press("New release…")
+        self.b.wait("Release 2 already matches this file")
+
+        crashing = "{job: www/prod/api, command: exit 1, ports: [http], routes: [api.test], cpus: 0.01, ram: 32}"
+        succeed(self.c, "applyJob", request={"file": crashing})
+        self.b.open("/scheduler", "Release failed. Release 2 is running.")
+
+        def shows_both_symptoms():
+            figures = {"requests": 100, "errors": 100, "responseMs": 1}
+            succeed(self.c, "reportTraffic", report={"jobs": [{"job": key("www/prod/api"), "figures": figures}]})
+            return all(text in "".join(self.troubles()) for text in ("keeps failing", "Requests fail"))
+
+        wait_until(shows_both_symptoms, 180, pause=2)
+        self.assertEqual([row.split()[0] for row in self.troubles()], ["www/prod/api", "www/prod/store"])
+        self.look("troubles")
+
+    def test_a_new_release_starts_from_what_runs(self):
+        def run(text):
+            self.aurora("job", "run", "--bind=env=prod", "--bind=build=1", "--bind=migration=true",
+                        write(self.c.dir, "store.yaml", text))
+
+        def form(number):
+            self.b.open(f"{PAGE}?new", f"Release {number} already matches this file")
+            return self.editor()
+
+        first = f"# Grüße\n{FILE}"
+        run(first)
+        self.log_in("owner")
+        self.assertEqual(form(1), first)
+
+        # The page cannot read a local file, so it gets an export.
+        write(self.c.dir, "page", "{{ title }} {{{raw}}}")
+        run(FILE + "    files: {page: {from: page}}\n")
+        self.b.wait("Release 2 has succeeded since then")
+        self.assertEqual(self.editor(), first)
+        self.assertIn("{{{{ title }}", form(2))
+        self.look("exported")
+
+        self.aurora("app", "revert", "www/prod/store")
+        self.aurora("job", "scale", "www/prod/web", "3")
+        self.assertEqual(form(3), first)
+        self.assertTrue(self.b.find("[name=keepInstances]").is_selected())
+
 
 @extended
 class LoginTest(Case):
+    def test_the_form(self):
+        self.start(1, "echo migrated")
+        self.b.open("/", "Log in to Aurora")
+        for user, password, reason in (("owner", "wröng", "Wrong user name"), ("", "pw-owner", "not a token")):
+            self.b.log_in(user, password)
+            self.b.wait(reason)
+        self.look("login")
+        token = self.token("create", "--read=www", "ann")
+        self.b.log_in("", f" {token} ")
+        self.b.wait("Token ann")
+
+        # Tasks on other ports of this host get the cookie, and the storage outlasts the browser.
+        self.assertNotIn(token, self.b.js("return atob(document.cookie.split('=')[1]) + "
+                                          "Object.values(localStorage).map(atob)"))
+
+        first = self.b.driver.current_window_handle
+        self.b.driver.switch_to.new_window("tab")
+        self.b.open("/scheduler/www/prod/migrate/0", "leads")  # from the event stream
+        self.b.driver.execute_cdp_cmd("Page.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.c.dir})
+        self.b.press("Files")
+        self.b.find("table a[download=stdout]").click()
+        wait_until(lambda: "migrated" in Path(self.c.dir, "stdout").read_text(), DEADLINE_S, pause=0.2)
+        self.b.press("As JSON")
+        self.b.wait("assignedTask")
+
+        self.b.open(PAGE, "Token ann")
+        self.b.press("Log out")
+        self.b.wait("Log in to Aurora")
+        self.b.driver.switch_to.window(first)
+        self.b.log_in("ann", token)
+        self.b.wait("Token ann")
+        self.token("revoke", "ann")
+        self.b.open(PAGE, "was revoked")
+        self.b.log_in("owner", "pw-owner")
+        self.b.wait("User owner")
+
+        self.b.driver.delete_all_cookies()  # as a browser does when it closes
+        self.b.open(PAGE, "Log in to Aurora")
+
     def test_a_token_is_offered_what_it_may_do_until_it_is_revoked(self):
         for build, env in ((1, "prod"), (2, "prod"), (1, "test")):
             self.release(build, env)
@@ -193,14 +299,16 @@ class LoginTest(Case):
         self.b.wait("revoked")
         self.b.wait_gone("New release…")
         self.look("revoked")
-        self.b.answer_prompt("Log in again", "ci2", self.token("create", "--deploy=www", "ci2"))
+        self.b.press("Log in again")
+        self.b.log_in("ci2", self.token("create", "--deploy=www", "ci2"))
         for text in ("Token ci2", "New release…", "Live"):
             self.b.wait(text)
 
         self.token("revoke", "ci2")
         self.b.open("/scheduler", "was revoked")
         self.log_in("owner")
-        self.b.open(PAGE, "User owner")
+        self.b.press("Log out")  # the login of the form goes before that of the browser
+        self.b.wait("User owner")
 
     def test_single_permissions(self):
         self.release(1)
@@ -264,10 +372,13 @@ class VisitorTest(Case):
         self.b.open("/scheduler?view=submit")
         self.paste(JOB)
         self.b.wait("Run 1 instance")
-        self.b.answer_prompt("Log in", "", "")
+        self.b.press("Log in")
+        self.look("login-dialog")
+        self.b.press("Not now")
         self.look("visitor")
         self.assertFalse(self.is_enabled())
-        self.b.answer_prompt("Log in", "owner", "pw-owner")
+        self.b.press("Log in")
+        self.b.log_in("owner", "pw-owner")
         self.b.wait("User owner")
         self.b.press("Run 1 instance")
         self.b.wait("Kill…")

@@ -10,7 +10,7 @@ class Library(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.js(library("config", "expression", "format", "line-diff", "line-time", "links", "messages", "route", "uptime", "usage"))
+        cls.browser.js(library("config", "event-stream", "expression", "format", "line-diff", "line-time", "links", "messages", "route", "troubles", "uptime", "usage"))
 
     @classmethod
     def tearDownClass(cls):
@@ -30,6 +30,25 @@ class Library(unittest.TestCase):
         self.assertEqual([17, 44, 80, 81], self.call("format.parseRanges", "17, 44,80-81"))
         for text in ("", "a", "5-4", "1,,x"):
             self.assertIsNone(self.call("format.parseRanges", text), text)
+
+    def test_one_trouble_is_one_row(self):
+        def key(name):
+            return {"role": "www", "environment": "prod", "name": name}
+
+        # The application has the name of one of its jobs. The problems began in this order.
+        ids = ["update_failed/worker", "update_failed/web", "update_failed/other", "release_failed/web", "run_failed/nightly",
+               "job_crashing/web", "job_failing_requests/web", "job_pending/web", "volume_backup_failing/web"]
+        rows = [{"key": i, "kind": i.split("/")[0], "job": key(i.split("/")[1]), "since": at} for at, i in enumerate(ids)]
+        merged = self.call("troubles.mergeTroubles", rows, [{"key": key("web"), "jobNames": ["web", "worker", "nightly"]}])
+        self.assertEqual([(row["kind"], len(row["also"])) for row in merged],
+                         [("release_failed", 2), ("update_failed", 0), ("run_failed", 0), ("job_pending", 2), ("volume_backup_failing", 0)])
+
+    def test_events_that_arrive_byte_by_byte(self):
+        events = self.browser.js("""const events = [], bytes = new TextEncoder().encode(arguments[0]);
+            const body = new ReadableStream({start(c) { bytes.forEach(b => c.enqueue(Uint8Array.of(b))); c.close(); }});
+            return lib.event_stream.readEvents(body, e => events.push(e)).then(() => events)""",
+                                 "event: task\ndata: ü: \u2028\nid: 1-2\n\nevent: ping\ndata: {}\n\nevent: cut")
+        self.assertEqual(events, [{"event": "task", "data": "ü: \u2028", "id": "1-2"}, {"event": "ping", "data": "{}"}])
 
     def evaluate(self, text):
         rows = [{"time": 0, "a": 1, "b": 10, "x-y/z": 7}, {"time": 1000, "a": 3, "b": 10, "x-y/z": 7}, {"time": 2000, "a": 9, "b": 10, "x-y/z": 7}]

@@ -1,4 +1,5 @@
 // Reads and calls of the scheduler. See docs/rpc.md.
+import { loginHeaders } from "./credentials";
 
 /** An answer that is not the wanted one; its message is for people. */
 export class ApiError extends Error {
@@ -15,7 +16,7 @@ export let server = {};
 async function ask(path, options) {
     let answer, text;
     try {
-        answer = await fetch(path, { ...options, redirect: "error" });
+        answer = await fetch(path, { headers: loginHeaders(), ...options, redirect: "error" });
         text = await answer.text();
     } catch {
         throw new ApiError("The scheduler does not respond.");
@@ -41,8 +42,8 @@ export async function get(path, options) {
 export const post = (path) => get(path, { method: "POST" });
 
 /** A call of the RPC. Returns the whole Response; a refusal is thrown. */
-export async function callFull(method, args = {}) {
-    const { answer, body } = await ask(`/api/v1/${method}`, { method: "POST", body: JSON.stringify(args) });
+export async function callFull(method, args = {}, options = {}) {
+    const { answer, body } = await ask(`/api/v1/${method}`, { method: "POST", body: JSON.stringify(args), ...options });
     server = body.serverInfo ?? server;
     if (body.responseCode === "OK" || body.responseCode === "WARNING") return body;
     const why = (body.details ?? []).map((d) => d.message).join(" ");

@@ -73,11 +73,32 @@ export const hasEnded = ({ state }: Release) => !["QUEUED", "DEPLOYING", "ROLLIN
 export const applicationUrl = ({ role, environment, name }: JobKey, release?: number) =>
     `/applications/${[role, environment, name].map(encodeURIComponent).join("/")}${release ? `?release=${release}` : ""}`;
 
-/** The names of its services that have no available instance. `status` is from useClusterStatus(). */
-export function servicesDown(app: Application, status: { attention: { job: JobKey; isDown?: boolean }[] } | null) {
+/** From useClusterStatus(). */
+type Status = { attention: { job: JobKey; isDown?: boolean }[] } | null;
+
+/** The names of its services that have no available instance. */
+export function servicesDown(app: Application, status: Status) {
     const down = status?.attention.filter((entry) => entry.isDown).map((entry) => jobName(entry.job));
     return app.jobNames.filter((name) => down?.includes(jobName({ ...app.key, name })));
 }
+
+/** A revert goes to the current release itself while a later one has left changes behind. */
+const isMixed = (app: Application) => app.revertsTo === app.release;
+
+/** What runs after a failed release. */
+export function runningSentence(app: Application, status: Status) {
+    if (!app.release) return "No release has succeeded yet.";
+    if (isMixed(app)) return `Some jobs have not returned to release ${app.release}.`;
+    if (servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
+    return `Release ${app.release} is running.`;
+}
+
+/** Whether a failed release has been undone, and the current one is healthy. A revert would then leave that. */
+export const hasRecovered = (app: ApplicationDetails, status: Status) =>
+    app.state === "RELEASE_FAILED" &&
+    !isMixed(app) &&
+    !servicesDown(app, status).length &&
+    app.jobs.every((job) => job.state !== "FAILING");
 
 /** Of a role, or of all roles. */
 export function useApplications(role = ""): Application[] {

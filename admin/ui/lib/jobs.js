@@ -2,7 +2,7 @@
 export const jobName = (k) => `${k.role}/${k.environment}/${k.name}`;
 export const sameJob = (a, b) => a.role === b.role && a.environment === b.environment && a.name === b.name;
 export const jobKey = ({ role, environment, name }) => ({ role, environment, name });
-export const isProduction = (k) => k.environment === "prod" || k.environment === "production";
+export const isProduction = (k) => k.environment.startsWith("prod"); // as in `aurora status`
 
 const path = (...parts) => "/scheduler/" + parts.map(encodeURIComponent).join("/");
 

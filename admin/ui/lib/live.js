@@ -1,6 +1,7 @@
 // What the pages know of the event stream, which a worker holds open for all tabs. See worker.js.
 import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 import { server } from "./api.js";
+import { loginHeaders } from "./credentials";
 import { leaderOf, watchElsewhere } from "./elsewhere.js";
 
 let state = { live: false, since: Date.now(), hello: null, gap: 0 };
@@ -13,11 +14,11 @@ function open() {
     return new SharedWorker(WORKER_URL).port;
 }
 
-/** One answer for the worker: the widest of what the parts of this page want. */
-function sendWants() {
+/** One answer for the worker: the widest of what the parts of this page want, and the login. */
+export function sendWants() {
     const wants = [...listeners].map((l) => l.want);
     const same = (member) => (wants.every((w) => w[member] === wants[0]?.[member]) ? wants[0]?.[member] : undefined);
-    port?.postMessage({ want: { role: same("role"), job: same("job") } });
+    port?.postMessage({ want: { role: same("role"), job: same("job") }, headers: loginHeaders() });
 }
 
 function onMessage({ data }) {

@@ -1,7 +1,14 @@
 // Who is logged in, and what the scheduler lets that user do. The types follow api.thrift.
-import { call, type ApiError } from "./api.js";
+import { call, callFull, type ApiError } from "./api.js";
+import {
+    authorizationOf,
+    forgetAuthorization,
+    loginHeaders,
+    saveAuthorization,
+    watchAuthorization,
+} from "./credentials";
 import type { JobKey } from "./deploy";
-import { readAllAgain, useRead } from "./live.js";
+import { readAllAgain, sendWants, useRead } from "./live.js";
 
 export interface Login {
     user?: string;
@@ -42,14 +49,34 @@ export function useLogin(scope: Scope = {}, method?: string) {
     return { ...read, login: read.data as Login | null, rejection };
 }
 
-/** Has the browser ask for credentials. The page stays, with all that has been typed into it. */
-export async function logIn() {
-    const response = await fetch("/login", { redirect: "manual" }).catch(() => null);
-    if (response?.type !== "opaqueredirect") return; // only a valid login is redirected
-
+function onLogin() {
     calls.clear();
+    sendWants();
     readAllAgain();
 }
+
+/** Throws the reason if the scheduler rejects the login. The page stays, with all that has been typed into it. */
+export async function logIn(name: string, password: string) {
+    const authorization = authorizationOf(name, password);
+    const noToken = new Error("That is not a token. With a password, give the user name too.");
+    const headers = loginHeaders(authorization);
+    const { result } = await callFull("getLogin", {}, { headers }).catch((error: ApiError) => {
+        throw !name && error.status === 401 ? noToken : error;
+    });
+    if (!result.login.user) throw noToken;
+
+    saveAuthorization(authorization);
+    onLogin();
+}
+
+/** Loads the page again, so that it no longer shows what only that user may read. */
+export function logOut() {
+    forgetAuthorization();
+    location.reload();
+}
+
+export const followLoginOfOtherTabs = () =>
+    watchAuthorization((isLoggedIn) => (isLoggedIn ? onLogin() : location.reload()));
 
 /** Not with Kerberos: browsers send a ticket only when a call demands it, so an unknown user may well have one. */
 export const mustLogIn = (login: Login) => login.loginsRequired && !login.user && !login.usesKerberos;

@@ -50,14 +50,14 @@ export interface UsagePage {
     error?: string;
 }
 
-function withCpus<Usage extends Measurement>(now: Usage, before?: Usage): Usage {
+export function withCpus<Usage extends Measurement>(now: Usage, before?: Usage): Usage {
     if (now.cpuSecs === undefined || before?.cpuSecs === undefined || !now.at || !before.at) return now;
     if (now.at <= before.at) return { ...now, cpus: before.cpus };
     return { ...now, cpus: Math.max(0, (1000 * (now.cpuSecs - before.cpuSecs)) / (now.at - before.at)) };
 }
 
 /** Reads the path again and again while the tab is visible, also after an error. Returns a function that ends this. */
-function measure<Result>(path: string, onResult: (result: Result) => void, onError: (message: string) => void) {
+export function measure<Result>(path: string, onResult: (result: Result) => void, onError: (message: string) => void) {
     let timer: ReturnType<typeof setTimeout>;
     let gone = false;
     const read = async (pauseMs: number) => {

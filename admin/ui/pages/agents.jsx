@@ -296,14 +296,14 @@ function Agent({ host }) {
                         {a && (
                             <Facts
                                 facts={[
-                                    ["Free CPUs", a.total && freeCpus(a)],
+                                    ["Unreserved CPUs", a.total && freeCpus(a)],
                                     [
-                                        "Free memory",
+                                        "Unreserved memory",
                                         a.total &&
                                             `${megabytes(a.total.ramMb - a.used.ramMb)} of ${megabytes(a.total.ramMb)}`,
                                     ],
                                     [
-                                        "Free disk",
+                                        "Unreserved disk",
                                         a.total &&
                                             `${megabytes(a.total.diskMb - a.used.diskMb)} of ${megabytes(a.total.diskMb)}`,
                                     ],

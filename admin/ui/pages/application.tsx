@@ -1,6 +1,13 @@
 // The page of an application: which release runs, does the next one go well, and how do I go back?
 import { useState, type ReactNode } from "react";
-import { applicationUrl, getRelease, servicesDown, useApplication } from "../lib/applications";
+import {
+    applicationUrl,
+    getRelease,
+    hasRecovered,
+    runningSentence,
+    servicesDown,
+    useApplication,
+} from "../lib/applications";
 import type { ApplicationDetails, Release } from "../lib/applications";
 import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
@@ -18,7 +25,7 @@ import { Crumbs, Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { TrafficPanel } from "../parts/traffic";
 import { AbortRelease, RevertApplication } from "./release-dialogs";
-import { ReleaseForm } from "./release-form";
+import { NextRelease } from "./release-form";
 import { Differences, originText, Progress, RELEASE_STATES, valuesText } from "./release-panels";
 
 const JOB_ICONS: Record<string, string | undefined> = {
@@ -112,15 +119,22 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
 
     const { app, release } = read.data;
     const numbered = (number?: number) => app.releases.find((other) => other.number === number);
-    if (query.has("new")) return <ReleaseForm values={(numbered(app.release) ?? release).values} />;
+    if (query.has("new")) return <NextRelease app={app} />;
 
     const ask = (which: unknown, about?: Release) => () =>
         open(which, { app, release: about, cluster, onDone: read.reloadNow });
     const [active, target] = [numbered(app.activeRelease), numbered(app.revertsTo)];
     const down = servicesDown(app, status);
+    const hasFailed = app.state === "RELEASE_FAILED";
+
+    // After a rollback, "Revert" would look like the cure. Offer it only to a user who has opened an earlier release.
+    const offersRevert = !hasRecovered(app, status);
+    const canRevertTo = ({ state, number }: Release) =>
+        state === "SUCCEEDED" && number !== app.release && (offersRevert || number === wanted);
     const answer = (
         <>
-            {down.length > 0 && <b className="t-failed">{downSentence(down)}</b>} <b>{app.summary}</b>
+            {down.length > 0 && <b className="t-failed">{downSentence(down)}</b>}{" "}
+            <b>{hasFailed ? runningSentence(app, status) : app.summary}</b> {hasFailed && app.summary}
         </>
     );
     return (
@@ -136,7 +150,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                             obstacle: active.state === "ROLLING_BACK" && "the release is being rolled back",
                             onClick: ask(AbortRelease, active),
                         },
-                        {
+                        offersRevert && {
                             label: target ? `Revert to ${target.number}…` : "Revert…",
                             method: "revertApplication",
                             obstacle: !target && "there is no earlier release to return to",
@@ -164,7 +178,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                         <ul className="versions">
                             {app.releases.map((r) => (
                                 <ReleaseRow key={r.number} app={app} release={r}>
-                                    {r.state === "SUCCEEDED" && r.number !== app.release && may("revertApplication") && (
+                                    {canRevertTo(r) && may("revertApplication") && (
                                         <button className="btn s" onClick={ask(RevertApplication, r)}>
                                             Revert to {r.number}…
                                         </button>

@@ -1,23 +1,27 @@
 // What needs attention in the cluster.
 import { useState } from "react";
+import { runningSentence } from "../lib/applications";
 import { count, duration, megabytes, number } from "../lib/format.js";
 import { agentUrl, isProduction, jobName, jobUrl, updateUrl } from "../lib/jobs.js";
 import { explain, lacks, sentence } from "../lib/reasons.js";
 import { updateWord, word } from "../lib/states.js";
 import { byUser, plainMessage } from "../lib/messages";
+import { isSymptom, mergeTroubles } from "../lib/troubles";
+import { unprotectedProduction } from "../parts/backups";
 import { Name } from "../parts/basics.jsx";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
 
 const MOST_TROUBLES = 8;
+const MOST_NAMED = 3;
 
 const waitText = (w) => {
     const n = count(w.tasks, "task");
     const verb = w.tasks === 1 ? "waits" : "wait";
     if (w.vetoes.length === 1 && lacks(w, "CPUS"))
-        return `${n} ${verb} for an agent with ${count(w.needs.cpus, "free CPU")}`;
+        return `${n} ${verb} for an agent with ${count(w.needs.cpus, "unreserved CPU")}`;
     if (w.vetoes.length === 1 && lacks(w, "RAM"))
-        return `${n} ${verb} for an agent with ${megabytes(w.needs.ramMb)} free`;
+        return `${n} ${verb} for an agent with ${megabytes(w.needs.ramMb)} unreserved`;
     return `${n} ${verb} for an agent`;
 };
 
@@ -25,8 +29,8 @@ const waitText = (w) => {
 export function mostFree(w) {
     const { most } = w;
     if (!most) return null;
-    if (lacks(w, "CPUS")) return `no agent has more than ${number(most.cpus)} CPUs free`;
-    if (lacks(w, "RAM")) return `no agent has more than ${megabytes(most.ramMb)} free`;
+    if (lacks(w, "CPUS")) return `no agent has more than ${number(most.cpus)} CPUs unreserved`;
+    if (lacks(w, "RAM")) return `no agent has more than ${megabytes(most.ramMb)} unreserved`;
     return null;
 }
 
@@ -38,20 +42,21 @@ function failingWords({ instances, reasonCode }) {
 }
 
 const ATTENTION = {
-    FAILED: ["failed", "The job has failed"],
-    FAILING: ["failed", "The job is failing"],
-    WAITING: ["waiting", "The job is waiting"],
+    FAILED: ["failed", "The job has failed", "run_failed"],
+    FAILING: ["failed", "The job is failing", "job_unavailable"],
+    WAITING: ["waiting", "The job is waiting", "job_pending"],
 };
 
 /** The jobs that the scheduler reports, except those that are listed with more detail. */
 function otherJobs(status, listed) {
     const names = new Set(listed.map((t) => jobName(t.job)));
+    const explained = new Set(listed.filter(isSymptom).map((t) => jobName(t.job)));
     return (status?.attention ?? [])
-        .filter(({ job }) => !names.has(jobName(job)))
+        .filter(({ job, isDown }) => !(isDown ? explained : names).has(jobName(job)))
         .map(({ job, state, reason }) => {
-            const [icon, what] = ATTENTION[state];
+            const [icon, what, kind] = ATTENTION[state];
             const why = plainMessage(reason);
-            return { key: "j" + jobName(job), icon, job, what, why, open: ["See why", jobUrl(job)] };
+            return { key: "j" + jobName(job), kind, icon, job, what, why, open: ["See why", jobUrl(job)] };
         });
 }
 
@@ -117,24 +122,42 @@ function detailRows(c, updates) {
         since: u.state.lastModifiedTimestampMs,
         open: ["Review update", updateUrl(u.key.job, u.key.id)],
     }));
-    return [...failing, ...waiting, ...paused];
+    return [...failing, ...waiting, ...paused].map((row) => ({ ...row, kind: row.explains[0] }));
 }
 
-/** [down, others]: the first row of each service that is down, and the other rows. In both, production is first. */
+/** [down, others]: the row of each service that is down, and the other rows. In both, production is first. */
 function splitOffDown(rows, status) {
     const names = new Set(status?.attention.filter((a) => a.isDown).map((a) => jobName(a.job)));
     const [down, others] = [[], []];
     for (const row of [...rows].sort((a, b) => isProduction(b.job) - isProduction(a.job))) {
-        if (names.delete(jobName(row.job))) down.push({ ...row, icon: "failed", isDown: true });
+        if (isSymptom(row) && names.delete(jobName(row.job))) down.push({ ...row, icon: "failed", isDown: true });
         else others.push(row);
     }
     return [down, others];
 }
 
+/** A failed release says which release runs instead. */
+function withRunningRelease(row, applications, status) {
+    const app = row.kind === "release_failed" && applications.find(({ key }) => jobName(key) === jobName(row.job));
+    return app?.state === "RELEASE_FAILED" ? { ...row, what: `${row.what}. ${runningSentence(app, status)}` } : row;
+}
+
+/** This is not in the scheduler's list of problems, since some data needs no backup. */
+function backupRows(data) {
+    const names = unprotectedProduction(data);
+    if (!names.length) return [];
+
+    const more = names.length > MOST_NAMED ? ` and ${names.length - MOST_NAMED} more` : "";
+    const cure = data.offsite ? 'Add "data.backup" to the job file.' : "Set up backups with aurora-setup init --offsite.";
+    const why = `${names.slice(0, MOST_NAMED).join(", ")}${more}. ${cure}`;
+    const open = ["See backups", "#backups"];
+    return [{ key: "backups", icon: "waiting", host: "Production data", what: "Never backed up", why, open }];
+}
+
 /** The scheduler's problems and notices, and the other jobs that it says need attention. */
-export function listTroubles(c, status, updates, onConfirm) {
+export function listTroubles(c, { status, updates, applications, data }, onConfirm) {
     const problems = problemRows(status, onConfirm);
-    const ofJobs = problems.filter((p) => p.job);
+    const ofJobs = problems.filter((p) => p.job).map((p) => withRunningRelease(p, applications, status));
     const named = new Set([...ofJobs, ...(status?.attention ?? [])].map(({ job }) => jobName(job)));
     const details = detailRows(c, updates).filter(({ job }) => named.has(jobName(job)));
     const isExplained = (p) => details.some((d) => d.explains.includes(p.kind) && jobName(d.job) === jobName(p.job));
@@ -146,7 +169,8 @@ export function listTroubles(c, status, updates, onConfirm) {
             const open = ["See the log", "#log"];
             return { key: "n" + what, icon: "failed", host: "Cluster", what, why: why.join(". "), open };
         });
-    const [down, others] = splitOffDown([...jobs, ...otherJobs(status, jobs)], status);
+    const [down, others] = splitOffDown(mergeTroubles([...jobs, ...otherJobs(status, jobs)], applications), status);
+    others.splice(others.filter((row) => isProduction(row.job)).length, 0, ...backupRows(data));
 
     // Only a cluster that can start nothing goes before the services that are down, since it is their cause.
     const critical = problems.filter((p) => p.isCritical && !p.job);
@@ -165,7 +189,14 @@ const Trouble = ({ t, now }) => (
             {t.isDown && <b className="t-failed">Down: </b>}
             {t.what}
         </p>
-        <p className="why">{t.why}</p>
+        <p className="why">
+            {t.why}
+            {t.also?.map(({ key, job, what, why }) => (
+                <span key={key} className="also">
+                    <b>{t.kind === "release_failed" ? job.name : what}:</b> {why}
+                </span>
+            ))}
+        </p>
         <span className="since">{t.since && duration(now - t.since, true)}</span>
         {typeof t.open?.[1] === "string" && (
             <a className="btn s quiet" href={t.open[1]}>

@@ -8,7 +8,7 @@ import { useMay } from "../lib/login";
 import { family, FAMILY_WORD } from "../lib/states.js";
 import { useClusterStatus } from "../lib/status";
 import { ApplicationTable } from "../parts/applications";
-import { ClusterBackups } from "../parts/backups";
+import { BackupsPanel, useStoredData } from "../parts/backups";
 import { Panel, ReadError } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Heat } from "../parts/heat.jsx";
@@ -16,6 +16,7 @@ import { ConfirmFailure, useDialog } from "../parts/actions.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { JobTable } from "../parts/jobtable.jsx";
 import { EmptyPage } from "./empty.jsx";
+import { MachinePanel } from "./cluster-machine";
 import { Changes, isNews, Quotas, Replicas, TasksPanel, WaitingPanel } from "./cluster-panels.jsx";
 import { listTroubles, problemRows, Troubles } from "./cluster-troubles.jsx";
 import { useJobs } from "./role.jsx";
@@ -102,6 +103,7 @@ export function ClusterPage() {
     const status = useClusterStatus();
     const applications = useApplications();
     const updates = useTroubledUpdates();
+    const stored = useStoredData();
     const failures = useRead(() => get("/massfailure"), [], 10000);
     const mayConfirm = useMay()((login) => login.mayConfirmMassFailure);
     const [open, dialog] = useDialog();
@@ -120,13 +122,14 @@ export function ClusterPage() {
         );
     }
     if (!Object.keys(c.tasks).length && c.roles.every((r) => !r.jobs) && !applications.length)
-        return <EmptyPage cluster={c} troubles={problemRows(status)} now={now} onSubmitted={cluster.reload} />;
+        return <EmptyPage cluster={c} volumes={stored?.volumes} troubles={problemRows(status)} now={now} />;
     const counts = countFamilies(c);
     const confirm = () => open(ConfirmFailure, { failures: failures.data, onDone: failures.reload });
-    const troubles = listTroubles(c, status, updates, mayConfirm && failures.data && confirm);
+    const data = stored ?? {};
+    const troubles = listTroubles(c, { status, updates, applications, data }, mayConfirm && failures.data && confirm);
     const jobs = c.roles.reduce((sum, r) => sum + r.jobs, 0);
     const showsLog = c.replicas.length > 1 || troubles.some((t) => t.open?.[1] === "#log");
-    const [title, answer] = status ? answerFor(troubles, counts, now) : [name || "The cluster", "\u00a0"];
+    const [title, answer] = status && stored ? answerFor(troubles, counts, now) : [name || "The cluster", "\u00a0"];
     return (
         <>
             <Head title={title} answer={answer}>
@@ -137,13 +140,14 @@ export function ClusterPage() {
             </p>
             <Troubles troubles={troubles} now={now} />
             <ApplicationTable applications={applications} status={status} />
+            {c.oneServer && <MachinePanel agents={c.agents} volumes={data.volumes} />}
             {jobs <= FEW_JOBS && <AllJobs />}
             <div className="cols">
                 <div className="stack">
                     <TasksPanel />
-                    <Heat agents={c.agents} />
+                    {!(c.oneServer && c.agents.length === 1) && <Heat agents={c.agents} />}
                     <WaitingPanel waiting={c.waiting} now={now} />
-                    <ClusterBackups />
+                    <BackupsPanel data={data} withState />
                 </div>
                 <div className="stack">
                     <Changes changes={c.changes.filter(isNews)} />

@@ -7,6 +7,7 @@ import { Choice, Name, Panel, Quota } from "../parts/basics.jsx";
 import { Editor, Verdict } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
+import { MachinePanel } from "./cluster-machine";
 import { Troubles } from "./cluster-troubles.jsx";
 import { ReleaseForm } from "./release-form";
 import { EXAMPLE, usePlan } from "./submit.jsx";
@@ -88,7 +89,7 @@ function First({ onApplication }) {
 }
 
 const freeCpus = (a) => (hasUnlimitedCpus(a) ? "" : `${number(a.total.cpus - a.used.cpus)} CPUs, `);
-const free = (a) => `${freeCpus(a)}${megabytes(a.total.ramMb - a.used.ramMb)} free`;
+const free = (a) => `${freeCpus(a)}${megabytes(a.total.ramMb - a.used.ramMb)} unreserved`;
 
 function WhatYouHave({ cluster }) {
     const agents = cluster.agents.filter((a) => a.total);
@@ -140,7 +141,7 @@ function WhatYouHave({ cluster }) {
     );
 }
 
-const Welcome = ({ cluster, troubles, now, onApplication }) => (
+const Welcome = ({ cluster, volumes, troubles, now, onApplication }) => (
     <div className="narrow">
         <Head
             title="Run a first job"
@@ -155,6 +156,7 @@ const Welcome = ({ cluster, troubles, now, onApplication }) => (
             <First onApplication={onApplication} />
             <WhatYouHave cluster={cluster} />
         </div>
+        {cluster.oneServer && <MachinePanel agents={cluster.agents} volumes={volumes} />}
         <Panel title="Or from the command line">
             <div className="pb">
                 <pre className="log" tabIndex="0">

@@ -1,6 +1,7 @@
 // The files in the sandbox of a task.
 import { useState } from "react";
 import { get, type ApiError } from "../lib/api.js";
+import { openFile } from "../lib/files";
 import { fullTime, megabytes, moment, number } from "../lib/format.js";
 import { useRead } from "../lib/live.js";
 import { outputUrl, sandboxOf } from "../lib/output.js";
@@ -44,7 +45,7 @@ function Listing({ sandbox, path, onOpen }: ListingProps) {
         try {
             await get(outputUrl("output", { ...sandbox, file, offset: 0, length: 1 }));
             setRefusal("");
-            Object.assign(document.createElement("a"), { href: url, download: name }).click();
+            await openFile(url, name);
         } catch (failure) {
             const isRefused = (failure as ApiError).status === 403;
             const listing = !isRefused && (await get(outputUrl("files", { ...sandbox, path: file })).catch(() => null));

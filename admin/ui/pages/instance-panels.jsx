@@ -8,6 +8,7 @@ import { useRead } from "../lib/live.js";
 import { useOutput } from "../lib/output.js";
 import { ENDED } from "../lib/states.js";
 import { Facts, Panel } from "../parts/basics.jsx";
+import { FileLink } from "../parts/file-link";
 import { FollowedLog, useFile } from "../parts/output.jsx";
 
 export function Output({ task, sidecars, isEarlier, onOpen }) {
@@ -100,9 +101,9 @@ export function Where({ task, config, version }) {
                             "Task",
                             <>
                                 <code>{task.id}</code>{" "}
-                                <a className="small" href={`/structdump/task/${encodeURIComponent(task.id)}`}>
+                                <FileLink className="small" href={`/structdump/task/${encodeURIComponent(task.id)}`}>
                                     As JSON
-                                </a>
+                                </FileLink>
                             </>,
                         ],
                         [

@@ -1,16 +1,18 @@
 // The form that starts a release: what would it change, and in which order?
-import { useState } from "react";
+import { useState, type ReactNode } from "react";
 import { call } from "../lib/api.js";
-import { applicationUrl, placeholdersOf, planRelease, type ReleasePlan, type ReleaseRequest } from "../lib/applications";
+import { applicationUrl, placeholdersOf, planRelease } from "../lib/applications";
+import type { ApplicationDetails, ReleasePlan, ReleaseRequest } from "../lib/applications";
 import { count } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
 import { useDenial } from "../lib/login";
 import { STARTED_FROM_THE_UI } from "../lib/messages";
+import { readPresentFile, type PresentFile } from "../lib/present-file";
 import { go } from "../lib/route.js";
 import { useSettled } from "../lib/settled";
-import { Panel } from "../parts/basics.jsx";
-import { Editor, OpenFile, Verdict } from "../parts/editor.jsx";
+import { Panel, ReadError } from "../parts/basics.jsx";
+import { Editor, OpenFile, Verdict, Warnings } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Differences, Steps } from "./release-panels";
 
@@ -44,8 +46,11 @@ function planSentence({ origin, release }: ReleasePlan) {
     return `This changes or runs ${count(release.jobs.filter((job) => job.action !== "NONE").length, "job")}.`;
 }
 
-export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>) {
-    const [request, setRequest] = useState({ file, values, prune: false, adopt: false, keepInstances: false });
+/** `children` say where the file comes from. */
+type FormProps = Partial<ReleaseRequest> & { children?: ReactNode };
+
+export function ReleaseForm({ file = "", values = {}, keepInstances = false, children }: FormProps) {
+    const [request, setRequest] = useState({ file, values, prune: false, adopt: false, keepInstances });
     const [message, setMessage] = useState("");
     const [sent, setSent] = useState<{ isBusy?: boolean; error?: string }>({});
     const { plan, error } = usePlan(request);
@@ -86,6 +91,7 @@ export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>)
                     note="JSON or YAML, checked as you type"
                     right={<OpenFile onText={(text: string) => set({ file: text })} />}
                 >
+                    {children}
                     <div className="pb">
                         <Editor
                             value={request.file}
@@ -144,5 +150,35 @@ export function ReleaseForm({ file = "", values = {} }: Partial<ReleaseRequest>)
                 </div>
             </div>
         </>
+    );
+}
+
+/** The form with the file of the release that runs, or before the first success with that of the last attempt. */
+export function NextRelease({ app }: { app: ApplicationDetails }) {
+    const [running] = useState(app.release); // when the form was opened
+    const [number] = useState(running ?? app.releases[0].number);
+    const read = useRead(() => readPresentFile(app.key, number, !!running), []);
+    const present = read.data as PresentFile | null;
+    if (!present) {
+        return (
+            <>
+                <Head title="New release" answer={"\u00a0"} />
+                <ReadError of={read} what="the present file" />
+            </>
+        );
+    }
+
+    const warnings = [...present.warnings];
+    if (app.release !== running)
+        warnings.push(`Release ${app.release} has succeeded since then. This text may undo it.`);
+    return (
+        <ReleaseForm {...present}>
+            <div className="pb">
+                <p className="dim small">
+                    The text began as {present.isExported ? "an export of the jobs" : "the file"} of release {number}.
+                </p>
+                <Warnings warnings={warnings} />
+            </div>
+        </ReleaseForm>
     );
 }

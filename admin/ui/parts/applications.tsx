@@ -1,6 +1,6 @@
 // Applications as rows, trouble first.
 import { useState } from "react";
-import { applicationUrl, servicesDown, type Application } from "../lib/applications";
+import { applicationUrl, runningSentence, servicesDown, type Application } from "../lib/applications";
 import { isProduction, jobName } from "../lib/jobs.js";
 import { isSafe } from "../lib/links.js";
 import { Name, Panel } from "./basics.jsx";
@@ -41,7 +41,8 @@ export function ApplicationTable({ applications, status }: Props) {
 
     const rows = applications.map((app) => {
         const down = servicesDown(app, status);
-        return down.length ? { ...app, state: "DOWN" as const, summary: downSentence(down) } : app;
+        if (down.length) return { ...app, state: "DOWN" as const, summary: downSentence(down) };
+        return app.state === "RELEASE_FAILED" ? { ...app, summary: runningSentence(app, status) } : app;
     });
     rows.sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state) || +isProduction(b.key) - +isProduction(a.key));
     return (

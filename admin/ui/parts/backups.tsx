@@ -3,7 +3,7 @@ import { useState } from "react";
 import { call } from "../lib/api.js";
 import type { JobKey } from "../lib/deploy";
 import { duration, fullTime } from "../lib/format.js";
-import { jobName } from "../lib/jobs.js";
+import { isProduction, jobName } from "../lib/jobs.js";
 import { useNow, usePoll, useRead } from "../lib/live.js";
 import { Panel } from "./basics.jsx";
 
@@ -23,7 +23,7 @@ interface Item {
 
 /** The result of listVolumes. */
 export interface StoredData {
-    volumes?: { job: JobKey; instance: number; state: string; spare?: boolean; lost?: boolean }[];
+    volumes?: { job: JobKey; instance: number; state: string; spare?: boolean; lost?: boolean; usedBytes?: number }[];
     directories?: { key: JobKey; lost?: boolean; absent?: boolean }[];
     offsite?: { readOnly: boolean; items: Item[] };
 }
@@ -33,7 +33,9 @@ function nameOf({ kind, job, instance }: Item) {
     return kind === "DIRECTORY" ? `${jobName(job)} (shared)` : `${jobName(job)}/${instance}`;
 }
 
-/** What has no backup comes first, and then the oldest. */
+const isOfProduction = ({ job }: Item): boolean => !!job && isProduction(job);
+
+/** What has no backup comes first, beginning with production, and then the oldest. */
 function listItems({ volumes = [], directories = [], offsite }: StoredData, withState: boolean) {
     const copies = new Map(offsite?.items.map((item) => [nameOf(item), item]));
     const items: Item[] = offsite && withState ? [{ kind: "STATE" }] : [];
@@ -42,7 +44,19 @@ function listItems({ volumes = [], directories = [], offsite }: StoredData, with
     for (const { key, lost, absent } of directories) if (!absent) items.push({ kind: "DIRECTORY", job: key, lost });
     return items
         .map((item) => ({ ...item, ...copies.get(nameOf(item)) }))
-        .sort((a, b) => (a.copiedMs ?? 0) - (b.copiedMs ?? 0));
+        .sort((a, b) => (a.copiedMs ?? 0) - (b.copiedMs ?? 0) || +isOfProduction(b) - +isOfProduction(a));
+}
+
+/** The names of the production data that has never had a backup and gets none, as in `aurora status`. */
+export function unprotectedProduction(data: StoredData): string[] {
+    // A cluster that only reads copies keeps no records of them.
+    if (data.offsite?.readOnly) return [];
+
+    // Data with a schedule is left out, because it becomes a problem if its first copy is overdue.
+    const getsNone = ({ scheduled }: Item) => !data.offsite || scheduled === false;
+    return listItems(data, false)
+        .filter((item) => isOfProduction(item) && !item.lost && !item.copiedMs && getsNone(item))
+        .map(nameOf);
 }
 
 function remarkOn({ lost, error, verifyError, pending, scheduled }: Item) {
@@ -85,7 +99,7 @@ export function BackupsPanel({ data, withState = false }: { data: StoredData; wi
         </button>
     );
     return (
-        <Panel title="Off-site backups" note={noteOn(data)} right={items.length > FEW && toggle}>
+        <Panel title="Off-site backups" id="backups" note={noteOn(data)} right={items.length > FEW && toggle}>
             <table aria-label="Off-site backups">
                 <thead>
                     <tr>
@@ -117,8 +131,9 @@ export function JobsBackups({ jobs }: { jobs: JobKey[] }) {
     return <BackupsPanel data={merged} />;
 }
 
-export function ClusterBackups() {
+/** Of the whole cluster. Null until the first attempt has ended. */
+export function useStoredData(): StoredData | null {
     const read = useRead(() => call("listVolumes", {}), [], 60000);
     usePoll(read.reload);
-    return <BackupsPanel data={(read.data ?? {}) as StoredData} withState />;
+    return read.data ?? (read.error ? {} : null);
 }

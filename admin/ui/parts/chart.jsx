@@ -107,7 +107,8 @@ export function TaskChart({ history, hours }) {
     const stack = (s) => NOT_RUNNING.reduce((sum, f) => sum + (s[f] ?? 0), 0);
     const most = Math.max(4, roundUp(Math.max(...steps.map(stack))));
     const slot = WIDTH / steps.length;
-    const now = { running: history.running.at(-1), waiting: history.waiting.at(-1) };
+    const newest = (values) => values.filter((v) => v !== null).at(-1); // the last step may have no sample yet
+    const now = { running: newest(history.running), waiting: newest(history.waiting) };
     return (
         <figure
             className="chart"

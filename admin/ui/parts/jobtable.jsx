@@ -195,8 +195,8 @@ export function JobTable({ jobs, hasRole, first = "" }) {
                         <th className="w80 opt">Kind</th>
                         <th className="w240">Instances</th>
                         <th>Note</th>
-                        <th className="num w60 opt mid">CPUs</th>
-                        <th className="num w100 opt mid">Memory</th>
+                        <th className="num w80 opt mid">CPUs reserved</th>
+                        <th className="num w100 opt mid">Memory reserved</th>
                     </tr>
                 </thead>
                 <tbody>

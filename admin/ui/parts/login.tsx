@@ -1,9 +1,11 @@
 // The user's name at the top, why a login has stopped working, and what only some users are offered.
 import { useEffect, type ReactNode } from "react";
+import { savedAuthorization } from "../lib/credentials";
 import { fullTime } from "../lib/format.js";
 import { readAllAgain, useLive } from "../lib/live.js";
-import { DEPLOY_SOME_JOB, logIn, mustLogIn, SHARED_MS, useLogin, useMay, type Need, type Scope } from "../lib/login";
+import { DEPLOY_SOME_JOB, logOut, mustLogIn, SHARED_MS, useLogin, useMay, type Need, type Scope } from "../lib/login";
 import { Note, Panel } from "./basics.jsx";
+import { LoginButton } from "./login-form";
 
 export function IfAllowed({ method, scope, children }: { method: Need; scope?: Scope; children: ReactNode }) {
     return useMay(scope)(method) && children;
@@ -17,22 +19,27 @@ export const SubmitButton = () => (
     </IfAllowed>
 );
 
+/** A login that the browser itself holds, from /login or Kerberos, cannot be ended by a page. */
+export const LogoutButton = ({ className = "" }) =>
+    savedAuthorization() && (
+        <button className={`link ${className}`} onClick={logOut}>
+            Log out
+        </button>
+    );
+
 export function User() {
     const { login } = useLogin();
-    if (login && mustLogIn(login)) {
-        return (
-            <button className="link user" onClick={logIn}>
-                Log in
-            </button>
-        );
-    }
+    if (login && mustLogIn(login)) return <LoginButton className="user">Log in</LoginButton>;
     if (!login?.user) return null;
 
     const expiresMs = login.token?.expiresMs;
     return (
-        <span className="user one" title={expiresMs ? `The token expires on ${fullTime(expiresMs)}` : login.user}>
-            <span className="dim opt">{login.token ? "Token" : "User"}</span> <b>{login.user}</b>
-        </span>
+        <>
+            <span className="user one" title={expiresMs ? `The token expires on ${fullTime(expiresMs)}` : login.user}>
+                <span className="dim opt">{login.token ? "Token" : "User"}</span> <b>{login.user}</b>
+            </span>
+            <LogoutButton className="user" />
+        </>
     );
 }
 
@@ -47,7 +54,7 @@ export function LoginTrouble() {
         return () => clearTimeout(timer);
     }, [hasLostStream]);
 
-    // Let the page's buttons learn of an invalid token. Not after a 401, where each read would prompt the user.
+    // Let the page's buttons learn of an invalid token. Not after a 401, where each read has a password checked.
     const hasInvalidToken = rejection?.status === 403;
     useEffect(() => {
         if (hasInvalidToken) readAllAgain();
@@ -57,9 +64,7 @@ export function LoginTrouble() {
     return (
         <Panel className="red banner">
             <Note icon="failed" title={rejection.message}>
-                <button className="link" onClick={logIn}>
-                    Log in again
-                </button>
+                <LoginButton>Log in again</LoginButton>
             </Note>
         </Panel>
     );

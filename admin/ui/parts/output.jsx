@@ -13,6 +13,7 @@ import {
 } from "../lib/output.js";
 import { ENDED } from "../lib/states.js";
 import { Choice, Name } from "./basics.jsx";
+import { FileLink } from "./file-link";
 
 const MOST_LINES = 3000;
 const TIME = /^\[?\d{2,4}[-:/]?\d{2}[-:/]?\d{2}[\dT:.,Z+ -]*\]?(?=\s)|^[IWEF]\d{4} [\d:.]+(?=\s)/;
@@ -165,14 +166,14 @@ export function Drawer({ task, sidecars, first, onClose }) {
                 )}
                 <div className="right">
                     {files.map((file) => (
-                        <a
+                        <FileLink
                             key={file}
                             className="btn s opt"
                             href={outputUrl("download", { ...sandboxOf(task.id, sidecar), file, offset: 0, skip: 1 })}
                             download={file.split("/").pop()}
                         >
                             Download {file.split("/").pop()}
-                        </a>
+                        </FileLink>
                     ))}
                     <button className="btn s" onClick={onClose} ref={closeButton}>
                         Close <span className="dim opt">Esc</span>
