@@ -94,8 +94,10 @@ class InitTest(ServerTest):
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertRegex(output, "Warning: .*--notify.\nWarning: .*--heartbeat")
         self.assertEqual(self.type(f"stat -c '%a %U' .aurora {PASSWORDS}; test ! -e .netrc"), "700 ops\n600 ops\n")
-        self.assertIn("flag_cluster_name local\n",
-                      self.type(f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081/vars"))
+        get = f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081"
+        for flag in "cluster_name local", f"web_url https://{SERVER}:8443":
+            self.assertIn(f"flag_{flag}\n", self.type(f"{get}/vars"))
+        self.assertIn('"path":"/var/lib/aurora-local', self.type(f"{get}/api/v1/machine"))
         self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
 
         self.save("web.yaml", "command: date\nports: {http: {host: 80}}\n")
