@@ -139,7 +139,10 @@ static int get_statistics(struct control *c)
 static int get_machine(struct control *c)
 {
     if (!c->machine || !c->w->runner) return refuse(c, 404, "simulated tasks have no machine");
-    machine_use_write(c->machine, c->w->runner, &c->census, &c->out);
+
+    long long names_images;
+    if (!query_number(c, "images", 0, &names_images)) return refuse(c, 400, "images must be 0 or 1");
+    machine_use_write(c->machine, c->w->runner, &c->census, names_images != 0, &c->out);
     return 200;
 }
 

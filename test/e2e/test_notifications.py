@@ -135,7 +135,8 @@ class NotificationsTest(unittest.TestCase):
         c = self.prepare({"url": everyone.url}, {"url": team.url, "jobs": ["www/prod/web"]},
                          {"url": others.url, "jobs": ["www/prod/late"]})
         for wrong in ("aurora.test", "https://aurora.test/sub", "https://me:pw@aurora.test"):
-            done = subprocess.run([*c.scheduler.argv, f"-web_url={wrong}"], capture_output=True, timeout=60, check=False)
+            argv = [*c.scheduler.argv, f"-web_url={wrong}"]
+            done = subprocess.run(argv, capture_output=True, timeout=60, check=False)
             self.assertIn(b"-web_url must be", done.stderr)
         c.scheduler.argv.append("-web_url=https://aurora.test:444/")
         c.start()

@@ -73,6 +73,13 @@ class PrivateReadsTest(unittest.TestCase):
                     self.assertNotEqual(status, 403, "a page without private data needs the trait ALL_USERS")
         self.assertLessEqual({"/state", "/api/v1/output", "/api/v1/download", *rest}, revealing)
 
+    def test_names_of_images(self):
+        def stored(user):
+            return json.loads(self.ask(user, "/api/v1/machine")[1]).get("stored")
+
+        self.assertIn("images", wait_until(lambda: stored("root"), DEADLINE_S, pause=0.2))
+        self.assertNotIn("images", stored("reader"))
+
     def test_revisions(self):
         """A revision is a hash of the private data, with which guesses could be tested elsewhere."""
         revision = self.c.rpc("getConfigSummary", job=WEB["key"])["revision"]

@@ -265,6 +265,7 @@ class LoginTest(Case):
         self.b.open(PAGE, "was revoked")
         self.b.log_in("owner", "pw-owner")
         self.b.wait("User owner")
+        self.look("logged-in")
 
         self.b.driver.delete_all_cookies()  # as a browser does when it closes
         self.b.open(PAGE, "Log in to Aurora")

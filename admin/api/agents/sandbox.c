@@ -192,7 +192,7 @@ static void write_target(struct reader *r)
         return;
     }
     if (r->q.want == SANDBOX_MACHINE) {
-        buf_adds(t, "/monitor/machine");
+        buf_add_str(t, r->q.path);
         return;
     }
 

@@ -25,7 +25,7 @@ enum sandbox_want {
     SANDBOX_LIST,     /* [{"name": "stdout", "folder": false, "size": 5, "at": 1766167200000}] */
     SANDBOX_USAGE,    /* {"at": 1766167200000, "cpuSecs": 93.4, "cpuLimit": 4, "ramMb": 2910, ...} */
     SANDBOX_DOWNLOAD, /* the file from the offset on; with -1, the last LIMIT_SANDBOX_DOWNLOAD_BYTES of it */
-    SANDBOX_MACHINE,  /* the response of mesos-local to /monitor/machine, as it is */
+    SANDBOX_MACHINE,  /* the response of mesos-local, as it is; the path is the target of the request */
 };
 
 struct sandbox_query {

@@ -178,12 +178,17 @@ void page_machine(struct page *p)
         return;
     }
 
+    /* The machine may have images of any job, and the operator's own. */
+    struct arena a = { 0 };
+    bool reads_all_jobs = auth_describe(p->site->c.auth, p->user, (struct api_job_key){ 0 }, &a)->may_read;
+    arena_release(&a);
+
     /* All its agents are one process, so any of them can be asked. */
     struct sandbox_query q = { .want = SANDBOX_MACHINE,
                                .client = auth_client(p->site->c.auth, p->request),
                                .agent_id = known->list->v[0].id,
                                .host = known->list->v[0].host,
-                               .path = STR(""),
+                               .path = str_c(reads_all_jobs ? "/monitor/machine?images=1" : "/monitor/machine"),
                                .not_found = unavailable };
     sandbox_serve(p->site->c.sandbox, p->request, &q);
     p->taken = true;

@@ -86,10 +86,12 @@ export function servicesDown(app: Application, status: Status) {
 const isMixed = (app: Application) => app.revertsTo === app.release;
 
 /** What runs after a failed release. */
-export function runningSentence(app: Application, status: Status) {
+export function runningSentence(app: Application & Partial<ApplicationDetails>, status: Status) {
     if (!app.release) return "No release has succeeded yet.";
     if (isMixed(app)) return `Some jobs have not returned to release ${app.release}.`;
-    if (servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
+
+    const isIdle = app.jobs?.every((job) => job.state !== "RUNNING");
+    if (isIdle || servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
     return `Release ${app.release} is running.`;
 }
 

@@ -28,7 +28,8 @@ export interface Machine {
     stored?: {
         complete: boolean;
         directories: { name: string; mb: number }[];
-        images: { name: string; mb: number }[];
+        /** Only for a user who may read all jobs. */
+        images?: { name: string; mb: number }[];
         imagesMb?: number;
         buildCacheMb?: number;
         oldSandboxesMb?: number;

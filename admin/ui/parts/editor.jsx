@@ -58,6 +58,7 @@ export function OpenFile({ onText }) {
     );
 }
 
+/** @param {{ warnings?: string[] }} props */
 export const Warnings = ({ warnings = [] }) =>
     warnings.map((warning) => (
         <p className="hint t-waiting" key={warning}>

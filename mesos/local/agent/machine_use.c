@@ -165,7 +165,7 @@ static void write_tasks(struct runner *r, struct buf *out)
 }
 
 void machine_use_write(const struct machine_use *m, struct runner *r, const struct memory_census *census,
-                       struct buf *out)
+                       bool names_images, struct buf *out)
 {
     json_begin_object(out);
     json_add_int_field(out, "at", (int64_t)m->at.tv_sec * 1000 + m->at.tv_nsec / 1000000);
@@ -178,6 +178,6 @@ void machine_use_write(const struct machine_use *m, struct runner *r, const stru
     write_tasks(r, out);
 
     const struct inventory *stored = runner_inventory(r);
-    if (stored) inventory_write(stored, out);
+    if (stored) inventory_write(stored, names_images, out);
     json_end_object(out);
 }

@@ -13,6 +13,6 @@ struct machine_use *machine_use_begin(struct runner *r, struct arena *a);
 void machine_use_measure(struct machine_use *m, struct memory_census *census);
 /* On the loop again. */
 void machine_use_write(const struct machine_use *m, struct runner *r, const struct memory_census *census,
-                       struct buf *out);
+                       bool names_images, struct buf *out);
 
 #endif

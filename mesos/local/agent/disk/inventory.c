@@ -104,7 +104,7 @@ static void write_list(struct str lines, const char *kind, const char *field, st
     json_end_array(out);
 }
 
-void inventory_write(const struct inventory *v, struct buf *out)
+void inventory_write(const struct inventory *v, bool names_images, struct buf *out)
 {
     if (!v->lines) return;
 
@@ -112,7 +112,7 @@ void inventory_write(const struct inventory *v, struct buf *out)
     json_add_int_field(out, "at", v->measured_secs * 1000);
     json_add_bool_field(out, "complete", v->is_complete);
     write_list(str_c(v->lines), "directory", "directories", out);
-    write_list(str_c(v->lines), "image", "images", out);
+    if (names_images) write_list(str_c(v->lines), "image", "images", out);
 
     struct entry e;
     struct str lines = str_c(v->lines);

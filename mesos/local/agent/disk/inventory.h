@@ -22,6 +22,6 @@ void inventory_take(struct inventory *v, const struct child_result *result, uint
 /* The directory in which the engine keeps images; unset if it is not known. Valid until the next result. */
 struct str inventory_engine_root(const struct inventory *v);
 /* Appends the field "stored", if there is a result. */
-void inventory_write(const struct inventory *v, struct buf *out);
+void inventory_write(const struct inventory *v, bool names_images, struct buf *out);
 
 #endif
