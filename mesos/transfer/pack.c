@@ -2,6 +2,7 @@
 
 #include "mesos/transfer/acl.h"
 #include "mesos/transfer/hard_links.h"
+#include "mesos/transfer/survey.h"
 #include "mesos/transfer/writer.h"
 
 #include "core/base/buf.h"
@@ -10,14 +11,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <isa-l/crc64.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, OPEN_DIRECTORIES = 32 };
+enum { SECTOR_BYTES = 512 };
 
 static uint8_t zeros[1 << 20];
 
@@ -26,6 +26,8 @@ struct packer {
     struct writer *writer; /* NULL if nothing is written */
     struct buf path;
     struct archive_entry *entry; /* of that path */
+    struct surveyed *surveyed;   /* the same path in the survey, or NULL */
+    struct survey survey;
     struct hard_links links;
     const struct copy_options *options;
     struct copy_result *result;
@@ -36,17 +38,6 @@ struct block {
     size_t n;
     la_int64_t offset;
 };
-
-/* For the progress bar only. nftw() passes no argument. */
-static int64_t estimated_bytes;
-
-static int estimate_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-    (void)path, (void)at;
-    estimated_bytes += HEADER_BYTES;
-    if (type == FTW_F) estimated_bytes += MIN(st->st_size, st->st_blocks * SECTOR_BYTES);
-    return 0;
-}
 
 /* ---------------- the checksum ---------------- */
 
@@ -163,6 +154,7 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
 
     struct archive *tar = p->writer ? writer_for(p->writer, e) : NULL;
     if (tar && !entry_header_ok(tar, archive_write_header(tar, e))) return entry_fail(r, "pack", e, tar);
+    if (p->surveyed) p->surveyed->is_packed = true;
 
     int64_t written = 0;
     for (; status == ARCHIVE_OK; status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset)) {
@@ -177,12 +169,22 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
 
 /* ---------------- the tree ---------------- */
 
-static bool pack_path(struct packer *p);
+static bool pack_path(struct packer *p, struct surveyed *surveyed);
 
 static bool fail_to_list(struct packer *p)
 {
     return has_vanished(p, errno) ||
            copy_fail(p->result, "cannot list %s: %s", log_value(str_c(buf_cstr(&p->path))).text, strerror(errno));
+}
+
+static bool pack_unless_packed(struct packer *p)
+{
+    struct surveyed *surveyed = survey_find(&p->survey, buf_cstr(&p->path));
+    if (surveyed && surveyed->is_packed) return true;
+
+    /* A file that was missing at its turn has left nothing in the archive, so anything may take its name. */
+    if (surveyed && S_ISREG(surveyed->mode)) return pack_path(p, NULL);
+    return pack_path(p, surveyed);
 }
 
 /* libarchive's own walk returns through "..", and so loses its way if a task renames a directory. PATH_MAX bounds the
@@ -202,21 +204,77 @@ static bool pack_directory(struct packer *p)
         }
         if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0) continue;
         buf_addf(&p->path, "/%s", child->d_name);
-        ok = pack_path(p);
+        ok = pack_unless_packed(p);
     }
     closedir(directory);
     return ok;
 }
 
-static bool pack_path(struct packer *p)
+static bool pack_path(struct packer *p, struct surveyed *surveyed)
 {
     struct archive_entry *e = archive_entry_clear(p->entry);
     int status = archive_read_disk_open(p->disk, buf_cstr(&p->path));
     if (status == ARCHIVE_OK) status = archive_read_next_header2(p->disk, e);
+
+    /* Leave out what has changed its type since the survey. An archive with both "a/b" and a file "a" is unusable. */
+    if (status == ARCHIVE_OK && surveyed && archive_entry_filetype(e) != (surveyed->mode & S_IFMT)) {
+        archive_read_close(p->disk);
+        return true;
+    }
+
+    p->surveyed = surveyed;
     bool descends = status == ARCHIVE_OK && archive_entry_filetype(e) == AE_IFDIR && !entry_is_top(e);
     bool ok = status == ARCHIVE_OK ? pack_entry(p, e) : fail_to_read(p);
     archive_read_close(p->disk);
     return ok && (!descends || pack_directory(p));
+}
+
+/* ---------------- the parts of an archive ---------------- */
+
+static void go_to(struct packer *p, const char *path)
+{
+    buf_reset(&p->path);
+    buf_adds(&p->path, path);
+}
+
+static bool pack_files_by_age(struct packer *p)
+{
+    for (size_t i = 0; i < p->survey.n; i++) {
+        struct surveyed *file = &p->survey.entries[i];
+        if (!S_ISREG(file->mode)) continue;
+        go_to(p, survey_path(&p->survey, file));
+        if (!pack_path(p, file)) return false;
+    }
+    return true;
+}
+
+/* Packs directories, links, and files that are new or renamed. Directories must follow the sorted files, because GNU
+ * tar sets a directory's time and mode as soon as the archive leaves it. */
+static bool pack_rest(struct packer *p)
+{
+    survey_sort_by_path(&p->survey);
+    go_to(p, ".");
+    return pack_directory(p);
+}
+
+/* The archive may have files of a directory that a task has removed since. Without its own entry, an import would give
+ * that directory to root. */
+static bool pack_vanished_directories(struct packer *p)
+{
+    for (size_t i = 0; i < p->survey.n; i++) {
+        struct surveyed *directory = &p->survey.entries[i];
+        if (!S_ISDIR(directory->mode) || directory->is_packed) continue;
+
+        struct archive_entry *e = archive_entry_clear(p->entry);
+        archive_entry_copy_pathname(e, survey_path(&p->survey, directory));
+        archive_entry_set_mode(e, directory->mode);
+        archive_entry_set_uid(e, directory->uid);
+        archive_entry_set_gid(e, directory->gid);
+        archive_entry_set_mtime(e, (time_t)(directory->modified_ns / 1000000000), 0);
+        p->surveyed = directory;
+        if (!pack_entry(p, e)) return false;
+    }
+    return true;
 }
 
 bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
@@ -228,16 +286,19 @@ bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
                         .options = o,
                         .result = r };
     if (!p.entry) abort();
-    if (p.writer && nftw(".", estimate_entry, OPEN_DIRECTORIES, FTW_PHYS) == 0) r->expected_bytes = estimated_bytes;
-    buf_adds(&p.path, ".");
+    if (p.writer) {
+        survey_take(&p.survey);
+        r->expected_bytes = p.survey.archive_bytes;
+    }
 
     /* The top directory comes last, because its header takes the checksum. */
-    bool ok = pack_directory(&p) && pack_path(&p);
+    bool ok = pack_files_by_age(&p) && pack_rest(&p) && pack_vanished_directories(&p) && pack_path(&p, NULL);
     if (ok && p.writer && !writer_finish(p.writer)) ok = entry_fail_errno(r, "pack", NULL);
 
     buf_release(&p.path);
     archive_entry_free(p.entry);
     hard_links_release(&p.links);
+    survey_release(&p.survey);
     writer_free(p.writer);
     archive_read_free(p.disk);
     return ok;

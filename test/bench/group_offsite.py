@@ -1,5 +1,8 @@
-"""An off-site backup of a volume, beside `tar | restic`. $TRANSFER_SCALE multiplies the size."""
+"""An off-site backup of a volume, beside `tar | restic`, and what a night of uploads adds to the repository.
+
+$TRANSFER_SCALE multiplies the size of the first."""
 import os
+import random
 import subprocess
 import time
 from pathlib import Path
@@ -10,6 +13,8 @@ from group_transfer import KEY, MEGABYTES, memory_mb
 from offsite import Repository
 from table import median, row
 from transfers import service
+
+UPLOADS, NIGHTS = 3000, 5
 
 
 def write_new_file(top):
@@ -39,8 +44,37 @@ def measure(c, repository):
             "loop": c.scheduler.var("loop_cpu_micros_max") / 1000}
 
 
+def add_uploads(top, count, chance):
+    for _ in range(count):
+        name = chance.randbytes(16).hex()
+        (top / name[:2]).mkdir(exist_ok=True)
+        (top / name[:2] / name).write_bytes(chance.randbytes(int(chance.lognormvariate(10.3, 1.2))))
+
+
+def measure_growth(c, repository):
+    """Returns the percentages that a night with 1% of new files adds: with our backup, and with restic on the files."""
+    env = client_env(c.scheduler.http_port)
+    source, = Path(c.dir).glob("mesos/volumes/*/roles/*/*")
+    (source / "large").unlink(missing_ok=True)
+    plain = Path(c.dir, "plain")
+    repository.restic("--repo", plain, "init")
+
+    sizes, chance = [(bytes_in(repository.files), bytes_in(plain))], random.Random(1)
+    for count in UPLOADS, *[UPLOADS // 100] * NIGHTS:
+        add_uploads(source, count, chance)
+        run_aurora("volume", "backup", f"{KEY}/0", env=env, build=c.build, timeout=3600)
+        repository.restic("--repo", plain, "backup", source)
+        sizes.append((bytes_in(repository.files), bytes_in(plain)))
+    return [100 * (last - first) / NIGHTS / (first - empty)
+            for empty, first, last in zip(sizes[0], sizes[1], sizes[-1], strict=True)]
+
+
+def bytes_in(repository):
+    return sum(path.stat().st_size for path in repository.glob("data/*/*"))
+
+
 def run(build, rounds):
-    results = []
+    results, growth = [], None
     for _ in range(min(rounds, 2)):
         with Cluster(build, flags=["-mesos_role=aurora"], start=False) as c:
             repository = Repository(c.dir)
@@ -50,11 +84,14 @@ def run(build, rounds):
             try:
                 c.start()
                 results.append(measure(c, repository))
+                growth = growth or measure_growth(c, repository)
             finally:
                 repository.kill9()
 
     backup_s, tar_s = (median([r[name] for r in results]) for name in ("backup", "tar"))
     row(f"volume backup, {MEGABYTES} MB", f"{backup_s:.1f} s", f"tar into restic: {tar_s:.1f} s",
         f"{tar_s / backup_s:.2f}", ">= 0.8")
+    row("a night with 1% of new uploads adds", f"{growth[0]:.1f}%", f"restic on the files: {growth[1]:.1f}%",
+        f"{growth[0] / growth[1]:.1f}", "<= 3%")
     row("the leader's growth, without restic", f"{max(r['memory'] for r in results):.0f} MB", aim="< 64 MB")
     row("its longest iteration, CPU time", f"{max(r['loop'] for r in results):.1f} ms", aim="< 10 ms")

@@ -73,6 +73,37 @@ class ArchivesTest(ArchiveCase):
         fill(self.source)
         self.assert_moves(self.source, self.copy)
 
+    def test_files_come_first_in_the_order_of_their_age(self):
+        shell("mkdir a b; touch a/edited b/old; sleep 0.02; touch -d @1 a/upload; sleep 0.02; echo >a/edited",
+              self.source)
+        with tarfile.open(fileobj=io.BytesIO(PROGRAM.pack(self.source)[0])) as tar:
+            self.assertEqual(tar.getnames()[:3], ["./b/old", "./a/upload", "./a/edited"])
+
+    def test_gnu_tar_restores_the_times_and_modes_of_directories(self):
+        shell("mkdir -p a/c b; touch a/1 b/2 a/c/3; ln -s /etc a/link; touch -d @5 a a/c b; chmod 750 a a/c b",
+              self.source)
+        self.copy.mkdir()
+        subprocess.run(["tar", "-xpC", self.copy], input=PROGRAM.pack(self.source)[0], check=True)
+        found = [(self.copy / name).stat() for name in ("a", "a/c", "b")]
+        self.assertEqual([(st.st_mtime, st.st_mode & 0o777) for st in found], [(5, 0o750)] * 3)
+
+    def test_a_live_export_has_what_is_renamed_before_or_after_its_turn(self):
+        shell("""mkdir -m 710 a b early; echo 0 >early/w; head -c 30M /dev/urandom >large; echo 1 >a/x; echo 2 >b/y
+                 touch -d tomorrow a/x b/y""", self.source)
+        source = self.source
+
+        class Renamer(io.BytesIO):
+            def write(self, data):
+                if not self.tell():
+                    shell("mv a c; mv b/y b/z; mv early late; touch early", source)
+                return super().write(data)
+
+        data = Renamer()
+        self.assertEqual(VolumeProgram(switches=("LIVE",)).run(source, data).error, "")
+        self.assertEqual(self.load(data.getvalue()).error, "")
+        self.assertEqual([(self.copy / name).read_text() for name in ("late/w", "c/x", "b/z")], ["0\n", "1\n", "2\n"])
+        self.assertEqual((self.copy / "early").stat().st_mode, 0o40710)
+
     def test_a_damaged_export_is_rejected(self):
         for directory in (self.source, self.source / ("d" * 200)):
             directory.mkdir(exist_ok=True)
