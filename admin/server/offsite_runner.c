@@ -179,6 +179,7 @@ int offsite_runner_open(struct app *a, struct buf *err_text)
     bool is_read_only = flag_bool(a->flags, FLAG_offsite_read_only);
     if (!path) {
         offsite_configure(a->sched, OFFSITE_OFF);
+        offsite_set_traits(a->sched, (struct offsite_traits){ .is_given_up = is_read_only });
         return 0;
     }
     if (!is_read_only && !flag_text(a->flags, FLAG_backup_dir)) {

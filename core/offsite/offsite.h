@@ -15,6 +15,7 @@ void offsite_configure(struct sched *s, enum offsite_mode mode);
 struct offsite_traits {
     bool has_doubtful_password; /* a shell may read it differently */
     bool is_append_only;
+    bool is_given_up; /* there is no such file, and -offsite_read_only confirms that */
 };
 
 /* The server calls this between steps, whenever it has read the file. */
@@ -49,6 +50,14 @@ struct offsite_work {
 
 struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct arena *a);
 
+/* Another cluster that has the same origin as this one, and copies into the same repository: a replaced server that
+ * has come back, or the cluster that has replaced this one. */
+struct offsite_rival {
+    int64_t copied_ms; /* of its newest copy; 0: there is no rival */
+    int64_t generation;
+    bool is_newer; /* so a restore prefers its copies */
+};
+
 /* What an EV_OFFSITE reports. Each offsite_work gets exactly one result. */
 struct offsite_result {
     uint64_t id;
@@ -58,6 +67,7 @@ struct offsite_result {
     int64_t bytes;                      /* that were copied or verified */
     bool is_dump;                       /* of a new copy */
     struct api_offsite_copies list;
+    struct offsite_rival rival; /* in the list */
 };
 
 void cmd_backup_volume(struct command *c);

@@ -83,6 +83,10 @@ struct offsite {
     bool has_data_requests;
     struct candidate to_copy, to_retain, to_verify;
 
+    /* upkeep.c */
+    struct offsite_rival rival;
+    int64_t listed_state_ms; /* the time of the state's newest copy when this leader last looked for a rival */
+
     struct map troubles; /* problem.c */
 };
 

@@ -3,10 +3,12 @@
 #include "core/offsite/offsite_impl.h"
 
 #include "core/status/problems.h"
+#include "core/volumes/restore.h"
 
 #include <stdlib.h>
 
 #define RUN_PATIENCE_MS (6 * HOUR_MS)
+#define RIVAL_SILENCE_MS (2 * HOUR_MS)    /* a cluster that runs copies its state each hour */
 #define CLEANUP_PATIENCE_MS (2 * HOUR_MS) /* by then a killed leader's lock has expired */
 
 /* A problem that has been reported. Those of the present sweep are at the end of the map. */
@@ -115,6 +117,19 @@ static void note_shrinkage(struct sched *s, const struct item *it, enum problem_
                       STR_ARG(large->copy_id), argument_for(it, a)));
 }
 
+/* Reports that a cluster which has made copies has no repository any more. */
+static void note_missing_file(struct sched *s, const struct item *state)
+{
+    if (!state->api->copy_id.p || s->offsite->traits.is_given_up) return;
+
+    /* A rehearsal has the records of the original cluster, and must make no copies. */
+    if (restore_is_rehearsal(s->store)) return;
+
+    report(s, PROBLEM_OFFSITE_ENDED, STR(""), state->api->copied_ms,
+           STR("The off-site backups have ended, because the leading scheduler has no -offsite_file. Give it again, "
+               "or confirm the end with the flag -offsite_read_only=true."));
+}
+
 void offsite_note_problems(struct sched *s, const struct item *it)
 {
     struct arena *a = &s->step.scratch;
@@ -125,6 +140,7 @@ void offsite_note_problems(struct sched *s, const struct item *it)
     int64_t since_ms = overdue_ms(it);
 
     if (offsite_mode(s) == OFFSITE_OFF) {
+        if (!it->api->job) note_missing_file(s, it);
         if (is_volume && since_ms <= s->wall_ms)
             report(s, overdue, subject, since_ms,
                    STR("The job has data.backup, but the leading scheduler has no -offsite_file."));
@@ -146,8 +162,35 @@ void offsite_note_problems(struct sched *s, const struct item *it)
     note_shrinkage(s, it, is_volume ? PROBLEM_VOLUME_BACKUP_SHRUNK : PROBLEM_OFFSITE_SHRUNK, subject);
 }
 
+static void note_rival(struct sched *s)
+{
+    const struct offsite_rival *rival = &s->offsite->rival;
+    struct arena *a = &s->step.scratch;
+    long long generation = rival->generation;
+    if (!rival->copied_ms) return;
+
+    /* Report a newer generation for as long as its copies exist, even if its cluster is gone: restores choose it. */
+    if (rival->is_newer) {
+        report(s, PROBLEM_OFFSITE_RIVAL, STR(""), rival->generation,
+               arena_strf(a,
+                          "This cluster has been restored elsewhere, as generation %lld, so restores pass over the "
+                          "copies that it makes now. Turn it off. If it is the one to keep, turn off the other, and "
+                          "let restic forget the snapshots with the tag generation=%lld.",
+                          generation, generation));
+        return;
+    }
+
+    if (rival->copied_ms < s->offsite->listed_state_ms - RIVAL_SILENCE_MS) return;
+    report(s, PROBLEM_OFFSITE_RIVAL, STR(""), rival->copied_ms,
+           arena_strf(a,
+                      "A server that this cluster has replaced is making off-site copies again (generation %lld), so "
+                      "its jobs run twice. Turn it off. Restores pass over its copies.",
+                      generation));
+}
+
 void offsite_note_repository_problems(struct sched *s)
 {
+    note_rival(s);
     if (s->offsite->traits.has_doubtful_password)
         report(s, PROBLEM_OFFSITE_PASSWORD, STR(""), s->wall_ms,
                STR("A shell may read RESTIC_PASSWORD of -offsite_file differently. If it is a command, that text is "

@@ -86,6 +86,9 @@ static void on_cleaned(struct sched *s, struct lane *lane, const struct offsite_
 
 static void on_listed(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
+    if (!result->error.p && str_eq(lane->work->item, STATE_KEY)) s->offsite->rival = result->rival;
+    if (s->offsite->traits.is_append_only) return;
+
     struct item it;
     struct str error = result->error.p ? result->error : lane->why_cancelled;
     if (error.p) note_cleanup(s, lane, error);
@@ -97,7 +100,7 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
     uint32_t n = 0;
     for (uint32_t i = 0; i < result->list.n_copies; i++) {
         const struct api_offsite_copy *copy = &result->list.copies[i];
-        if (!str_eq(copy->cluster_id, lane->work->cluster) || !str_eq(copy->series, lane->work->series)) continue;
+        if (!str_eq(copy->cluster_id, lane->work->cluster) || !str_eq(copy->series, it.stored.series)) continue;
         if (n || str_has_prefix(copy->id, it.api->copy_id.p)) own[n++] = *copy;
     }
 
@@ -141,12 +144,23 @@ static bool is_within(const struct sched *s, int64_t time_ms, int64_t span_ms)
 
 static bool may_clean_up(const struct sched *s, const struct api_stored_repository *r)
 {
-    if (s->offsite->traits.is_append_only) return false;
-
     /* Start no cleanup during a restore, which takes no lock that would protect the data that it reads. */
     for (int i = LANE_RESTORE; i < LANES; i++)
         if (s->offsite->lanes[i].work) return false;
     return r->id.p && !(r->cleanup_error.p && is_within(s, r->cleanup_failed_ms, CLEANUP_RETRY_MS));
+}
+
+/* Lists the item's copies, and then removes those that are too old. */
+static void start_listing(struct sched *s, struct lane *lane, const struct item *it)
+{
+    struct offsite_work work = { .task = OFFSITE_LIST, .item = it->key, .cluster = offsite_repository(s)->cluster_id };
+
+    /* List all series of the state, because a rival has its own. */
+    if (it->api->job)
+        work.series = it->stored.series;
+    else
+        s->offsite->listed_state_ms = it->api->copied_ms;
+    lane_start(s, lane, work, CLEANUP_LIMIT_MS, on_listed);
 }
 
 void offsite_start_upkeep(struct sched *s)
@@ -166,6 +180,13 @@ void offsite_start_upkeep(struct sched *s)
     const struct api_stored_repository *r = offsite_repository(s);
     if (!may_clean_up(s, r)) return;
 
+    /* Look for a rival after each copy of the state, and under a new leader. */
+    if (offsite_find_item(s, STATE_KEY, &it) && it.api->copied_ms != all->listed_state_ms) {
+        start_listing(s, lane, &it);
+        return;
+    }
+    if (all->traits.is_append_only) return;
+
     if (all->needs_index) {
         all->needs_index = false;
         lane_start(s, lane, (struct offsite_work){ .task = OFFSITE_REINDEX }, CLEANUP_LIMIT_MS, on_reindexed);
@@ -179,10 +200,6 @@ void offsite_start_upkeep(struct sched *s)
         return;
     }
 
-    if (offsite_find_item(s, str_c(buf_cstr(&all->to_retain.key)), &it) && offsite_needs_retention(&it)) {
-        struct offsite_work work = {
-            .task = OFFSITE_LIST, .item = it.key, .cluster = r->cluster_id, .series = it.stored.series
-        };
-        lane_start(s, lane, work, CLEANUP_LIMIT_MS, on_listed);
-    }
+    if (offsite_find_item(s, str_c(buf_cstr(&all->to_retain.key)), &it) && offsite_needs_retention(&it))
+        start_listing(s, lane, &it);
 }

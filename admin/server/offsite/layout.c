@@ -102,13 +102,29 @@ static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret,
     return read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
 }
 
+/* Keeps the newest copy that another cluster has made beside this one. A newer generation goes before an older one. */
+static void note_rival(const struct lineage *l, int64_t generation, int64_t time_ms, struct offsite_rival *rival)
+{
+    /* A copy from before this generation began is one that its restore has avoided. */
+    int64_t own = l->generations[0].number;
+    if (generation < own && time_ms <= own) return;
+
+    bool is_newer = generation > own;
+    if (rival->is_newer && !is_newer) return;
+    if (rival->is_newer == is_newer && rival->copied_ms >= time_ms) return;
+    *rival = (struct offsite_rival){ .copied_ms = time_ms, .generation = generation, .is_newer = is_newer };
+}
+
 /* Gives a copy that is not in the lineage another cluster id, so that no client chooses it as this cluster's. */
 static void mark_if_diverged(const struct node *snapshot, const struct lineage *l, struct api_offsite_copy *copy,
-                             struct arena *a)
+                             struct offsite_rival *rival, struct arena *a)
 {
     int64_t generation;
     if (!text_parse_i64(tag_of(snapshot, "generation", a), &generation)) generation = 0;
-    if (!lineage_has(l, generation, copy->time_ms)) copy->cluster_id = arena_strf(a, "diverged:%s", copy->cluster_id.p);
+    if (lineage_has(l, generation, copy->time_ms)) return;
+
+    copy->cluster_id = arena_strf(a, "diverged:%s", copy->cluster_id.p);
+    note_rival(l, generation, copy->time_ms, rival);
 }
 
 static int newest_first(const void *x, const void *y)
@@ -117,7 +133,8 @@ static int newest_first(const void *x, const void *y)
     return (a->time_ms < b->time_ms) - (a->time_ms > b->time_ms);
 }
 
-bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret, struct arena *a)
+bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
+                        struct offsite_rival *ret_rival, struct arena *a)
 {
     const char *at, *why;
     struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
@@ -125,9 +142,11 @@ bool layout_read_copies(struct str json, const struct lineage *l, struct api_off
     bool is_list = list && (list->kind == NODE_ARRAY || list->kind == NODE_NULL);
 
     *ret = (struct api_offsite_copies){ 0 };
+    *ret_rival = (struct offsite_rival){ 0 };
     THRIFT_SET(ret, copies, ARENA_ARRAY(a, struct api_offsite_copy, node_count(list) + 1));
     for (const struct node *n = is_list ? list->first : NULL; n; n = n->next)
-        if (read_copy(n, &ret->copies[ret->n_copies], a)) mark_if_diverged(n, l, &ret->copies[ret->n_copies++], a);
+        if (read_copy(n, &ret->copies[ret->n_copies], a))
+            mark_if_diverged(n, l, &ret->copies[ret->n_copies++], ret_rival, a);
     arena_release(&tree);
 
     qsort(ret->copies, ret->n_copies, sizeof(*ret->copies), newest_first);

@@ -15,6 +15,7 @@ const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct a
 /* The further tags of each new copy, with a comma before each. Generation 0 has none. */
 const char *layout_lineage_tags(const struct lineage *l, struct arena *a);
 /* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
-bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret, struct arena *a);
+bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
+                        struct offsite_rival *ret_rival, struct arena *a);
 
 #endif

@@ -64,7 +64,7 @@ static const char *list_copies(struct offsite_run *run, struct restic *r, struct
 {
     const char *tags = layout_tags(run->work, r->arena);
     if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags), out)) return r->error.p;
-    if (!layout_read_copies(text_of(out), &run->lineage, &run->result.list, r->arena))
+    if (!layout_read_copies(text_of(out), &run->lineage, &run->result.list, &run->result.rival, r->arena))
         return "restic's list is unreadable";
     return NULL;
 }

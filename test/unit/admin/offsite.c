@@ -27,14 +27,46 @@ static void copies_of_format_1_are_sorted_across_zones(void **state)
     /* clang-format on */
     struct arena a = { 0 };
     struct api_offsite_copies all;
+    struct offsite_rival rival;
     const struct lineage first = { .generations = { { 0, INT64_MAX } }, .n = 1 };
-    assert_true(layout_read_copies(list, &first, &all, &a));
+    assert_true(layout_read_copies(list, &first, &all, &rival, &a));
     assert_int_equal(all.n_copies, 2);
     assert_true(all.copies[0].time_ms == 2000 && !all.copies[0].has_instance);
     assert_true(all.copies[1].time_ms == 1500 && all.copies[1].instance == 12 && all.copies[1].bytes == 7);
 
-    while (list.n--) assert_false(layout_read_copies(list, &first, &all, &a));
+    while (list.n--) assert_false(layout_read_copies(list, &first, &all, &rival, &a));
     arena_release(&a);
+}
+
+static struct offsite_rival rival_of(struct lineage lineage)
+{
+    /* clang-format off */
+    struct str list = STR("["
+        SNAPSHOT("1970-01-01T00:00:02Z", "\"aurora=1\"")
+        SNAPSHOT("1970-01-01T00:00:05Z", "\"aurora=1\",\"generation=4000\"")
+        SNAPSHOT("1970-01-01T00:00:07Z", "\"aurora=1\"")
+        SNAPSHOT("1970-01-01T00:00:06Z", "\"aurora=1\"")
+        "null]");
+    /* clang-format on */
+    struct arena a = { 0 };
+    struct api_offsite_copies all;
+    struct offsite_rival rival;
+    assert_true(layout_read_copies(list, &lineage, &all, &rival, &a));
+    arena_release(&a);
+    return rival;
+}
+
+static void a_rival_is_a_newer_generation_or_one_that_goes_on(void **state)
+{
+    (void)state;
+    struct offsite_rival r = rival_of((struct lineage){ { { 4000, INT64_MAX }, { 0, 4000 } }, 2 });
+    assert_true(r.copied_ms == 7000 && r.generation == 0 && !r.is_newer);
+
+    r = rival_of((struct lineage){ { { 3000, INT64_MAX }, { 0, 3000 } }, 2 });
+    assert_true(r.copied_ms == 5000 && r.generation == 4000 && r.is_newer);
+
+    /* This restore has avoided all the copies with --at. */
+    assert_int_equal(rival_of((struct lineage){ { { 8000, INT64_MAX }, { 0, 1000 } }, 2 }).copied_ms, 0);
 }
 
 static void closing_the_input_does_not_end_it(void **state)
@@ -81,6 +113,7 @@ int main(void)
         cmocka_unit_test(copies_of_format_1_are_sorted_across_zones),
         cmocka_unit_test(the_kernel_takes_a_child_before_the_scheduler),
         cmocka_unit_test(errors_show_no_part_of_a_password),
+        cmocka_unit_test(a_rival_is_a_newer_generation_or_one_that_goes_on),
         cmocka_unit_test(closing_the_input_does_not_end_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

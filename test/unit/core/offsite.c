@@ -57,6 +57,7 @@ static struct world {
     struct api_offsite_copy copies[MOST_COPIES]; /* of instance 0, oldest first */
     uint32_t n_copies;
     int64_t bytes;
+    struct offsite_rival rival;
 } w;
 
 #define ATTEMPTS (w.started[OFFSITE_COPY_DATA])
@@ -201,6 +202,7 @@ static void add_copy(struct str cluster, struct str series, int64_t time_ms)
 /* A list also has the copies of other clusters and series. */
 static void perform(const struct offsite_work *work, struct offsite_result *result)
 {
+    if (!work->series.p) result->rival = w.rival;
     if (!str_eq(work->item, STR(VOLUME))) return;
     if (work->task == OFFSITE_COPY_DATA) {
         add_copy(work->cluster, work->series, wall_ms());
@@ -678,6 +680,43 @@ static void without_the_flag_or_read_only(void **state)
 
 /* ---------------- silent ends ---------------- */
 
+static void a_removed_repository_is_a_problem_until_it_is_confirmed(void **state)
+{
+    (void)state;
+    w.mode = OFFSITE_OFF;
+    fail_over();
+    pass(MINUTE);
+    assert_says(problem(PROBLEM_OFFSITE_ENDED), "-offsite_read_only");
+    offsite_set_traits(w.rig.s, (struct offsite_traits){ .is_given_up = true });
+    pass(2 * MINUTE);
+    assert_no_problem();
+}
+
+static void a_replaced_server_is_a_problem_while_it_copies(void **state)
+{
+    (void)state;
+    w.rival.copied_ms = wall_ms();
+    reach(13 * HOUR);
+    assert_says(problem(PROBLEM_OFFSITE_RIVAL), "its jobs run twice");
+    fail_over();
+    pass(MINUTE);
+    assert_says(problem(PROBLEM_OFFSITE_RIVAL), "its jobs run twice");
+    reach(15 * HOUR);
+    assert_no_problem();
+}
+
+static void a_newer_generation_is_a_problem_while_it_has_copies(void **state)
+{
+    (void)state;
+    offsite_set_traits(w.rig.s, (struct offsite_traits){ .is_append_only = true });
+    w.rival = (struct offsite_rival){ .copied_ms = wall_ms(), .generation = 12, .is_newer = true };
+    nights(3);
+    assert_says(problem(PROBLEM_OFFSITE_RIVAL), "generation=12");
+    w.rival = (struct offsite_rival){ 0 };
+    reach(4 * HOUR);
+    assert_no_problem();
+}
+
 static void a_doubtful_password_is_a_problem_and_still_used(void **state)
 {
     (void)state;
@@ -941,6 +980,9 @@ int main(void)
         TEST(restored_data_still_has_its_copy),
         TEST(copies_in_another_repository_do_not_count),
         TEST(without_the_flag_or_read_only),
+        TEST(a_removed_repository_is_a_problem_until_it_is_confirmed),
+        TEST(a_replaced_server_is_a_problem_while_it_copies),
+        TEST(a_newer_generation_is_a_problem_while_it_has_copies),
         TEST(a_doubtful_password_is_a_problem_and_still_used),
         TEST(ended_backups_are_a_problem_until_a_last_copy),
         TEST(ended_copies_after_runs_are_a_problem),
