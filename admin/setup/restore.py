@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
-from . import restore_accounts, restore_plan, restore_settings
+from . import restore_accounts, restore_owners, restore_plan, restore_settings
 from . import restore_calls as calls
 from .machine import Failure, Machine
 from .mesos_cluster import Cluster
@@ -126,14 +126,20 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
     yield Step(local, "restore the state", lambda: calls.commit_state(local, restore))
 
 
-def changed_owners(local: Machine, plan: Plan, repository: Repository, copy: Copy) -> tuple[Ids, Ids] | None:
-    """The ids that the role has in the copy and on this machine, if the files must follow."""
+def old_owner(local: Machine, plan: Plan, repository: Repository, copy: Copy, new: Ids) -> Ids | None:
+    # A copy of an earlier generation has the ids of an earlier machine.
+    earlier = states_like(plan.copies, copy) if copy.generation != plan.copy.generation else []
+    state = repository.state(earlier[-1]) if earlier else plan.state
+    if restore_accounts.has_accounts_of_tasks(state):
+        return restore_accounts.of_state(state).get(copy.name.partition("/")[0])
+    return restore_owners.download_owner(local.command_line(tuple(repository.dump_command(copy))), new)
+
+
+def changed_owners(local: Machine, agents: Sequence[Machine], plan: Plan, repository: Repository,
+                   copy: Copy) -> tuple[Ids, Ids] | None:
+    """The ids that the role has in the copy and on the agents, if the files must follow."""
     # The job itself writes the files of a dump.
     if "dump" in copy.tags:
-        return None
-
-    # Only on one server are the scheduler's accounts those of the tasks.
-    if is_on_mesos(local):
         return None
 
     # The owners of an image's files are the image's. Of data that the state does not know, the kind is unknown.
@@ -141,32 +147,42 @@ def changed_owners(local: Machine, plan: Plan, repository: Repository, copy: Cop
     if is_for_docker or copy.name not in plan.summary["data"]:
         return None
 
-    # A copy of an earlier generation has the ids of an earlier machine.
-    earlier = states_like(plan.copies, copy) if copy.generation != plan.copy.generation else []
     role = copy.name.partition("/")[0]
-    old = restore_accounts.of_state(repository.state(earlier[-1]) if earlier else plan.state).get(role)
-    new = restore_accounts.find(local, role)
-    return (old, new) if old and new and old != new else None
+    accounts = restore_accounts.find_all(agents, role)
+    if len(accounts) > 1:
+        say(f"  WARNING: the account {role} has different ids on the agents, so the files keep their numeric owners")
+    if len(accounts) != 1:
+        return None
+
+    new = accounts.pop()
+    old = old_owner(local, plan, repository, copy, new)
+    return (old, new) if old and old != new else None
 
 
-def restore_data(local: Machine, plan: Plan, repository: Repository, copy: Copy) -> None:
+def restore_data(local: Machine, agents: Sequence[Machine], plan: Plan, repository: Repository, copy: Copy) -> None:
     if not calls.prepare_import(local, copy.name):
         return
-    owners = changed_owners(local, plan, repository, copy)
+    try:
+        owners = changed_owners(local, agents, plan, repository, copy)
+    except Failure as e:
+        # Like a failed import, this leaves the data awaited, and lets the other data come back.
+        say(f"  {e}")
+        return
     if owners:
         old, new = owners
         say(f"  the files of {old.user}:{old.group} go to the role's account here, {new.user}:{new.group}")
     calls.import_data(local, copy.name, repository.dump_command(copy), owners)
 
 
-def data_steps(schedulers: Sequence[Machine], plan: Plan, repository: Repository) -> Iterator[Step]:
+def data_steps(schedulers: Sequence[Machine], agents: Sequence[Machine], plan: Plan,
+               repository: Repository) -> Iterator[Step]:
     for machine in schedulers:
         path = backup_path(machine)
         yield Step(machine, f"remove {path}", partial(machine.run, "rm", "-f", path))
     for name, copy in plan.data.items():
         if copy:
             yield Step(schedulers[0], f"restore the {title(name)}",
-                       partial(restore_data, schedulers[0], plan, repository, copy))
+                       partial(restore_data, schedulers[0], agents, plan, repository, copy))
 
 
 def offsite_steps(schedulers: Sequence[Machine], content: bytes) -> Iterator[Step]:
@@ -233,7 +249,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     checks.require(found)
 
     plan = restore_plan.make(repository, options, status.restore, directory)
-    restore_plan.show(local, plan, options.rehearse, is_mesos)
+    restore_plan.show(local, plan, options.rehearse)
     if not options.dry_run and not options.yes:
         confirm()
 
@@ -249,12 +265,12 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
         if status.restore:
             plan = restore_plan.make(repository, options, status.restore, directory)
 
-    if not is_mesos:
-        perform(restore_accounts.steps(local, plan.roles, restore_accounts.of_state(plan.state)), options.dry_run)
+    agents = list(restore_accounts.reachable(addresses.agents_of(Cluster()))) if is_mesos else [local]
+    perform(restore_accounts.steps(agents, plan.roles, restore_accounts.of_state(plan.state)), options.dry_run)
     if not plan.is_resumed:
         perform(state_steps(schedulers, plan, options), options.dry_run)
     perform(addresses.restored_steps(local), options.dry_run)
-    perform(data_steps(schedulers, plan, repository), options.dry_run)
+    perform(data_steps(schedulers, agents, plan, repository), options.dry_run)
     if not options.rehearse:
         perform(offsite_steps(schedulers, options.offsite), options.dry_run)
 

@@ -6,6 +6,7 @@ verified here, and a damaged archive gets no end marker.
 import re
 import subprocess
 import tarfile
+from collections import Counter
 from typing import IO
 
 from .machine import Failure
@@ -18,6 +19,7 @@ HEADER_SUM, TYPE = slice(148, 156), slice(156, 157)
 PROMISE, MARK = slice(500, 512), slice(157, 257)  # of the checksum
 CHECKSUM_ABSENT = 6  # an exit status of `aurora volume verify`
 BINARY_NUMBER = 0x80
+MAX_EXAMINED_ENTRIES = 1000
 
 
 def read_number(field: bytes | bytearray) -> int:
@@ -117,3 +119,28 @@ def copy(source: IO[bytes], out: IO[bytes], old: Ids, new: Ids, verify_command: 
     if verifier.returncode not in (0, CHECKSUM_ABSENT):
         raise Failure("the archive is corrupt: `aurora volume verify` rejects it")
     out.write(bytes(2 * BLOCK_BYTES))
+
+
+def find_owner(source: IO[bytes], expected: Ids) -> Ids | None:
+    """The ids that the role has in an export: those of most entries, without root's.
+
+    The first entry with the expected ids ends the search, so the usual case downloads little."""
+    owners: Counter[Ids] = Counter()
+    with tarfile.open(fileobj=source, mode="r|") as tar:
+        while (member := tar.next()) and owners.total() < MAX_EXAMINED_ENTRIES:
+            if (member.uid, member.gid) == expected:
+                return expected
+            owners[Ids(member.uid, member.gid)] += 1
+    return next((ids for ids, _ in owners.most_common() if ids.user != 0), None)
+
+
+def download_owner(dump_command: list[str], expected: Ids) -> Ids | None:
+    with subprocess.Popen(dump_command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL) as dump:
+        assert dump.stdout
+        try:
+            return find_owner(dump.stdout, expected)
+        except tarfile.TarError as e:
+            raise Failure(f"cannot read the copy: {e}") from None
+        finally:
+            dump.terminate()

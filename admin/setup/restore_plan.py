@@ -23,7 +23,12 @@ class Plan:
 
     @property
     def roles(self) -> set[str]:
-        return {*self.summary["roles"], *(name.partition("/")[0] for name in self.data)}
+        """Those that had Unix accounts."""
+        all_roles = {*self.summary["roles"], *(name.partition("/")[0] for name in self.data)}
+        known = all_roles & restore_accounts.of_state(self.state).keys()
+        if restore_accounts.has_accounts_of_tasks(self.state):
+            return known
+        return known | set(self.summary["unix_roles"])
 
 
 def release_of(text: str) -> list[int]:
@@ -128,7 +133,7 @@ def show_newer_than_data(plan: Plan) -> None:
         say(f"For the state from before these changes, give --state-at {earlier[-1].time:%FT%T%z}")
 
 
-def show(machine: Machine, plan: Plan, is_rehearsal: bool, is_mesos: bool) -> None:
+def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
     parts: dict[str, Copy | None] = {"state (already restored)" if plan.is_resumed else "state and settings": plan.copy}
     parts |= {title(name): copy for name, copy in plan.data.items()}
     width = max(map(len, parts))
@@ -140,9 +145,6 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool, is_mesos: bool) -> No
 
     show_passed_over(plan)
     show_newer_than_data(plan)
-    if is_mesos:
-        for line in restore_accounts.advice(machine, plan.roles, restore_accounts.of_state(plan.state)):
-            say(line)
     if runs := plan.summary["active_runs"]:
         say(f"These jobs had a run in progress, which is not repeated: {', '.join(sorted(runs))}.")
     if None in plan.data.values():

@@ -6,6 +6,7 @@
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/json/write.h"
+#include "core/launch/plan.h"
 #include "core/store/feature_records.h"
 #include "core/store/secret_records.h"
 #include "core/store/task_status.h"
@@ -63,10 +64,33 @@ static bool add_role(const struct role *role, void *out)
     return true;
 }
 
+/* NULL if the job would start no task. */
+static const struct api_task_config *config_of(const struct job *j)
+{
+    const struct task *t = store_job_previous(j, NULL);
+    if (t) return t->config->api;
+    if (j->cron) return j->cron->task_config;
+    if (j->record && j->record->stopped) return j->record->stopped->task_config;
+    return NULL;
+}
+
+/* Adds the job's role if its tasks need that account on their agents. A role may appear several times. */
+static bool add_unix_role(const struct job *j, void *out)
+{
+    struct arena a = { 0 };
+    const struct api_task_config *task = config_of(j);
+    if (task && launch_plan_make(task, &a)->owner == OWNER_ROLE) json_add_string_element(out, j->key.role);
+    arena_release(&a);
+    return true;
+}
+
 static void add_jobs(struct buf *out, const struct store *state)
 {
     json_begin_array_field(out, "roles");
     store_each_role(state, add_role, out);
+    json_end_array(out);
+    json_begin_array_field(out, "unix_roles");
+    store_each_job(state, (struct str){ 0 }, add_unix_role, out);
     json_end_array(out);
     json_begin_array_field(out, "services");
     store_each_job(state, (struct str){ 0 }, add_if_service, out);

@@ -127,6 +127,17 @@ class RulesTest(unittest.TestCase):
                 rewrite(data, verifier, out := io.BytesIO())
             self.assertFalse(out.getvalue().endswith(bytes(1024)))
 
+    def test_an_archive_from_mesos_tells_the_roles_old_ids(self) -> None:
+        def owner(*users: int) -> Ids | None:
+            with tarfile.open(fileobj=(archive := io.BytesIO()), mode="w") as tar:
+                for user in users:
+                    member = tarfile.TarInfo("file")
+                    member.uid, member.gid = user, 5
+                    tar.addfile(member)
+            return restore_owners.find_owner(io.BytesIO(archive.getvalue()), Ids(9, 5))
+
+        self.assertEqual([owner(0, 0, 0, 7, 8, 8), owner(8, 8, 9), owner(0)], [Ids(8, 5), Ids(9, 5), None])
+
     def test_the_flags_that_come_back(self) -> None:
         own = {"acme_email": "a@b", "reconciliation_initial_delay": "5secs"}
         flags = own | {"notify_config": "/etc/n", "hostname": "old", "zk_endpoints": "old:2181",

@@ -257,17 +257,17 @@ static void doubt_runs(struct store *backup, const struct image *old)
 
 /* ---------------- machines ---------------- */
 
-static bool is_for_edge(const struct api_token *t)
+static bool is_for_machine(const struct api_token *t)
 {
     for (uint32_t i = 0; i < t->n_grants; i++)
         if (t->grants[i].kind == API_GRANT_KIND_EDGE) return true;
-    return false;
+    return t->n_grants == 1 && str_eq(t->grants[0].value, STR("thrift.AuroraAdmin:getAddressState"));
 }
 
-/* An edge's token is on the disk of a lost machine, and could read the keys of all routes. */
-static void revoke_edge_token(struct store *backup, const struct api_stored_token *stored, int64_t now_ms)
+/* The tokens of edges and agents are on the disks of lost machines. An edge's could read the keys of all routes. */
+static void revoke_machine_token(struct store *backup, const struct api_stored_token *stored, int64_t now_ms)
 {
-    if (!stored || stored->token->revoked_ms || !is_for_edge(stored->token)) return;
+    if (!stored || stored->token->revoked_ms || !is_for_machine(stored->token)) return;
     struct api_token token = *stored->token;
     THRIFT_SET(&token, revoked_ms, now_ms);
     token.revoked_by = STR("restore");
@@ -291,7 +291,7 @@ static void forget_machines(struct store *backup, const struct image *old, int64
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
         const struct api_feature_record *r = row->value;
         if (r->kind == API_RECORD_KIND_EDGE) remove_record(backup, r);
-        revoke_edge_token(backup, token_of_record(r), now_ms);
+        revoke_machine_token(backup, token_of_record(r), now_ms);
     }
 }
 
