@@ -21,6 +21,8 @@ JOBS = """
 class AccountsTest(SetupCluster):
     def test_the_agents_get_the_accounts_and_the_role_gets_its_files(self):
         old, new, agents = self.machines["aurora1"], self.machines["aurora2"], ("aurora3", "node2")
+        self.admit_machines("aurora3")
+        old.run("nft add rule ip manual input tcp dport 18000 accept")
         lend(old, "/usr/bin/rclone")
         subprocess.run(["tar", "-xf", offsite.FORMAT_1, "config", "keys"], cwd=f"/proc/{old.pid}/root/mnt", check=True)
         serve_repository(old, "/mnt", old.address)
