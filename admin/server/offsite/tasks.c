@@ -174,7 +174,8 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
     archive_sum_add(&sum, head->data, head->len);
     run->result.is_dump = sum.is_dump;
 
-    long long bytes = status == RELAY_EOF ? (long long)head->len : (long long)h->expected_bytes;
+    long long bytes = (long long)head->len;
+    if (status != RELAY_EOF && h->expected_bytes > bytes) bytes = h->expected_bytes;
     if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld%s", bytes, sum.is_dump ? ",dump=1" : "").p))
         return r->error.p;
     if (!restic_begin_input(r, head)) return r->error.p;

@@ -17,11 +17,11 @@ aurora_client() {
     aurora_program=$(command -v "$1") || aurora_program=$2
     shift 2
     "$aurora_program" ${aurora_socket:+"--socket=$aurora_socket"} ${aurora_port:+--host=127.0.0.1 "--port=$aurora_port"} \
-        --user="$aurora_login" --default-character-set=utf8mb4 --max-allowed-packet=1G "$@"
+        --user="$aurora_login" --default-character-set=utf8mb4 "$@"
 }
 
 aurora_sql() {
-    aurora_client mariadb mysql --batch --raw --skip-column-names --binary-mode --comments "$@"
+    aurora_client mariadb mysql --batch --raw --skip-column-names --binary-mode --comments --max-allowed-packet=1G "$@"
 }
 
 aurora_ask() {
@@ -98,7 +98,7 @@ aurora_save_databases() {
     IFS=$(printf '\n\t')
     # shellcheck disable=SC2086 # one argument for each line
     aurora_client mariadb-dump mysqldump --single-transaction --routines --events --hex-blob --no-tablespaces \
-        --add-drop-database $aurora_options --databases -- $aurora_names
+        --max-allowed-packet=1G --add-drop-database $aurora_options --databases -- $aurora_names
 }
 
 aurora_save() {

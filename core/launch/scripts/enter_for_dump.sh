@@ -4,8 +4,19 @@ task=$AURORA_TRANSFER_TASK member=$AURORA_TRANSFER_TASK launch=$AURORA_TRANSFER_
 pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-}
 PATH=$PATH:/usr/sbin:/sbin
 
+# Sets runtime_dir to that flag of the agent, which has passed it to the first process of our own container.
+find_runtime_dir() {
+    local own variable
+    own=$(<"$work_dir/meta/slaves/${MESOS_SANDBOX##*/slaves/}/pids/forked.pid")
+    while IFS= read -rd '' variable; do
+        [[ $variable =~ ^MESOS_CONTAINERIZER_RUNTIME_DIRECTORY=(.*)/containers/ ]] && runtime_dir=${BASH_REMATCH[1]}
+    done <"/proc/$own/environ"
+}
+
 if [[ ! $pid$container ]]; then
-    find_run "${MESOS_SANDBOX%/slaves/*}"
+    work_dir=${MESOS_SANDBOX%/slaves/*}
+    find_run "$work_dir"
+    find_runtime_dir
     if [[ $launch == docker ]]; then container=mesos-${run##*/}; else find_process; fi
 fi
 [[ ! $container ]] || exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "$container" /bin/sh -c "$script"

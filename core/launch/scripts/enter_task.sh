@@ -25,7 +25,7 @@ find_process() {
     if [[ $launch == group ]]; then
         nested=$(readlink "${run%/meta/slaves/*}/slaves/${run##*/meta/slaves/}/tasks/$member")
         [[ ${nested##*/} =~ ^[0-9a-f-]+$ ]] || fail "the task's process has not started"
-        record=/var/run/mesos/containers/${run##*/}/containers/${nested##*/}/pid
+        record=${runtime_dir:-/var/run/mesos}/containers/${run##*/}/containers/${nested##*/}/pid
     fi
 
     pid=$(cat "$record") || fail "the task's process is not running"
