@@ -27,7 +27,8 @@ NO_CASE = "no case of this module is in the tiers"
 # `make test-mesos` runs these again, on a real Mesos, and with CGROUPS=v2 the first ones instead. For them an agent
 # starts containers, signals process trees, and enforces and measures limits. Modules that need sessions or the checks
 # of task groups are not among them, because clusterd has neither on cgroups v2.
-ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools"]
+ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_dumps", "test_launch_table", "test_lifecycle",
+                 "test_task_tools"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
 DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",
              "test_full_cluster.FullCluster.test_an_update_and_a_drain_complete_while_batch_jobs_keep_arriving",
