@@ -11,6 +11,7 @@ from pathlib import Path
 import test_docs
 from edges import web_job
 from engines import PROGRAM, root_file_system
+from numbered_rows import LostTwice
 from restored_shop import Shop, serve_repository
 from setup_cluster import AGENTS, SERVERS, SetupCluster, lend
 
@@ -279,6 +280,19 @@ class RestoreTest(SetupCluster):
         print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))
         shop.compare(first)
         self.type("aurora_admin offsite_backup_now local", "aurora3")
+
+
+class DumpsTest(SetupCluster):
+    def test_the_second_restore_of_two_databases_is_onto_mesos(self):
+        self.type(INIT)
+        story, first = LostTwice(self), self.machines["aurora1"]
+        lend(first, *LostTwice.PROGRAMS)
+        subprocess.run(["cp", "-r", f"{story.directory}/.", Path(f"/proc/{first.pid}", "root", "mnt")], check=True)
+        serve_repository(first, "/mnt", first.address)
+
+        print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))
+        story.compare(first, first.address)
+        self.type("aurora_admin offsite_backup_now local")
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import offsite
 from cluster import Cluster
+from numbered_rows import LostTwice
 from plain_server import PlainServer
 from restored_shop import DB, DB_PASSWORD, RESTIC_PASSWORD, UPLOADS, WEB, Shop, eventually, put, serve_repository
 from secured import job
@@ -290,6 +291,15 @@ class RestoreTest(unittest.TestCase):
         eventually(new, f"aurora task logs {NOTES}/0 | grep '2 data/starts'")
         new.run(f"aurora job start {DB}")
         self.shop.compare(new)
+
+
+@extended
+class DumpsTest(unittest.TestCase):
+    def test_the_second_restore_has_every_row_from_before_the_last_dump(self) -> None:
+        story = LostTwice(self)
+        third = story.new_server("third")
+        self.assertRegex(third.run(RESTORE).stdout, "(?s)passed over.*Everything is restored")
+        story.compare(third)
 
 
 class RightCopiesTest(unittest.TestCase):

@@ -1,4 +1,4 @@
-"""Stand-ins for the official images of nginx, PostgreSQL, Python and Redis, made of this machine's Debian packages.
+"""Stand-ins for the official images of MariaDB, nginx, PostgreSQL, Python and Redis, made of Debian's packages.
 
 Like the originals, each server starts as root, gives its data to a user of its own, and becomes that user.
 """
@@ -13,10 +13,11 @@ from engines import PROGRAM, Engine, root_file_system
 
 USERS = """root:x:0:0::/root:/bin/sh
 nginx:x:101:101::/:/bin/false
+mysql:x:997:997::/:/bin/false
 redis:x:998:998::/:/bin/false
 postgres:x:999:999::/var/lib/postgresql:/bin/sh
 """
-GROUPS = "root:x:0:\nnginx:x:101:\nredis:x:998:\npostgres:x:999:\n"
+GROUPS = "root:x:0:\nnginx:x:101:\nmysql:x:997:\nredis:x:998:\npostgres:x:999:\n"
 SETPRIV = "/usr/bin/setpriv"
 
 POSTGRES_ENTRYPOINT = f"""set -e
@@ -29,13 +30,57 @@ if [ "$(id -u)" = 0 ]; then
     exec {SETPRIV} --reuid=postgres --regid=postgres --clear-groups /bin/sh "$0" "$@"
 fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
-    printf '%s\\n' "${{POSTGRES_PASSWORD:?}}" >/tmp/password
-    initdb --no-sync --auth-host=scram-sha-256 --pwfile=/tmp/password
+    printf '%s\\n' "${{POSTGRES_PASSWORD:-$(cat "${{POSTGRES_PASSWORD_FILE:?}}")}}" >/tmp/password
+    initdb --no-sync --auth-host=scram-sha-256 --pwfile=/tmp/password -U "${{POSTGRES_USER:=postgres}}" \\
+        $POSTGRES_INITDB_ARGS
+    if [ "${{POSTGRES_DB:=$POSTGRES_USER}}" != postgres ]; then
+        pg_ctl -o "-c listen_addresses=''" start
+        {{ echo "create database \\"$POSTGRES_DB\\"; \\c $POSTGRES_DB"; cat /docker-entrypoint-initdb.d/*.sql; }} |
+            PGPASSWORD=$(cat /tmp/password) psql -v ON_ERROR_STOP=1 -U "$POSTGRES_USER" postgres
+        pg_ctl stop
+    fi
     rm /tmp/password
     echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
     echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
 fi
 exec "$@"
+"""
+MARIADB_ENTRYPOINT = f"""set -e
+case $1 in -*) set -- mariadbd "$@" ;; esac
+if [ "$(id -u)" = 0 ]; then
+    mkdir -p /run/mysqld
+    find /var/lib/mysql /run/mysqld ! -user mysql -exec chown mysql {{}} +
+    exec {SETPRIV} --reuid=mysql --regid=mysql --clear-groups /bin/sh "$0" "$@"
+fi
+if [ ! -d /var/lib/mysql/mysql ]; then
+    password=${{MARIADB_ROOT_PASSWORD:-$MYSQL_ROOT_PASSWORD}} check=$(cat /proc/sys/kernel/random/uuid)
+    if [ -n "$MARIADB_RANDOM_ROOT_PASSWORD" ]; then
+        password=$(cat /proc/sys/kernel/random/uuid)
+        echo "[Note] [Entrypoint]: GENERATED ROOT PASSWORD: $password"
+    fi
+    mariadb-install-db --force --skip-test-db --auth-root-authentication-method=normal
+    "$@" --skip-networking &
+    until mariadb-admin ping; do sleep 0.5; done
+    {{
+        echo "drop user if exists root@'127.0.0.1', root@'::1', root@'$(hostname)';
+            grant all on *.* to root@'%' identified by '${{password:?}}' with grant option;
+            grant proxy on ''@'%' to root@'%' with grant option;
+            set password = password('$password');
+            create user healthcheck@'127.0.0.1' identified by '$check';
+            create database $MARIADB_DATABASE; use $MARIADB_DATABASE;
+            grant all on $MARIADB_DATABASE.* to '$MARIADB_USER'@'%' identified by '$MARIADB_PASSWORD';"
+        cat /docker-entrypoint-initdb.d/*.sql
+    }} | mariadb -u root
+    printf '%s\\n' [client] host=127.0.0.1 user=healthcheck "password=$check" >/var/lib/mysql/.my-healthcheck.cnf
+    kill $!
+    wait
+fi
+exec "$@"
+"""
+MARIADB_SETTINGS = """[mariadbd]
+datadir=/var/lib/mysql
+skip-name-resolve
+innodb-log-file-size=8M
 """
 REDIS_ENTRYPOINT = f"""set -e
 case $1 in -*) set -- redis-server "$@" ;; esac
@@ -88,7 +133,8 @@ def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str
 def add_postgres(engine: Engine, name: str) -> None:
     """With psql and Perl, as the original has."""
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
-    paths = [home / "bin" / program for program in ("postgres", "initdb", "psql", "pg_isready", "pg_dump")]
+    programs = ("postgres", "initdb", "psql", "pg_ctl", "pg_isready", "pg_dump", "pg_dumpall", "vacuumdb")
+    paths = [home / "bin" / program for program in programs]
     paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
     paths.append(Path("/usr/share/zoneinfo/UTC"))
     for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
@@ -96,6 +142,19 @@ def add_postgres(engine: Engine, name: str) -> None:
 
     settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", "ENV PGDATA=/var/lib/postgresql/data", 'CMD ["postgres"]']
     add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings)
+
+
+def add_mariadb(engine: Engine, name: str) -> None:
+    """Without the programs named after MySQL, like the original from version 11 on."""
+    programs = ("mariadb", "mariadb-admin", "mariadb-dump", "my_print_defaults", "resolveip")
+    paths = [Path("/usr/sbin/mariadbd"), *(Path("/usr/bin", program) for program in programs)]
+    for directory in Path("/usr/share/mysql"), Path("/usr/share/mariadb"):
+        paths += [*directory.glob("*.sql"), *directory.glob("english/*")]
+
+    files = {"etc/entrypoint": MARIADB_ENTRYPOINT, "etc/my.cnf": MARIADB_SETTINGS,
+             "bin/mariadb-install-db": '#!/bin/sh\nexec sh /etc/install-db --basedir=/usr "$@"',
+             "etc/install-db": Path("/usr/bin/mariadb-install-db").read_text(encoding="utf-8")}
+    add_image(engine, name, paths, files, ['CMD ["mariadbd"]'])
 
 
 def add_python(engine: Engine, name: str) -> None:

@@ -5,6 +5,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/offsite/retention.h"
 #include "core/placement/offers/resources.h"
+#include "core/sched/group_support.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
@@ -27,6 +28,7 @@
 #define VOLUME "volume/role/prod/db/0"
 #define STOPPED "{'while':'stopped'}"
 #define RUNNING "{'while':'running'}"
+#define DUMPED "{'cron':'0 * * * *','dump':'postgres'}"
 
 enum { MOST = 16, MOST_COPIES = LIMIT_OFFSITE_COPIES + 100 };
 enum behavior { WORKS, FAILS, HANGS };
@@ -58,6 +60,7 @@ static struct world {
     uint32_t n_copies;
     int64_t bytes;
     struct offsite_rival rival;
+    enum transfer_content content;
 } w;
 
 #define ATTEMPTS (w.started[OFFSITE_COPY_DATA])
@@ -129,6 +132,7 @@ static void report_side(struct str id, enum transfer_side side, enum report_kind
     struct transfer_report r = {
         .id = id, .side = side, .kind = kind, .bytes = w.rig.now_ms, .is_delivered = kind == REPORT_DONE
     };
+    r.content = w.content;
     if (kind == REPORT_FAILED) r.text = STR("private.txt is unreadable");
     rig_step(&w.rig, &(struct sched_event){ .type = EV_TRANSFER, .transfer = &r });
 }
@@ -207,6 +211,7 @@ static void perform(const struct offsite_work *work, struct offsite_result *resu
     if (work->task == OFFSITE_COPY_DATA) {
         add_copy(work->cluster, work->series, wall_ms());
         result->copy_id = w.copies[w.n_copies - 1].id;
+        result->is_dump = transfer_find(w.rig.s, work->transfer_id)->dump;
     }
     result->bytes = w.bytes;
     result->list.copies = ARENA_ARRAY(&w.arena, struct api_offsite_copy, w.n_copies);
@@ -959,6 +964,65 @@ static void bad_input(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
+/* ---------------- dumps ---------------- */
+
+static void hourly_dumps_stop_nothing(void **state)
+{
+    (void)state;
+    w.bytes = 100 << 20;
+    deploy(RUNNING, "");
+    nights(1);
+
+    /* Neither the new field nor the smaller copy disturbs anything. */
+    w.bytes = 1 << 20;
+    deploy(DUMPED, "");
+    pass(5 * HOUR);
+    assert_int_equal(ATTEMPTS, 6);
+    assert_int_equal(w.starts, 1);
+    assert_true(volumes()->offsite->items[1].dump);
+    assert_no_problem();
+
+    call("stopJob", "{" DB "}");
+    pass(HOUR);
+    assert_int_equal(ATTEMPTS, 7);
+    assert_false(volumes()->offsite->items[1].dump);
+}
+
+static void the_files_from_an_older_agent_are_no_dump(void **state)
+{
+    (void)state;
+    deploy(DUMPED, "");
+    w.content = CONTENT_FILES;
+    pass(HOUR);
+    assert_says(failure(), "needs aurora-volume 0.8.0");
+    assert_int_equal(w.n_copies, 0);
+}
+
+static void a_job_with_dumps_runs_without_a_repository(void **state)
+{
+    (void)state;
+    w.mode = OFFSITE_OFF;
+    fail_over();
+    assert_says(deploy("{'dump':{'save':'a','load':'b'}}", ""), "copies nothing");
+    assert_non_null(instance());
+}
+
+static void bad_dumps(void **state)
+{
+    (void)state;
+    assert_says(deploy("{'dump':'mariadb'}", ""), "also for MariaDB");
+    assert_says(deploy("{'dump':true}", ""), "data.backup.dump");
+    assert_says(deploy("{'dump':{'save':'a'}}", ""), "data.backup.dump");
+    assert_says(deploy("{'dump':{'save':'a','load':' '}}", ""), "data.backup.dump");
+    assert_says(deploy("{'dump':{'save':'a','load':'b','user':'c'}}", ""), "user");
+    assert_says(deploy(TEXT("{'dump':{'save':'%04097d','load':'b'}}", 0), ""), "at most 4096 bytes");
+    assert_says(deploy("{'dump':'mysql','while':'stopped'}", ""), "takes its place");
+    assert_says(deploy(DUMPED, ",'service':false"), "requires a service");
+    assert_says(deploy(DUMPED, ",'image':'postgres:17'"), "cannot be used with");
+    sched_set_group_features(w.rig.s, GROUP_FEATURES_0_7);
+    assert_says(deploy(DUMPED, ""), "needs version 0.8.0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -996,6 +1060,10 @@ int main(void)
         TEST(periods_follow_the_zone),
         TEST(the_longest_list_and_many_items),
         TEST(bad_input),
+        TEST(hourly_dumps_stop_nothing),
+        TEST(the_files_from_an_older_agent_are_no_dump),
+        TEST(a_job_with_dumps_runs_without_a_repository),
+        TEST(bad_dumps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
