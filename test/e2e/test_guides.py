@@ -6,6 +6,7 @@ A block after words such as "Save this as `db.yaml`" becomes that file.
 import contextlib
 import re
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -13,6 +14,7 @@ import test_docs
 from cluster import wait_until
 from engines import Engine
 from official_images import add_postgres, add_redis
+from offsite import Repository
 from schedules import NOT_DUE
 from tiers import in_ci
 from trial import Trial
@@ -29,7 +31,11 @@ class GuidesTest(unittest.TestCase):
     def setUpClass(cls):
         cls.engine = Engine("docker").start()
         cls.addClassCleanup(cls.engine.stop)
-        cls.trial = Trial()
+        repository = Repository(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        repository.fill()
+        repository.start()
+        cls.addClassCleanup(repository.kill9)
+        cls.trial = Trial(f"-offsite_file={repository.file}", f"-backup_dir={repository.dir}/state")
         cls.addClassCleanup(cls.trial.close)
         cls.trial.start()
 
@@ -82,11 +88,12 @@ class GuidesTest(unittest.TestCase):
                 for command in test_docs.commands(lines):
                     self.type(command)
             elif name := re.search(r"Save \w+ as `([^`]+)`", before):
-                content = re.sub(r"(?m)^cron: .*", f"cron: {NOT_DUE}", "\n".join(lines))
+                content = re.sub(r'(?m)^cron: .*|(?<={)cron: ".*?"', f"cron: {NOT_DUE}", "\n".join(lines))
                 Path(self.trial.dir, name[1]).write_text(content + "\n", encoding="utf-8")
 
     def test_a_database_and_its_new_password(self):
         add_postgres(self.engine, "postgres:17")
+        add_postgres(self.engine, "postgres:18")
         self.follow("database")
         self.assertIn("authentication failed", self.shell("PGPASSWORD=$(cat password) psql $DB -c ''").stdout)
 

@@ -148,13 +148,17 @@ class GuideTest(OffsiteCase):
 
     def test_the_guide(self):
         self.start()
-        files = ["restic.env.example", "diary.yaml", "dump.yaml"]
+        files = ["restic.env.example", "diary.yaml"]
         for where, block in test_docs.steps("docs/offsite.md"):
             if not where:
                 Path(self.c.dir, files.pop(0)).write_text(block)
             for command in block if where else ():
                 self.assertRegex(self.shell(command.text).stdout, "(?s)" + command.shape())
-        self.wait(lambda: self.repository.copies("volume/www-data/prod/dump/0"), "the copy after the run")
+
+        self.aurora("job run @report", {"cron": "0 2 * * *", "command": "date >data/report",
+                                        "data": {"size": 100, "backup": True}})
+        self.aurora("cron start @report")
+        self.wait(lambda: self.repository.copies("volume/www-data/prod/report/0"), "the copy after the run")
 
 
 @extended

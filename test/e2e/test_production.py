@@ -13,7 +13,7 @@ TIER = "ci"
 
 class GuideTest(ProductionTest):
     # The waits are shorter than on the page, and the nightly backup cannot fall into the test.
-    edits = {"update: {watch: 30s": "shutdown_delay: 5s\n    update: {watch: 1s", "0 3 * * *": NOT_DUE}
+    edits = {"update: {watch: 30s": "shutdown_delay: 5s\n    update: {watch: 1s", "0 * * * *": NOT_DUE}
 
     def test_from_a_repository_to_production(self) -> None:
         self.dir = self.enterContext(tempfile.TemporaryDirectory())
