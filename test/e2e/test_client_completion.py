@@ -120,14 +120,14 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(known - found, set())
         self.assertEqual(found - known, {"aurora update promote", "aurora cron list", "aurora_admin check", "aurora job import"} |
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
-                         {f"aurora app {verb}" for verb in ("list", "status", "history", "logs", "revert", "abort")} |
+                         {f"aurora app {verb}" for verb in ("list", "status", "history", "logs", "revert", "abort", "destroy")} |
                          {"aurora_admin offsite_backup_now", *(f"aurora volume {v}" for v in ("backup", "backups", "restore"))} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {f"aurora route {verb}" for verb in ("list", "ca", "renew")} |
                          {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
                          {f"aurora volume {verb}" for verb in ("export", "verify", "import", "move", "use", "abort")} |
                          {"aurora_admin notify test", "aurora job rebalance"} |
-                         {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
+                         {f"aurora secret {verb}" for verb in ("set", "list", "copy", "delete")} | {"aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
                           "export endpoints plan run history revert scale stop start forget".split()} |
                          {f"aurora token {verb}" for verb in ("create", "list", "revoke")} |
