@@ -163,6 +163,9 @@ static void list_directories(struct inventory *k)
 {
     for (const struct api_shared_directory *d = NULL; (d = directory_next(k->s->store, d));) {
         if (!is_in_environment(k, d->key)) continue;
+
+        /* For an application that does not exist, a directory is a neighbor: a mistyped name must delete no files. */
+        k->has_neighbor |= !k->app->n_releases;
         struct api_environment_data *list = choose_list(k, d->key->name, &k->own.directories, &k->others.directories);
         if (list) list->directories[list->n_directories++] = d->key->name;
     }

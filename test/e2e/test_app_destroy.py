@@ -148,6 +148,7 @@ class DestroyTest(DirectoryCase):
         self.assertIn("www-data/prod/web uses", self.aurora("volume delete --shared @up", status=10))
         self.aurora("job forget @web")
         self.aurora("volume delete --shared --id= @up", status=2)
+        self.aurora("app destroy --yes --with-data --if-exists @mistyped")
 
         # A mount point cannot be deleted, and stays on record.
         subprocess.run(["mount", "--bind", outside, self.scope / "up"], check=True)
