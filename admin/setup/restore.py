@@ -4,7 +4,6 @@ import os
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timedelta
 from functools import partial
 
 from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
@@ -16,19 +15,7 @@ from .restore_accounts import Ids
 from .restore_copies import Copy, Repository, states_like
 from .restore_plan import Plan, title
 from .steps import Step, file_step, perform, say
-
-
-def time_ms(text: str) -> int:
-    """The end of the day, minute or second that is named, so that a time as it is shown selects its copy."""
-    spans = {"%Y-%m-%d": timedelta(days=1), "%Y-%m-%d %H:%M": timedelta(minutes=1),
-             "%Y-%m-%d %H:%M:%S": timedelta(seconds=1)}
-    for form, span in spans.items():
-        for zone in "", "%z", " %z":
-            try:
-                return int((datetime.strptime(text.replace("T", " "), form + zone) + span).timestamp()) * 1000 - 1
-            except (ValueError, OverflowError):
-                continue
-    raise argparse.ArgumentTypeError(f"must look like 2027-01-05 or 2027-01-05T03:00 (got {text!r})")
+from .times import time_ms
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

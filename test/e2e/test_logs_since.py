@@ -62,6 +62,8 @@ class SinceTest(Case):
     def test_every_task_and_what_is_gone(self):
         tasks = [self.release("web", word) for word in ("one", "two", "three")]
         self.assertEqual(self.since("web"), (["one", "two", "three"], ""))
+        for span in ("3600", "2020-01-05 14:30:00 CET"):
+            self.assertEqual(self.since("web", span)[0], ["one", "two", "three"])
         lines = self.logs("web", "--since=1h", "--json")[0].splitlines()
         self.assertEqual([json.loads(line)["task"] for line in lines], tasks)
         history = self.c.rpc("getTaskHistory", job=self.key("web"))["result"]["taskHistoryResult"]["tasks"]

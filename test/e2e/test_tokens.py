@@ -166,8 +166,10 @@ class OneSchedulerTest(TokenCase):
                           (f"--permission {JOBS}:kilTasks a", "unknown method"), ("--read a " * 17 + "a", "16")):
             done = self.aurora(f"token create {line}", status=10)
             self.assertEqual((done.stdout, why in done.stderr), ("", True), done)
-        for lifetime in ("0", "90", "-1d"):
+        for lifetime in ("0", "90", "-1d", "2020-01-01"):
             self.aurora(f"token create --expires={lifetime} a", status=2)
+        self.assertIn("expires on 2098-12-31 23:59", self.aurora("token create --expires 2098-12-31 dated").stderr)
+        self.assertIn("in minutes", self.aurora("token create --expires 3M brief").stderr)
 
     def test_changes_of_the_users(self):
         self.prepare().start()

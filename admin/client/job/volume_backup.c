@@ -4,12 +4,12 @@
 #include "admin/client/job/volume_target.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/times.h"
 #include "admin/client/lib/wait.h"
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #define TARGET_ARGUMENT ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instances_key, &o.key, "the instance")
 
@@ -219,18 +219,10 @@ const struct verb volume_backups = {
 /* Yields the end of the day, minute or second. */
 static bool parse_at(const char *text, void *to, struct buf *why)
 {
-    static const char *const formats[] = { "%F", "%F %R", "%FT%R", "%F %T", "%FT%T" };
-    for (size_t i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
-        struct tm t = { .tm_hour = 23, .tm_min = 59, .tm_sec = 59, .tm_isdst = -1 };
-        const char *rest = strptime(text, formats[i], &t);
-        int day = t.tm_mday;
-        int64_t secs = rest && !*rest ? mktime(&t) : -1;
-        if (secs < 0 || t.tm_mday != day) continue;
-        *(int64_t *)to = (secs + 1) * 1000;
-        return true;
-    }
-    buf_adds(why, "must be a local time such as 2027-01-05 or 2027-01-05T14:30");
-    return false;
+    struct time_span span;
+    if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
+    *(int64_t *)to = span.last_ms + 1;
+    return true;
 }
 
 /* Another cluster may have a job of the same name, so its copies count only if this one has made none. */
@@ -303,7 +295,7 @@ static enum status restore(void)
 static const struct option restore_options[] = {
     TARGET_ARGUMENT,
     SHARED_OPTION(watch),
-    VALUE("at", 0, "TIME", parse_at, &o.before_ms, "the newest copy up to this local day or time (default: now)"),
+    VALUE("at", 0, "TIME", parse_at, &o.before_ms, "the newest copy up to this time, such as 2027-01-05 or 3h"),
     VALUE("id", 0, "ID", parse_text, &o.id, "this copy"),
     VALUE("from", 0, "INSTANCE", parse_instances_key, &o.from, "take a copy of another instance or directory"),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),

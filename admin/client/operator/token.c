@@ -4,8 +4,8 @@
 #include "admin/client/lib/logins.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
+#include "admin/client/lib/times.h"
 #include "admin/client/verbs.h"
-#include "core/base/quantity.h"
 #include "core/base/textfile.h"
 #include "core/json/write.h"
 #include "core/tokens/token_text.h"
@@ -87,15 +87,22 @@ static const struct option cluster_argument[] = {
 
 static bool parse_lifetime(const char *text, void *to, struct buf *why)
 {
-    double secs = 0;
-    bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_REQUIRED, &secs) && secs >= 1 &&
-                       secs <= UINT32_MAX;
-    if (!is_duration && strcmp(text, "never") != 0) {
-        buf_addf(why, "must be a duration from 1s to 36500d, or never (got '%s')", text);
+    struct api_create_token_args *args = to;
+    THRIFT_SET(args, lifetime_secs, 0);
+    if (strcmp(text, "never") == 0) return true;
+
+    struct time_span span;
+    int64_t now_ms = time_now_ms();
+    if (!time_read(text, now_ms, TIME_AHEAD, &span, why)) return false;
+
+    /* Aim at the start of the last second, so that the time of the call does not move the expiry into the next day. */
+    int64_t end_ms = span.first_ms == span.last_ms ? span.last_ms : span.last_ms - 999;
+    args->lifetime_secs = (end_ms - now_ms) / 1000;
+    if (args->lifetime_secs < 1 || args->lifetime_secs > UINT32_MAX) {
+        buf_addf(why, "must be from 1s to 36500d ahead, or never (got '%s')", text);
         return false;
     }
-    struct api_create_token_args *args = to;
-    THRIFT_SET(args, lifetime_secs, (int64_t)secs);
+    if (text[strlen(text) - 1] == 'M') warn("--expires %s is in minutes. For months, give days, such as 90d.", text);
     return true;
 }
 
@@ -186,7 +193,7 @@ static const struct option create_options[] = {
     FLAG("admin", 0, &o.is_admin, "do everything except create tokens"),
     FLAG("edge", 0, &o.is_edge, "serve as an edge, which gets the private keys of all routes"),
     VALUE("permission", 0, "TEXT", parse_texts, &o.values[API_GRANT_KIND_PERMISSION], "a permission as in shiro.ini"),
-    VALUE("expires", 0, "TIME", parse_lifetime, &o.create, "its lifetime, or never (default: 90d)"),
+    VALUE("expires", 0, "TIME", parse_lifetime, &o.create, "a lifetime, a date, or never (default: 90d)"),
     GROUP(cluster_option),
     OPTIONS_END,
 };

@@ -5,11 +5,12 @@
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/terminal.h"
-#include "admin/client/lib/timeout.h"
+#include "admin/client/lib/times.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/task/dated_lines.h"
 #include "core/base/alloc.h"
+#include "core/base/quantity.h"
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
@@ -30,9 +31,15 @@ static struct dated_lines held;
 
 static bool parse_since(const char *text, void *to, struct buf *why)
 {
+    /* Only this option takes a number without a unit, as seconds. */
     double seconds;
-    if (!timeout_read(text, 0, 3650 * 86400, "of at most ten years", &seconds, why)) return false;
-    *(int64_t *)to = (int64_t)(((double)time(NULL) - seconds) * 1e3);
+    bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds);
+    if (is_duration && seconds <= 3650 * 86400) text = arena_strf(&client.arena, "%fs", seconds).p;
+
+    /* Count from the start of this second, since most lines have no finer time. */
+    struct time_span span;
+    if (!time_read(text, (int64_t)time(NULL) * 1000, TIME_AGO, &span, why)) return false;
+    *(int64_t *)to = span.first_ms > 0 ? span.first_ms : 1;
     log_options.by_time = true;
     return true;
 }
@@ -49,7 +56,7 @@ const struct option log_range_options[] = {
     FLAG("all", 'a', &log_options.all, "print the whole output (default: about the last 64 KiB)"),
     VALUE("tail", 'n', "N", parse_lines, &log_options.tail, "begin with the last N lines of each file"),
     VALUE("since", 0, "TIME", parse_since, &log_options.since_ms,
-          "the lines of all tasks that ran in this time, such as 10m, merged by time"),
+          "the lines of all tasks that ran since this time, such as 10m or 2027-01-05, merged by time"),
     OPTIONS_END,
 };
 

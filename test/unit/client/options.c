@@ -1,6 +1,7 @@
 /* Options and job keys as people type them. */
 #include "admin/client/lib/clusters.h"
 #include "admin/client/lib/keys.h"
+#include "admin/client/lib/times.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -176,11 +177,36 @@ static int release(void **state)
     return 0;
 }
 
+static void times_are_read_as_in_the_examples(void **state)
+{
+    (void)state;
+    setenv("TZ", "CST6CDT,M3.2.0,M11.1.0", 1);
+    FILE *f = fopen("test/data/times.txt", "re");
+    assert_non_null(f);
+    for (char line[200]; fgets(line, sizeof(line), f);) {
+        if (line[0] == '#') continue;
+        struct buf text = { 0 }, error = { 0 };
+        struct time_span span;
+        buf_addf(&text, "%.*s", (int)strcspn(line, "|\n"), line);
+        if (time_read(buf_cstr(&text), 1800000000000, TIME_AGO, &span, &error))
+            buf_addf(&text, "|%lld|%lld", (long long)span.first_ms, (long long)span.last_ms);
+        buf_addc(&text, '\n');
+        assert_string_equal(buf_cstr(&text), line);
+        buf_release(&text);
+        buf_release(&error);
+    }
+    (void)fclose(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_options),  cmocka_unit_test(test_mistakes),        cmocka_unit_test(test_keys),
-        cmocka_unit_test(test_patterns), cmocka_unit_test(test_default_cluster),
+        cmocka_unit_test(times_are_read_as_in_the_examples),
+        cmocka_unit_test(test_options),
+        cmocka_unit_test(test_mistakes),
+        cmocka_unit_test(test_keys),
+        cmocka_unit_test(test_patterns),
+        cmocka_unit_test(test_default_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, release);
 }
