@@ -521,6 +521,7 @@ test-package: deb ## install, run, upgrade and remove the package in a new Debia
 	@$(PYTHON) test/package.py --build $(B)
 	@$(call install_missing,$(PKGS_TEST))
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
+include admin/packaging/downloads.mk
 version: ## print the version of what is built here
 	@echo $(VERSION)
 tag: ## give the commit of the last release its tag
@@ -529,6 +530,6 @@ tag: ## give the commit of the last release its tag
 clean: ## remove build/
 	rm -rf build compile_commands.json
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*## ' Makefile | sed 's/:.*## /|/' | sort | awk -F'|' '{printf "  %-14s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z-]+:.*## ' Makefile admin/packaging/*.mk | sed 's/:.*## /|/' | sort | awk -F'|' '{printf "  %-14s %s\n", $$1, $$2}'
 
 -include $(shell find $(OBJ) -name '*.d' 2>/dev/null)
