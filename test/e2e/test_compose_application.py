@@ -178,6 +178,12 @@ class Application(TaskClientTest):
         text = self.jobs["proxy"]["files"]["Caddyfile"]["text"]
         self.assertIn("}\n:80 {\n\tfile_server /static/*\n\treverse_proxy app:8000\n}\n", text)
 
+    def test_the_route_leads_to_a_proxy_with_a_login(self):
+        conf = "server { auth_basic x; location / { proxy_pass http://app; proxy_set_header X-Scheme $scheme; } }"
+        routes = self.load("--host", HOST, conf=conf, a=NGINX | {"ports": ["88:80"]}, app={"ports": ["127.0.0.1:80:80"]})
+        self.assertEqual(routes, {HOST: "a:80"})
+        self.assertIn("in place of $scheme", self.notes)
+
     def test_backups(self):
         def stores(image, path, **more):
             return {"image": image, "volumes": [f"/srv/{image.partition(':')[0]}:{path}"], **more}
@@ -200,6 +206,9 @@ class Application(TaskClientTest):
                                      ("mariadb", ["/var/lib/mysql"], "mysql")):
             self.load(db={"image": image, "volumes": volumes})
             self.assertEqual(self.jobs["db"]["data"]["mount"], f"/var/lib/{path}")
+
+        self.load(conf="PGDATA=/elsewhere", db=DB | {"env_file": "conf"})
+        self.assertRegex(self.notes, r"\ABefore you run the file:\n.*at PGDATA")
 
     def test_mounts(self):
         mounts = ["./up:/up", "/etc/localtime:/etc/localtime", "/run/docker.sock:/docker.sock", "./a.yml:/a.yml"]

@@ -139,9 +139,18 @@ static void note_other_mounts(struct project *p, const struct service *s)
     }
 }
 
+static void check_pgdata(struct project *p, const struct service *s)
+{
+    if (!database_kind(s) || !service_variable(s, "PGDATA").n) return;
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
+        if (m->fate != FATE_DROPPED && has_database_files(s, m)) return;
+    note_todo(p, s->from, "mount \"data\" at PGDATA, or each restart loses the database");
+}
+
 void translate_backup(struct project *p, struct service *s)
 {
     note_other_mounts(p, s);
+    check_pgdata(p, s);
     struct item *data = item_find(s->job, STR("data"));
     if (!item_first(data)) return;
     if (s->is_batch) {

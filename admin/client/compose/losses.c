@@ -84,6 +84,8 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         note_storage(p, s, m);
         break;
     case FATE_FILES:
+        /* Programs only read their settings and scripts in these directories. */
+        if (p->application && (strstr(m->target.p, "/etc/") || str_has_prefix(m->target, "/docker-entrypoint"))) break;
         if (!m->is_read_only)
             note_loss(
                 p, NOTE_READ_ONLY, m->at,

@@ -71,6 +71,7 @@ static bool read_directive(struct nginx_file *f, struct str name, struct str arg
 {
     struct str rest = arguments, first = next_word(&rest, BLANKS);
     f->out->needs_certificate |= str_eq(name, STR("ssl_certificate"));
+    f->out->sends_own_scheme |= str_eq(name, STR("proxy_set_header")) && strstr(rest.p, "$scheme");
     f->out->checks_addresses |= str_eq(name, STR("allow")) && !str_eq(first, STR("all"));
 
     if (str_eq(name, STR("listen"))) {

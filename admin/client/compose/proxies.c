@@ -134,12 +134,15 @@ static void keep_behind_route(struct project *p, struct service *s, const struct
     if (settings->needs_certificate)
         note_todo(p, s->from, "let %s serve plain HTTP, without a redirect to HTTPS: the edge has the certificates",
                   name);
+    if (settings->sends_own_scheme)
+        note_todo(p, s->from, "let %s send $http_x_forwarded_proto in place of $scheme, which is now \"http\"", name);
     if (settings->checks_addresses) s->guard = "a check of the client's address, which is now the edge's";
     if (settings->chooses_by_host && p->hosts.n)
         note_todo(p, s->from, "check that the sites in the Caddyfile of %s have the names of --host", name);
     if (service_has_site(p, s)) return;
 
     struct site site = { .at = s->from, .service = s, .port = settings->port };
+    if (settings->sites && !settings->hosts.first) site_add(p, &p->sites, site);
     EACH_ITEM (host, &settings->hosts) {
         site.host = host->name;
         site_add(p, &p->sites, site);

@@ -203,6 +203,15 @@ static void note_missing_routes(struct project *p, const struct site *routes)
     }
 }
 
+/* Published files have such addresses where the user must write the real one. */
+static bool has_sample_address(const struct item *variable)
+{
+    if (has_word(variable->name, "SMTP IMAP MAIL EMAIL LDAP") || name_ends_in(variable->name, "HOST")) return false;
+    const char *value = variable->text.p;
+    return str_has_prefix(variable->text, "http://localhost") || strstr(value, "example.com") ||
+           strstr(value, "example.org");
+}
+
 /* Programs build their links and redirects from a variable with their public address. */
 static void note_old_address(struct project *p, const struct site *route)
 {
@@ -211,7 +220,7 @@ static void note_old_address(struct project *p, const struct site *route)
         if (!name_ends_in(variable->name, "URL DOMAIN DOMAINS HOST HOSTS HOSTNAME ORIGIN ORIGINS")) continue;
         if (is_listed(variable->name, "VIRTUAL_HOST LETSENCRYPT_HOST") || strstr(variable->text.p, route->host.p))
             continue;
-        if (str_has_prefix(variable->text, "http://localhost") || (old && find_host(variable->text, old->host)))
+        if (has_sample_address(variable) || (old && find_host(variable->text, old->host)))
             note_todo(p, route->service->from, "change %s to name %s, if it is the site's address", variable->name.p,
                       route->host.p);
     }

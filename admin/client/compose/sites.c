@@ -61,7 +61,7 @@ bool site_set_upstream(const struct project *p, struct site *site, struct str ad
 bool service_has_site(const struct project *p, const struct service *s)
 {
     for (const struct site *site = p->sites; site; site = site->next)
-        if (site->service == s) return true;
+        if (site->service == s || site->service->front == s) return true;
     return false;
 }
 

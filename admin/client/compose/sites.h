@@ -24,6 +24,7 @@ struct proxy_settings {
     struct str extra;       /* the first directive that does more than forward; unset: none */
     bool needs_certificate; /* it serves HTTPS itself */
     bool checks_addresses;  /* of its clients */
+    bool sends_own_scheme;  /* in X-Forwarded-Proto */
     bool chooses_by_host;   /* it has several sites */
     uint16_t port;          /* of plain HTTP; 0: not known */
     struct str plain_text;  /* a Caddyfile that serves the same over plain HTTP; unset: no change is needed */
