@@ -7,6 +7,7 @@ from cluster import Cluster, free_port, wait_until
 from kazoo.client import KazooClient
 from releases import build_release
 from replicas import set_flags
+from schedules import NOT_DUE
 from test_stored_secrets import DEADLINE_S, RELEASE_0_3, SecretsTest, key_file, keyed_cluster
 from tiers import extended, older_release
 
@@ -68,6 +69,19 @@ class GoingBackTest(SecretsTest):
         self.c.rpc("startRelease", application="www-data/prod/store",
                    jobs=[{"job": "www-data/prod/migrate", "service": False, "command": "true", "cpus": 999}])
         self.assert_warnings("0.6.0", "health.headers", "Edges would no longer follow", "would stop halfway")
+        self.assert_warnings("0.7.0")
+
+    @extended
+    def test_the_check_names_the_features_of_0_8(self):
+        self.start()
+        receivers = pathlib.Path(self.c.dir, "notify.json")
+        receivers.write_text(json.dumps([{"url": f"http://127.0.0.1:{free_port()}", "format": "heartbeat"}]))
+        self.restart(notify_config=receivers, reject_unplaceable_jobs="false", dlog_config_references="true",
+                     job_addresses="127.9.0.0/24")
+        backup = {"cron": NOT_DUE, "dump": {"save": "true", "load": "true"}}
+        self.deploy("db", "sleep 999", "PENDING", cpus=999, data={"size": "10 MB", "backup": backup})
+        self.assert_warnings("0.7.0", "heartbeat", "-job_addresses", '"dump"')
+        self.assertIn("-reject_unplaceable_jobs", self.admin("check", "--rollback-to=0.7.0", status=1))
 
     def test_the_check_names_what_each_release_lacks(self):
         self.start()

@@ -17,13 +17,24 @@
 #include <stdio.h>
 
 /* Each lacks all that the next one lacks. */
-enum target { TARGET_JAVA, TARGET_0_1, TARGET_0_2, TARGET_0_3, TARGET_0_4, TARGET_0_5, TARGET_0_6, N_TARGETS };
-static const char *const target_names[N_TARGETS] = { "java", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0" };
+enum target {
+    TARGET_JAVA,
+    TARGET_0_1,
+    TARGET_0_2,
+    TARGET_0_3,
+    TARGET_0_4,
+    TARGET_0_5,
+    TARGET_0_6,
+    TARGET_0_7,
+    N_TARGETS
+};
+static const char *const target_names[N_TARGETS] = { "java",  "0.1.0", "0.2.0", "0.3.0",
+                                                     "0.4.0", "0.5.0", "0.6.0", "0.7.0" };
 
 static const char *chosen;
 
 const struct option rollback_options[] = {
-    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0", &chosen,
+    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0,0.7.0", &chosen,
            "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
     OPTIONS_END,
 };
@@ -58,23 +69,40 @@ static bool may_list(struct check *c, enum api_method method, const char *things
     return false;
 }
 
-static void find_in_tokens(struct check *c)
+static bool has_destroy_grant(const struct api_token *t)
 {
-    if (!may_list(c, API_METHOD_LIST_TOKENS, "Tokens")) return;
-    const struct api_tokens_result *all =
-        ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }).tokens_result;
-    for (uint32_t i = 0; all && i < all->n_tokens; i++)
-        if (all->tokens[i].state == API_TOKEN_STATE_VALID)
-            check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would stop working.", all->tokens[i].name.p);
+    for (uint32_t i = 0; i < t->n_grants; i++)
+        if (t->grants[i].kind == API_GRANT_KIND_DESTROY) return true;
+    return false;
 }
 
-static void find_in_applications(struct check *c)
+static void find_in_tokens(struct check *c, enum target target)
+{
+    if (!may_list(c, API_METHOD_LIST_TOKENS, target < TARGET_0_7 ? "Tokens" : "Grants of --destroy")) return;
+    const struct api_tokens_result *all =
+        ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }).tokens_result;
+    for (uint32_t i = 0; all && i < all->n_tokens; i++) {
+        const struct api_token *t = &all->tokens[i];
+        if (t->state != API_TOKEN_STATE_VALID) continue;
+        if (target < TARGET_0_7)
+            check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would stop working.", t->name.p);
+        else if (has_destroy_grant(t))
+            check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would lose its grant --destroy.", t->name.p);
+    }
+}
+
+static void find_in_applications(struct check *c, enum target target)
 {
     const struct api_applications_result *all =
         ask(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 }).applications_result;
     for (uint32_t i = 0; all && i < all->n_applications; i++) {
         const struct api_application *app = &all->applications[i];
         const char *name = job_text(c->cluster->name, app->key);
+        if (app->destroying)
+            check_add_finding(c, LEVEL_WARNING, NULL, "The destruction of %s would stop halfway. Let it end first.",
+                              name);
+        if (target >= TARGET_0_7) continue;
+
         if (app->active_release)
             check_add_finding(c, LEVEL_WARNING, NULL, "Release %d of %s would stop halfway. Let it end first.",
                               app->active_release, name);
@@ -140,6 +168,10 @@ static void find_in_transfers(struct check *c, enum target target)
     for (uint32_t i = 0; all && i < all->n_directories; i++) {
         const struct api_shared_directory *d = &all->directories[i];
         const char *name = job_text(c->cluster->name, d->key);
+        if (d->deletion_id.p)
+            check_add_finding(c, LEVEL_WARNING, NULL, "The deleted shared directory %s would keep its files.", name);
+        if (target >= TARGET_0_7) continue;
+
         if (d->lost)
             check_add_finding(c, LEVEL_WARNING, NULL, "Jobs would start without the lost shared directory %s.", name);
         if (d->n_copies)
@@ -209,9 +241,25 @@ static void find_ignored_fields(struct check *c, const char *job, const struct a
                           job);
 }
 
+static void find_fields_of_0_8(struct check *c, const struct api_task_config *task)
+{
+    const char *job = job_text(c->cluster->name, task->job);
+    if (task_dump_method(task, &client.arena))
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "The volumes of %s would no longer be copied off-site. Replace its \"dump\" with \"while\".",
+                          job);
+    if (task_option(task, OPTION_ROUTE_HOLDS).p)
+        check_add_finding(c, LEVEL_NOTE, NULL, "The routes of %s would lose their \"hold\".", job);
+}
+
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
+    if (target >= TARGET_0_7) {
+        find_fields_of_0_8(c, task);
+        return;
+    }
+
     if (target >= TARGET_0_3 && target < TARGET_0_6 && task_data_mb(task)) find_in_sizes(c, task);
     const char *job = job_text(c->cluster->name, task->job), *part = unsupported_part(target, task);
     if (part)
@@ -311,20 +359,52 @@ static void find_in_log(struct check *c)
     }
 }
 
+static void report_setting(struct check *c, const char *scheduler, struct str name)
+{
+    if (str_eq(name, STR("heartbeat"))) {
+        check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s would not start with the heartbeat in -notify_config.",
+                          scheduler);
+        return;
+    }
+    if (str_eq(name, STR("job_addresses"))) {
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "Scheduler %s would not start with -job_addresses. Without it, jobs that are called by name "
+                          "need fixed ports.",
+                          scheduler);
+        return;
+    }
+
+    /* The other flags get only a note: they usually come from the package's start script, which a rollback replaces. */
+    check_add_finding(c, LEVEL_NOTE, NULL, "If you have given -%s to scheduler %s yourself, remove it first.",
+                      one_line(name), scheduler);
+}
+
+static void find_in_settings(struct check *c)
+{
+    for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++) {
+        if (!*s->release)
+            check_add_finding(c, LEVEL_NOTE, NULL, "The flags of scheduler %s cannot be read from here.", s->address);
+        for (const struct node *n = s->settings_of_0_8; n; n = n->next) report_setting(c, s->address, n->string);
+    }
+}
+
 static void find_losses(struct check *c, enum target target)
 {
-    find_in_log(c);
+    if (target == TARGET_0_7) find_in_settings(c);
+    if (target < TARGET_0_7) find_in_log(c);
     if (target < TARGET_0_5) find_in_access(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
     find_in_transfers(c, target);
-    find_in_secrets(c, target);
-    find_in_tokens(c);
-    find_in_applications(c);
+    if (target < TARGET_0_7) find_in_secrets(c, target);
+    find_in_tokens(c, target);
+    find_in_applications(c, target);
     find_in_jobs(c, target);
     find_in_updates(c, target);
     if (target < TARGET_0_3) check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");
     if (target < TARGET_0_2) check_add_finding(c, LEVEL_NOTE, NULL, "The job history would be lost.");
-    check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/reference/older-leaders.md.");
+    if (target < TARGET_0_7)
+        check_add_finding(c, LEVEL_NOTE, NULL,
+                          "Some job fields would be ignored; see docs/reference/older-leaders.md.");
 }
 
 void check_rollback(struct check *c)

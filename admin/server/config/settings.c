@@ -413,6 +413,7 @@ static int check_host_access(const struct sched_config *c, struct buf *err_text)
 
 int settings_from_flags(struct settings *s, const struct flags *f, struct buf *err_text)
 {
+    s->flags = f;
     sched_config_defaults(&s->sched);
     set_names(s, f);
     set_job_rules(&s->sched, f);

@@ -22,6 +22,7 @@ struct settings {
     struct notify_settings notify;
     struct secret_keys secret_keys;
     struct environment_pattern *environment;
+    const struct flags *flags;
     struct arena arena;
 };
 
