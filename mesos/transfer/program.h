@@ -14,7 +14,7 @@
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
 /* Only for a dump: the script, and the id and the kind of launch of the task in which it runs. mesos-local adds that
- * task's AURORA_TRANSFER_PID, or its AURORA_TRANSFER_CONTAINER and AURORA_TRANSFER_ENGINE. */
+ * task's AURORA_TRANSFER_PID and _OWNER, or its AURORA_TRANSFER_CONTAINER and _ENGINE. */
 #define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"
 #define TRANSFER_TASK "AURORA_TRANSFER_TASK"
 #define TRANSFER_LAUNCH "AURORA_TRANSFER_LAUNCH"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # enter_task.sh has the other half of these variables
 # How aurora-volume runs a script in a task. mesos/transfer/program.h describes the variables.
 task=$AURORA_TRANSFER_TASK member=$AURORA_TRANSFER_TASK launch=$AURORA_TRANSFER_LAUNCH script=$AURORA_TRANSFER_SCRIPT
-pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-}
+pid=${AURORA_TRANSFER_PID-} container=${AURORA_TRANSFER_CONTAINER-} owner=${AURORA_TRANSFER_OWNER-}
 PATH=$PATH:/usr/sbin:/sbin
 
 # Sets runtime_dir to that flag of the agent, which has passed it to the first process of our own container.
@@ -17,15 +17,18 @@ if [[ ! $pid$container ]]; then
     work_dir=${MESOS_SANDBOX%/slaves/*}
     find_run "$work_dir"
     find_runtime_dir
+    owner=$(stat -c %u:%g "$work_dir/slaves/${run##*/meta/slaves/}")
     if [[ $launch == docker ]]; then container=mesos-${run##*/}; else find_process; fi
 fi
 [[ ! $container ]] || exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "$container" /bin/sh -c "$script"
 
+[[ $owner ]] || fail "the task's process is not running"
+
 # Mesos reports a task as running before its first process has the task's user, namespaces and variables.
 for ((attempt = 0; ; attempt++)); do
     mapfile -d '' -n 3 words <"/proc/$pid/cmdline" || fail "the task's process is not running"
-    [[ ${words[1]-} != -c ]] || break
-    ((attempt < 300)) || fail "the task's process has not started"
+    [[ ${words[1]-} != -c || $(stat -c %u:%g "/proc/$pid") != "$owner" ]] || break
+    ((attempt < 300)) || fail "the task's process has not started as the owner of its sandbox"
     sleep 0.1
 done
 

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # the caller sets task, member, launch (docker, group or command) and script
+# shellcheck shell=bash disable=SC2154 # the caller sets task, member, launch, script and owner (UID:GID, or empty)
 # Runs a script in the container of a task, without the help of its agent: for `aurora task ssh --container` and dumps.
 #
 # A task controls its variables, its image and its sandbox. So its process is found in the agent's own records, and
@@ -64,6 +64,12 @@ choose_entry() {
         esac
     done <"/proc/$pid/status"
     [[ $uid && $gid ]] || fail "the task's process is not running"
+
+    # A job's own script must get no more than the job's account, even if the process is in a setuid program just now.
+    if [[ $owner ]]; then
+        [[ $uid:$gid == "$owner" ]] || fail "the task's process has another user or group than its sandbox"
+        [[ $groups == --clear-groups ]] || groups=--groups=$(id -G "$uid" | tr ' ' ,)
+    fi
     { setpriv=$(command -v setpriv) && nsenter=$(command -v nsenter); } || fail "install util-linux on the agent"
 
     # An agent that is not root runs all tasks as its own user, on the host's files.

@@ -29,6 +29,10 @@ static void add_entered_task(const struct run *run, const struct engine *engine,
     }
     bool is_alive = entered && entered->spawned && uv_is_active((const uv_handle_t *)&entered->process);
     words_addf(env, "AURORA_TRANSFER_PID=%d", is_alive ? entered->process.pid : 0);
+    if (!is_alive) return;
+
+    const struct sandbox *s = &entered->sandbox;
+    words_addf(env, "AURORA_TRANSFER_OWNER=%u:%u", s->has_user ? s->uid : geteuid(), s->has_user ? s->gid : getegid());
 }
 
 bool transfer_command(const struct run *run, const struct engine *engine, struct words *argv, struct words *env)
