@@ -30,8 +30,8 @@ static struct buf begin_script(const struct launch_plan *plan, const struct api_
     if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_POSTGRES);
     if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_MYSQL);
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
-        add_shell_word(&script, "aurora_save() { /bin/sh -c -- ", dump->save);
-        add_shell_word(&script, "; }\naurora_load() { /bin/sh -c -- ", dump->load);
+        add_shell_word(&script, "aurora_save() { aurora_command ", dump->save);
+        add_shell_word(&script, "; }\naurora_load() { aurora_command ", dump->load);
         buf_adds(&script, "; }\n");
     }
     return script;

@@ -36,3 +36,11 @@ aurora_retry() {
     done
     "$@" </dev/null >/dev/null
 }
+
+# Runs a command of the job. If there is a shell with pipefail, a failure in any stage of a pipeline counts.
+aurora_command() {
+    for aurora_shell in /bin/sh /bin/bash; do
+        if $aurora_shell -o pipefail -c : 2>/dev/null; then exec $aurora_shell -o pipefail -c -- "$1"; fi
+    done
+    exec /bin/sh -c -- "$1"
+}

@@ -86,6 +86,12 @@ aurora_save_grants() {
         "concat($aurora_account_name)), ';') $aurora_accounts and $aurora_is_other") || exit
     aurora_own=$(aurora_show "select 'show create user current_user();'") || exit
 
+    # Every installation lets root@localhost act for all others. An account without that right could not load the grant.
+    case $(aurora_ask 'show grants') in
+    *'GRANT PROXY ON'*) ;;
+    *) aurora_grants=$(printf '%s\n' "$aurora_grants" | sed '/^GRANT PROXY ON ..@.* TO .root.@/d') ;;
+    esac
+
     # MySQL 8.2 has replaced SET_USER_ID, which every account with all privileges has.
     printf '%s\n' "$aurora_grants" | sed 's/,SET_USER_ID,/,/'
     printf '%s\n' "$aurora_own" | sed 's/^CREATE/ALTER/'

@@ -6,18 +6,19 @@ aurora_find_server() {
     aurora_lock=${PGDATA-}/postmaster.pid
     [ -r "$aurora_lock" ] || aurora_lock=$(find "$MESOS_SANDBOX/data/" -maxdepth 4 -name postmaster.pid | head -n 1)
     [ -r "$aurora_lock" ] || { echo "PostgreSQL is not running on the volume" >&2 && return 1; }
-    { read -r aurora_pid && read -r aurora_home && read -r _ && read -r PGPORT && read -r PGHOST &&
+    { read -r aurora_pid && read -r _ && read -r _ && read -r PGPORT && read -r PGHOST &&
         read -r aurora_address; } <"$aurora_lock" || return
 
     case $aurora_address in '*' | 0.0.0.0) aurora_address=127.0.0.1 ;; esac
     case $PGHOST in
     '') PGHOST=$aurora_address ;;
-    [!/@]*) PGHOST=$aurora_home/$PGHOST ;;
+    [!/@]*) PGHOST=/proc/$aurora_pid/cwd/$PGHOST ;; # the volume's own path is too long for a socket
     esac
     export PGHOST PGPORT
 
     # A host may have several versions, and pg_dumpall must not be older than its server.
     if aurora_program=$(readlink "/proc/$aurora_pid/exe" 2>/dev/null); then PATH=${aurora_program%/*}:$PATH; fi
+    pg_isready -q -d template1 || PGHOST=${aurora_address:-$PGHOST}
     pg_isready -q -d template1 || { echo "PostgreSQL accepts no connections" >&2 && return 1; }
 }
 
