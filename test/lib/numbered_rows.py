@@ -25,7 +25,6 @@ MARIADB = """set -e
 options="--no-defaults --basedir=/usr --datadir=$PWD/data/db --innodb-log-file-size=8M --skip-name-resolve"
 [ -d data/db ] || mariadb-install-db $options --skip-test-db
 echo "grant all on *.* to root@'%' identified by '$MYSQL_ROOT_PASSWORD' with grant option;
-  grant proxy on ''@'%' to root@'%' with grant option;
   create database if not exists shop;" >init.sql
 exec /usr/sbin/mariadbd $options --socket= --pid-file=pid --init-file=$PWD/init.sql
 """

@@ -27,8 +27,8 @@ NO_CASE = "no case of this module is in the tiers"
 # `make test-mesos` runs these again, on a real Mesos, and with CGROUPS=v2 the first ones instead. For them an agent
 # starts containers, signals process trees, and enforces and measures limits. Modules that need sessions or the checks
 # of task groups are not among them, because clusterd has neither on cgroups v2.
-ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_dumps", "test_launch_table", "test_lifecycle",
-                 "test_task_tools"]
+ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools",
+                 "test_dumps.CommandsTest.test_a_dump_stops_nothing_and_is_loaded_in_private"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
 DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",
              "test_full_cluster.FullCluster.test_an_update_and_a_drain_complete_while_batch_jobs_keep_arriving",
@@ -38,7 +38,7 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
             "test_client_follow", "test_compose", "test_daily_work",
             "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since",
-            "test_shared_transfers", "test_offsite",
+            "test_shared_transfers", "test_offsite", "test_dump_presets",
             "test_volume_owners", "test_app_destroy",
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",
