@@ -16,8 +16,9 @@ aurora_whole='-- all databases and accounts'
 aurora_client() {
     aurora_program=$(command -v "$1") || aurora_program=$2
     shift 2
-    "$aurora_program" ${aurora_socket:+"--socket=$aurora_socket"} ${aurora_port:+--host=127.0.0.1 "--port=$aurora_port"} \
-        --user="$aurora_login" --default-character-set=utf8mb4 "$@"
+    [ -z "$aurora_socket" ] || set -- --protocol=socket --socket="$aurora_socket" "$@"
+    [ -z "$aurora_port" ] || set -- --protocol=tcp --host=127.0.0.1 --port="$aurora_port" "$@"
+    "$aurora_program" --user="$aurora_login" --default-character-set=utf8mb4 "$@"
 }
 
 aurora_sql() {
