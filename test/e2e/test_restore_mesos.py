@@ -27,7 +27,7 @@ class AccountsTest(SetupCluster):
         subprocess.run(["tar", "-xf", offsite.FORMAT_1, "config", "keys"], cwd=f"/proc/{old.pid}/root/mnt", check=True)
         serve_repository(old, "/mnt", old.address)
         self.machines["node1"].run("useradd -r -u 871 shop; useradd -r mailer")
-        self.type("sudo aurora-setup init --mesos --offsite /srv/restic.env")
+        self.type(f"sudo aurora-setup init --mesos --ip {old.address} --offsite /srv/restic.env")
         self.type("sudo aurora-setup add-agent --no-probe node1")
         self.type(f"aurora job run - <<'END'{JOBS}END")
         self.type("aurora_admin offsite_backup_now")
@@ -35,7 +35,7 @@ class AccountsTest(SetupCluster):
 
         new.run(f"cat >/srv/restic.env <<'END'\n{old.run('cat /srv/restic.env').stdout}\nEND")
         self.machines["node2"].run("useradd -r -u 871 monitoring; useradd -r metrics")
-        self.type("sudo aurora-setup init --mesos", "aurora2")
+        self.type(f"sudo aurora-setup init --mesos --ip {new.address}", "aurora2")
         self.type(f"sudo aurora-setup add-agent --no-probe {' '.join(agents)}", "aurora2")
         output = self.type("sudo aurora-setup restore --yes /srv/restic.env", "aurora2")
 
