@@ -78,6 +78,7 @@ class Cluster:
         self.name = settings.flags(self.here).get("hostname", self.here.name)  # which this scheduler advertises
         self.ip = self.mesos_setting("IP")
         self.machines = dict.fromkeys(filter(None, [self.name, self.here.name, self.ip]), self.here)
+        self.addresses: dict[Machine, list[str]] = {}
 
     def setting(self, name: str) -> str:
         return settings.read(self.here, SCHEDULER_SETTINGS).get(name, "")
@@ -115,10 +116,11 @@ class Cluster:
 
     def address_of(self, machine: Machine) -> str:
         """Its own setting, or else the address of its name. It may have others that the cluster cannot reach."""
-        if configured := settings.read(machine, MESOS_SETTINGS).get("IP"):
-            return configured
-        if addresses := resolve(self.here, machine.name):
-            return addresses[0]
+        if machine not in self.addresses:
+            configured = settings.read(machine, MESOS_SETTINGS).get("IP")
+            self.addresses[machine] = [configured] if configured else resolve(self.here, machine.name)
+        if self.addresses[machine]:
+            return self.addresses[machine][0]
         raise Failure(f"its name has no IPv4 address on {self.name}. Add it to DNS, or to each machine's /etc/hosts.")
 
     def agents(self) -> dict[str, bool]:

@@ -147,9 +147,9 @@ class LifeTest(SetupCluster):
             install_build(self.machines[name])
         with self.nothing_changes():
             self.assertIn("would start aurora-mesos-agent", self.type("sudo aurora-setup upgrade --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: start"))
+        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: start zoo"))
         for name, machine in self.machines.items():
-            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"aurora.*\(deleted\)", name)
+            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
         with self.nothing_changes():
             self.type("sudo aurora-setup upgrade", "aurora2")
         self.assert_undisturbed(tasks)
@@ -202,7 +202,7 @@ class LifeTest(SetupCluster):
         with self.nothing_changes():
             self.assertIn("aurora2: it is down", self.type("sudo aurora-setup init --mesos --host b.test", status=1))
             self.assertIn("+ server.2=10.0.0.6:", self.type(f"{command} --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions(command, "aurora[34]: start (zoo|aurora-sched)"))
+        self.assertIn("killed after", self.type_with_interruptions(command, "aurora3: start zookeeper"))
         with self.nothing_changes():
             self.type(command)
         self.assert_replaced(tasks)
