@@ -236,8 +236,11 @@ static bool has_standbys(const struct transfer *t)
 /* A slow call and a dead leader are both silent, and the kernel of a frozen one still answers TCP's keepalives. */
 static bool has_leader_died(struct transfer *t)
 {
-    if (!t->is_pending || now_ms() - t->alive_ms < QUIET_MS || !has_standbys(t)) return false;
+    if (!t->is_pending || now_ms() - t->alive_ms < QUIET_MS) return false;
     if (t->x->timeout_ms && t->x->timeout_ms <= QUIET_MS + HEALTH_MS) return false;
+
+    /* Go on waiting for what may be the only scheduler, unless giving up costs no more than a retry. */
+    if (!has_standbys(t) && !t->x->is_retried) return false;
 
     char *url = NULL;
     curl_easy_getinfo(t->handle, CURLINFO_EFFECTIVE_URL, &url);
@@ -309,7 +312,11 @@ static void prepare_retry(const struct transfer *t, struct http_exchange *x, con
     if (x->status || x->is_untrusted || client.bypass_redirect) return;
 
     x->missed_leader = !t->is_pending && has_standbys(t);
-    if (!c->zk && !was_redirected(t)) c->stand_in = find_stand_in(c, base);
+
+    /* Keep a standby that has redirected, since it will know the next leader. */
+    if (was_redirected(t)) return;
+    c->stand_in = find_stand_in(c, base);
+    if (c->stand_in) c->url = c->stand_in;
 }
 
 /* ---- redirects and logins ---- */

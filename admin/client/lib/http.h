@@ -11,6 +11,7 @@ struct http_exchange {
     const char *content_type;
     bool has_secret; /* in the body: it follows no redirect from HTTPS to HTTP, and plain HTTP causes a warning */
     bool is_once;    /* it must not reach a scheduler twice */
+    bool is_retried; /* by the caller, if there is no response */
     /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
     bool (*on_piece)(struct str piece, void *arg);
     bool only_success; /* on_piece gets only a response with status 200; any other goes to `answer` */

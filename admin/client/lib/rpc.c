@@ -250,6 +250,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .is_once = repeat == RPC_ONCE,
+                                   .is_retried = repeat != RPC_ONCE,
                                    .has_secret = method == API_METHOD_SET_SECRET };
         note("%s: %s", c->name, m->name);
         http_run(&x);
@@ -317,6 +318,7 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
                                            .body = arena_str(a, str_c(buf_cstr(&json))),
                                            .content_type = "application/json",
                                            .is_once = repeat == RPC_ONCE,
+                                           .is_retried = repeat != RPC_ONCE,
                                            .has_secret = method == API_METHOD_SET_SECRET };
     buf_release(&json);
 
@@ -383,7 +385,7 @@ static enum status forbidden(struct http_exchange *x)
 enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http)
 {
     for (struct wait w = retries; wait_round(&w);) {
-        struct http_exchange x = { .cluster = c, .path = path };
+        struct http_exchange x = { .cluster = c, .path = path, .is_retried = true };
         http_run(&x);
         *ret_http = x.status;
         bool answered = x.is_untrusted || (x.status && x.status != 503);
