@@ -11,7 +11,7 @@ from . import addresses, checks, client, mesos_checks, mesos_storage, settings
 from .machine import Failure, Machine, bash, text_of
 from .mesos_add_agent import BUNDLE, cluster_problems
 from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse
-from .mesos_storage import COPY_S, Move
+from .mesos_storage import COPY_S, ENDED, Move
 from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
 from .restore_calls import Rejection, call
 from .steps import Step, perform, say, wait_until
@@ -95,8 +95,13 @@ def has_moved(data: Any, volume: Any) -> bool:
 
 
 def is_in_transfer(data: Any, volume: Any) -> bool:
-    return any(instance_text(t) == instance_text(volume) and t["phase"] not in ("SUCCEEDED", "FAILED")
+    return any(instance_text(t) == instance_text(volume) and t["phase"] not in ENDED
                for t in data.get("transfers", []))
+
+
+def follows_storage(r: Removal, volume: Any) -> bool:
+    """The list also has a directory that merely shares the job's name, which costs only the move's dry run."""
+    return bool(r.call("listVolumes", job=volume["job"])["volumesResult"].get("directories"))
 
 
 def move_command(r: Removal, volume: Any) -> list[str]:
@@ -117,9 +122,8 @@ def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
             yield f"it has the only copy of a spare volume of {instance}. Export that if you need it, and {give_up}"
             continue
 
-        # A job with shared directories fits on no other agent until those have moved.
-        follows_storage = move and r.call("listVolumes", job=volume["job"])["volumesResult"].get("directories")
-        if follows_storage or is_in_transfer(data, volume):
+        # A job with shared directories fits on no other agent until those have moved; see storage_problems().
+        if (move and follows_storage(r, volume)) or is_in_transfer(data, volume):
             continue
         p = client.attempt(r.cluster.here, "aurora", *move_command(r, volume), "--dry-run")
         if p.returncode:
@@ -204,8 +208,14 @@ def storage_problems(r: Removal, move: Move) -> Iterator[str]:
         return
 
     configs = [task["assignedTask"]["task"] for task in mesos_storage.storage_tasks(r.cluster.here, r.name)]
+
+    # The target's disk must also take the volumes of those jobs, beside its own idle ones.
+    volumes = [v for v in r.volumes() if is_current(v) and follows_storage(r, v)]
+    volumes += [v for v in r.data()["volumes"] if v["host"] == move.target_name and "taskId" not in v]
+    amounts = [amount for config in configs for amount in config["resources"]]
+    amounts += [{"diskMb": volume["sizeMb"]} for volume in volumes]
     for field, resource in ("numCpus", "cpus"), ("ramMb", "ramMb"), ("diskMb", "diskMb"):
-        needed = sum(amount.get(field, 0) for config in configs for amount in config["resources"])
+        needed = sum(amount.get(field, 0) for amount in amounts)
         if needed > free(target, resource):
             yield (f"its jobs with `storage` need {needed:g} {resource}, and {move.target_name} has "
                    f"{free(target, resource):g} free. Make room there, or choose another agent with --to.")

@@ -23,6 +23,7 @@ from .steps import Step, wait_until
 
 ROOT = "aurora-storage"  # as in core/launch/shared_storage.h
 COPY_S = 7 * 24 * 3600
+ENDED = "SUCCEEDED", "FAILED"  # the phases of a transfer
 ON_AGENT = ["ASSIGNED", "STARTING", "RUNNING", "PARTITIONED", "KILLING", "RESTARTING", "DRAINING", "PREEMPTING"]
 
 # tar notes in this file what it has sent. It exits with 1 if a file changes meanwhile.
@@ -123,6 +124,14 @@ class Move:
         self.target.sh(EMPTY, self.staging, timeout=COPY_S)
         self.copy_changes()
 
+    def await_transfers(self) -> None:
+        """The schedulers' restart would fail them. Later ones find the target unmounted, and change nothing."""
+        def have_ended() -> bool:
+            transfers = call(self.cluster.here, "listVolumes")["volumesResult"].get("transfers", [])
+            return all(transfer["phase"] in ENDED for transfer in transfers)
+
+        wait_until("all transfers have ended", have_ended, COPY_S)
+
     def stop_tasks(self) -> None:
         """Their successors stay pending, so edges hold the requests."""
         def have_stopped() -> bool:
@@ -154,6 +163,7 @@ class Move:
 
     def steps(self) -> Iterator[Step]:
         yield Step(self.source, f"copy the shared directories to {self.target_name}", self.copy_all)
+        yield Step(self.cluster.here, "wait for exports, imports and backups in progress", self.await_transfers)
         yield from setting_steps(self.cluster, self.directory, self.target_name)
         yield Step(self.source, "stop the tasks that mount shared directories", self.stop_tasks)
         yield Step(self.target, "copy what has changed, compare, and let those tasks start here", self.finish)

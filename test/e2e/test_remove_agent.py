@@ -81,17 +81,26 @@ class RemoveAgent(SetupCluster):
         self.assertLessEqual({visit[0] for visit in visits}, set(new.run(f"cat {UPLOADS}/requests").stdout.split()))
         self.assertEqual(new.run(LISTING).stdout, old.run(LISTING).stdout)
         self.wait_for("aurora volume export --live www-data/prod/db/0 - | tar -xO", "row\n" * 3)
-        self.assertNotIn("node1", self.type("aurora volume list; aurora agent list"))
+        self.wait_for("echo lines: $({ aurora volume list; aurora agent list; } | grep -c node1)", "lines: 0")
         self.assertRegex(self.type("aurora token list --json"), "REVOKED")
         old.run("! systemctl is-active 'aurora-*.service' && ! test -e /etc/aurora-bundles/agent")
         self.type(f"{REMOVE} node1")
         self.assertEqual(self.problems(), [])
 
     def test_4_it_returns_and_takes_over_in_spite_of_interruptions(self) -> None:
+        self.run_job("both", command="echo row >>data/rows; exec sleep 9999", data={"size": "32 MB"},
+                     storage={"uploads": "up"})
         self.type("sudo aurora-setup add-agent --no-probe node1")
         self.assertIn("exists already", self.type(f"{REMOVE} node2", status=1))
         self.machines["node1"].run("mv /var/lib/aurora-storage/{aurora-storage,old}")
+
+        # Between the new setting and the last copy, an export must neither succeed nor give the directory up.
+        self.type(f"{REMOVE} node2 2>&1 | sed '/start aurora-scheduler/q'")
+        self.wait_for("aurora volume export --shared --live www-data/prod/uploads up.tar", "not mounted")
+        self.assertNotIn("lost", self.type("aurora volume list --shared"))
+
         self.type_with_interruptions(f"{REMOVE} node2")
+        self.wait_for("aurora volume export --live www-data/prod/both/0 - | tar -xO", "row\n" * 2)
         self.assertEqual(*(self.machines[name].run(LISTING).stdout for name in ("node1", "node2")))
         self.wait_for("curl -si -H Host:site.test http://127.0.0.1/", "200 OK")
         self.wait_for("aurora volume export --live www-data/prod/db/0 - | tar -xO", "row\n" * 4)
@@ -103,7 +112,8 @@ class RemoveAgent(SetupCluster):
         self.wait_for("aurora agent list", "INACTIVE")
         self.assertIn("add --dead", self.type(f"{REMOVE} node1", status=1))
         self.assertIn("it has the shared directories", self.type(f"{REMOVE} --dead node1", status=1))
-        self.wait_for(self.type(f"{REMOVE} --dead --to node2 node1", status=1).split("`")[-2], "Deleted")
+        for advice in self.type(f"{REMOVE} --dead --to node2 node1", status=1).split("`")[1::2]:
+            self.wait_for(advice, "Deleted")
         self.assertIn("revoke the token addresses-node1\n", self.type(f"{REMOVE} --dead --to node2 node1"))
         self.wait_for("aurora job status www-data/prod/site", "gone from its agent")
 
