@@ -92,7 +92,8 @@ static struct str find_obstacle(struct sched *s, const struct item *it, enum api
     if (!it->series.p) return STR("its data is gone");
     if (!s->connected) return STR("the scheduler is not connected to Mesos");
 
-    /* Postpone a backup that stops the instance, because a stopped database would fail the release. Postpone a dump too: a migration would wait for its locks, and all queries for the migration. */
+    /* Postpone a backup that stops the instance, because a stopped database would fail the release. Postpone a dump
+     * too: a migration would wait for its locks, and all queries for the migration. */
     struct transfer_request request = offsite_export_of(it, mode);
     if ((request.access == ACCESS_STOP || request.access == ACCESS_DUMP) && release_is_at_work_for(s, it->api->job))
         return STR("a release of its application is in progress");

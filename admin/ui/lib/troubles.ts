@@ -22,6 +22,7 @@ const SYMPTOMS = [
     "successor_blocked",
     "job_crashing",
     "job_unavailable",
+    "job_unreachable",
     "run_failed",
     "run_overdue",
     "job_failing_requests",
