@@ -113,3 +113,18 @@ struct str bindings_error(const struct bindings *b, struct str written, struct t
     return arena_strf(b->arena, "%s is not bound. Add --bind %.*s=VALUE, or write {{%s to keep it as text.",
                       b->unbound.p, STR_ARG(name), b->unbound.p);
 }
+
+struct str bindings_escape(struct str text, struct arena *a)
+{
+    struct buf out = { 0 };
+    const char *rest = text.p, *end = text.p + text.n;
+    for (const char *braces; (braces = memmem(rest, (size_t)(end - rest), "{{", 2)); rest = braces + 2) {
+        buf_add(&out, rest, (size_t)(braces - rest));
+        buf_adds(&out, "{{{{");
+    }
+    buf_add(&out, rest, (size_t)(end - rest));
+
+    struct str escaped = arena_str(a, (struct str){ buf_cstr(&out), (uint32_t)out.len });
+    buf_release(&out);
+    return escaped;
+}

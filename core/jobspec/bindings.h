@@ -24,5 +24,7 @@ struct str bindings_apply_yaml(struct str key_or_value, void *bindings);
 struct str bindings_apply_json(struct bindings *b, struct str text);
 /* What is wrong after the replacements in this file, and where; unset if nothing is. */
 struct str bindings_error(const struct bindings *b, struct str written, struct text_location *ret_at);
+/* Returns a copy that stands for this very text in the file of an application. */
+struct str bindings_escape(struct str text, struct arena *a);
 
 #endif

@@ -1,6 +1,7 @@
 /* The job file of a release, from which the next one can start: getRelease with withFile. */
 #include "core/release/release_impl.h"
 
+#include "core/jobspec/bindings.h"
 #include "core/jobspec/jobspec.h"
 #include "core/json/write.h"
 #include "core/sched/read.h"
@@ -20,21 +21,6 @@ struct file_export {
     uint32_t n_jobs;
     bool may_be_incomplete;
 };
-
-/* In the file of an application, {{ begins a placeholder unless it is doubled. */
-static struct str escape_braces(const char *text, struct arena *a)
-{
-    struct buf out = { 0 };
-    for (const char *braces; (braces = strstr(text, "{{")); text = braces + 2) {
-        buf_add(&out, text, (size_t)(braces - text));
-        buf_adds(&out, "{{{{");
-    }
-    buf_adds(&out, text);
-
-    struct str escaped = arena_str(a, str_c(buf_cstr(&out)));
-    buf_release(&out);
-    return escaped;
-}
 
 static bool export_next_job(struct sched *s, struct batched_read *read)
 {
@@ -57,7 +43,7 @@ static bool export_next_job(struct sched *s, struct batched_read *read)
     else
         jobspec_write(&file, spec.job, format);
     json_layout(&indented, str_trim(str_c(buf_cstr(&file))), LAYOUT_PRETTY, JOB_DEPTH);
-    k->jobs[k->n_jobs++] = escape_braces(buf_cstr(&indented), &read->arena);
+    k->jobs[k->n_jobs++] = bindings_escape(str_c(buf_cstr(&indented)), &read->arena);
     buf_release(&file);
     buf_release(&indented);
     return true;

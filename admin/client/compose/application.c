@@ -1,6 +1,8 @@
 /* What --application adds to the jobs, so that they run as one release. */
 #include "admin/client/compose/sites.h"
 
+#include "core/jobspec/bindings.h"
+
 #include <ctype.h>
 
 /* ---------------- names ---------------- */
@@ -130,24 +132,11 @@ static void avoid_second_writer(struct service *s)
     }
 }
 
-static struct str with_doubled_braces(struct str text)
-{
-    if (!text.n || !memmem(text.p, text.n, "{{", 2)) return text;
-    struct buf out = { 0 };
-    while (text.n) {
-        uint32_t n = str_has_prefix(text, "{{") ? 2 : 1;
-        if (n == 2) buf_adds(&out, "{{");
-        buf_add(&out, text.p, n);
-        text = text_after(text, n);
-    }
-    return keep_text(&out);
-}
-
 /* In the file of an application, {{name}} needs a value, and {{{{ stands for the project's own braces. */
 static void escape_braces(struct item *item)
 {
-    item->name = with_doubled_braces(item->name);
-    item->text = with_doubled_braces(item->text);
+    if (item->name.n) item->name = bindings_escape(item->name, &client.arena);
+    if (item->text.n) item->text = bindings_escape(item->text, &client.arena);
     EACH_ITEM (child, item) escape_braces(child);
 }
 
