@@ -27,6 +27,41 @@ class PlainTest(DumpCase):
             self.aurora(f"volume restore --stop --yes @{name}/0")
             self.assertEqual(self.shell(numbered_rows.query(name, "select n from orders")).stdout, "7\n")
 
+    def assert_survives(self, name: str, statements: list[str], question: str) -> None:
+        self.c.start()
+        self.aurora(f"job run @{name}", numbered_rows.jobs(NOT_DUE)[name])
+        for statement in statements:
+            self.shell(numbered_rows.query(name, statement))
+        expected, volume = self.shell(numbered_rows.query(name, question)).stdout, self.current(name)
+        self.aurora(f"volume backup @{name}/0")
+        self.aurora(f"volume restore --stop --yes @{name}/0")
+        self.assertNotEqual(self.current(name)["id"], volume["id"])
+        self.assertEqual(self.shell(numbered_rows.query(name, question)).stdout, expected)
+
+    def test_rare_objects_of_postgres(self) -> None:
+        self.assert_survives("pg", [
+            """create database "it's=odd" encoding latin1 locale 'C' template template0""",
+            """alter database "it's=odd" set default_transaction_read_only = on""",
+            "create database pattern is_template true",
+            """create extension citext; create unlogged table t (id serial, name citext); insert into t values (default, 'A');
+            alter table t enable row level security; create materialized view m as table t;
+            create role member in role shop; alter default privileges grant select on tables to member;
+            comment on role member is 'two\nlines'"""],
+            """select * from m where name = 'a'; select last_value from t_id_seq;
+            select datname, encoding, datistemplate from pg_database order by 1; select defaclacl from pg_default_acl""")
+
+    def test_rare_objects_of_mariadb(self) -> None:
+        self.assert_survives("maria", [
+            """create database `a;b`; create database z; create sequence z.s nocache;
+            create function z.seven() returns int return 7;
+            create table z.t (n int primary key, twice int as (2 * n), hidden int invisible default 3);
+            insert into z.t (n) values (nextval(z.s));
+            create table `a;b`.child (n int references z.t (n)); insert into `a;b`.child values (1);
+            create definer = gone@localhost sql security invoker view `a;b`.v as select z.seven(), twice from z.t;
+            create table prices (n int) with system versioning; insert into prices values (1); update prices set n = 2"""],
+            """select * from `a;b`.v, `a;b`.child; select hidden, next_not_cached_value from z.t, z.s;
+            select n from prices for system_time all order by n""")
+
 
 class ImagesTest(DumpCase):
     needs_docker = True

@@ -87,10 +87,10 @@ aurora_save_grants() {
         "concat($aurora_account_name)), ';') $aurora_accounts and $aurora_is_other") || exit
     aurora_own=$(aurora_show "select 'show create user current_user();'") || exit
 
-    # Every installation lets root@localhost act for all others. An account without that right could not load the grant.
+    # Every installation lets some accounts act for others. An account without that right could not load those grants.
     case $(aurora_ask 'show grants') in
     *'GRANT PROXY ON'*) ;;
-    *) aurora_grants=$(printf '%s\n' "$aurora_grants" | sed '/^GRANT PROXY ON ..@.* TO .root.@/d') ;;
+    *) aurora_grants=$(printf '%s\n' "$aurora_grants" | sed '/^GRANT PROXY ON /d') ;;
     esac
 
     # MySQL 8.2 has replaced SET_USER_ID, which every account with all privileges has.
@@ -101,6 +101,10 @@ aurora_save_grants() {
 aurora_save_databases() {
     aurora_names=$(aurora_ask "select schema_name $aurora_databases order by 1") || exit
     [ -n "$aurora_names" ] || return 0
+
+    # By default, a dump omits the earlier rows of tables with system versioning.
+    case $(mariadb-dump --help 2>/dev/null) in *--dump-history*) aurora_options=--dump-history ;; esac
+
     set -f
     IFS=$(printf '\n\t')
     # shellcheck disable=SC2086 # one argument for each line
