@@ -14,7 +14,7 @@ from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse
 from .mesos_storage import COPY_S, ENDED, Move
 from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
 from .restore_calls import Rejection, call
-from .steps import Step, perform, say, wait_until
+from .steps import Step, holds_soon, perform, say, wait_until
 
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
@@ -108,6 +108,15 @@ def move_command(r: Removal, volume: Any) -> list[str]:
     return ["volume", "move", "--yes", *(["--to", r.options.to] if r.options.to else []), instance_text(volume)]
 
 
+def move_obstacle(r: Removal, volume: Any) -> str:
+    """A dry run sees only the present offers, and an agent that has just got a task has none for a moment."""
+    dry_run = partial(client.attempt, r.cluster.here, "aurora", *move_command(r, volume), "--dry-run")
+    if holds_soon(lambda: dry_run().returncode == 0):
+        return ""
+    last = dry_run()
+    return text_of(last.stderr) if last.returncode else ""
+
+
 def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
     data = r.data()
     for volume in r.volumes():
@@ -125,10 +134,8 @@ def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
         # A job with shared directories fits on no other agent until those have moved; see storage_problems().
         if (move and follows_storage(r, volume)) or is_in_transfer(data, volume):
             continue
-        p = client.attempt(r.cluster.here, "aurora", *move_command(r, volume), "--dry-run")
-        if p.returncode:
-            yield (f"the volume of {instance} cannot move: {text_of(p.stderr)} To do without "
-                   f"it, export it, and {give_up}")
+        if obstacle := move_obstacle(r, volume):
+            yield f"the volume of {instance} cannot move: {obstacle} To do without it, export it, and {give_up}"
 
 
 def move_volume(r: Removal, volume: Any) -> None:
