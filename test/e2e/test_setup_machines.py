@@ -126,7 +126,13 @@ class LifeTest(SetupCluster):
                      stop_signal="SIGINT")
         self.run_job("upload", command="echo barley >up/file", storage={"uploads": "up"}, service=False)
         self.type("sudo aurora-setup add-agent --no-probe node2")
+
+        # With Debian's 127.0.1.1, the ZooKeepers of 0.7.0 form a group only if they come up in the right order.
+        for name in SERVERS:
+            self.machines[name].run(f"sed -i.debian 's/^127.0.1.1 /{self.machines[name].address} /' /etc/hosts")
         self.type("sudo aurora-setup add-servers aurora2 aurora3")
+        for name in SERVERS:
+            self.machines[name].run("mv /etc/hosts.debian /etc/hosts")
 
         self.run_job("web", command="exec python3 web.py", files={"web.py": {"text": WEB}}, ports=["http"], instances=2,
                      routes=[{"host": "shop.test", "certificate": "none"}])
