@@ -50,7 +50,8 @@ const struct agent_feature agent_features[N_FEATURES] = {
                              .local_limit =
                                  "mesos-local enforces \"disk\" only with --enforce-disk, and otherwise warns" },
     [FEATURE_RECOVERY] = { "recovery", "keeping a task's result while its agent restarts",
-                           .settings = NEED_HTTP_EXECUTOR, .local_limit = "tasks end with mesos-local" },
+                           .settings = NEED_HTTP_EXECUTOR,
+                           .local_limit = "tasks end with mesos-local, except for the Docker containers of a server" },
     [FEATURE_APPC] = { "appc", "an Appc image", .settings = MOUNTS | NEED_APPC_PROVIDER },
     [FEATURE_PARTITION] = { "partition", "\"partition\"", .version = MESOS_VERSION(1, 1) /* 5344 */ },
     [FEATURE_CHECK_HEADERS] = { "check_headers", "sending headers in a health check", .settings = NEED_HELPERS,
