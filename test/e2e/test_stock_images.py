@@ -120,6 +120,15 @@ class StockImages(OnAgents):
         self.wait_reason("parts", "is a file or a link")
         self.assertEqual([f.read_text() for f in self.dir.glob("**/volumes/**/roles/aurora/*/top")], ["top\n"])
 
+    def test_a_user_without_the_group_writes_a_mounted_directory(self):
+        command = f"busybox start-stop-daemon -S -c 33:33 -n none -a /bin/sh -- -c ': >/a/upload'; echo ended $?; {IDLE}"
+        self.apply("apache", docker={"image": SHELL}, command=command, stop="0s",
+                   data={"size": "10 MB", "mounts": {"a": "/a"}})
+        self.wait_output(self.wait_next("apache"), "ended 0")
+        (upload,) = self.dir.glob("**/volumes/**/roles/aurora/*/a/upload")
+        self.assertEqual(upload.stat().st_uid, 33)
+        self.assertFalse(upload.parents[1].stat().st_mode & 0o007)
+
     def test_a_link_that_replaces_a_directory_is_not_mounted_at_the_next_start(self):
         command = f"cd $MESOS_SANDBOX/data && chmod 777 . && mv a moved && ln -s /etc a && echo done; {IDLE}"
         data = {"size": "10 MB", "mounts": {"a": "/a"}}

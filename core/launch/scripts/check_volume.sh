@@ -3,7 +3,6 @@
 
 # Creates the directory $2, which the group $1 may write. It gets its name last, so that a crash leaves none of root's.
 aurora_create() {
-    umask 002
     mkdir ".aurora-new-$$" || return
 
     # Only root can give a directory to any group.
@@ -18,7 +17,13 @@ aurora_check_volume() {
     cd data || exit
 
     # The last task may have let other users of the host write here, who could replace a directory after this check.
-    if [ -z "$group" ] || ! setfacl --set "u::rwx,g::rx,o::-,g:$group:rwx" .; then chmod go-w . || exit; fi
+    if [ -n "$group" ] && setfacl --set "u::rwx,g::rx,o::-,g:$group:rwx" .; then
+        # They cannot enter now, so all may write a new directory. A server that changes its user loses the group.
+        umask 0
+    else
+        chmod go-w . || exit
+        umask 002
+    fi
 
     for name; do
         if [ -L "./$name" ] || { [ -e "./$name" ] && [ ! -d "./$name" ]; }; then exit "$status"; fi
