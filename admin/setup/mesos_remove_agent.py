@@ -18,6 +18,7 @@ from .steps import Step, holds_soon, perform, say, wait_until
 
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
+OFFER_S = 10  # until Mesos has offered an agent again
 MOVE_ATTEMPTS = 2  # the first may fail on an agent that has just rebooted
 
 
@@ -111,7 +112,7 @@ def move_command(r: Removal, volume: Any) -> list[str]:
 def move_obstacle(r: Removal, volume: Any) -> str:
     """A dry run sees only the present offers, and an agent that has just got a task has none for a moment."""
     dry_run = partial(client.attempt, r.cluster.here, "aurora", *move_command(r, volume), "--dry-run")
-    if holds_soon(lambda: dry_run().returncode == 0):
+    if holds_soon(lambda: dry_run().returncode == 0, OFFER_S):
         return ""
     last = dry_run()
     return text_of(last.stderr) if last.returncode else ""

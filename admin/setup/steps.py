@@ -80,10 +80,10 @@ def file_step(machine: Machine, path: str, content: bytes | Callable[[], bytes],
     return Step(machine, f"write {path}", lambda: machine.write(path, data(), mode, owner), is_done, writes=[path])
 
 
-def holds_soon(condition: Callable[[], object]) -> bool:
+def holds_soon(condition: Callable[[], object], seconds: float = ELECTION_S) -> bool:
     """For a check, which must outlast an election, or a restart that an interrupted run has begun."""
     try:
-        wait_until("it holds", condition, ELECTION_S)
+        wait_until("it holds", condition, seconds)
     except Failure:
         return False
     return True
