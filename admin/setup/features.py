@@ -72,8 +72,11 @@ def are_given(options: argparse.Namespace) -> bool:
 
 
 def problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
+    # Stop here for a rehearsal, because the check of --offsite would write to the real cluster's repository.
     if (options.email or options.offsite is not None) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --email nor --offsite. Restore onto a new machine."
+        return
+
     if receivers.are_given(options) and is_rehearsal(machine):
         yield "this is a rehearsal, which takes neither --notify nor --heartbeat. Restore onto a new machine."
     yield from receivers.problems(machine, options)
