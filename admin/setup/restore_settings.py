@@ -137,7 +137,9 @@ def steps(machine: Machine, state: State, is_rehearsal: bool) -> Iterator[Step]:
     flags = restored_flags(state, is_rehearsal)
     yield flags_step(machine, "the flags", {name: flags[name] for name in flags if not OF_USERS.fullmatch(name)})
 
-    public_name = old_variable(state, paths.SCHEDULER_SETTINGS, "PUBLIC_NAME")
+    # The copy may be from another server than the one on which `init --host` ran.
+    public_name = (old_variable(state, paths.SCHEDULER_SETTINGS, "PUBLIC_NAME")
+                   or old_variable(state, paths.SCHEDULER_SETTINGS, "SHARED_NAME"))
     if public_name and not is_rehearsal and not settings.read(machine, paths.SCHEDULER_SETTINGS).get("PUBLIC_NAME"):
         yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"PUBLIC_NAME": public_name})
 
