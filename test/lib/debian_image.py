@@ -117,6 +117,8 @@ def install_build(machine: Machine, build: Path = BUILD) -> None:
     """Has the effect of installing or upgrading the packages, without the time to build them."""
     machine.run(f"""set -e -o pipefail
         cd {shlex.quote("/host" + staged(build))}
-        tar -c usr lib | tar -C / -x --keep-directory-symlink --no-overwrite-dir
+        # tar would close each directory to other users for a moment, so it gets only the files.
+        find usr lib -type d -printf '/%p\\0' | xargs -0 mkdir -p
+        find usr lib ! -type d | tar -c -T - | tar -C / -x
         tar -c etc | tar -C / -x --skip-old-files
         systemd-sysusers && systemd-tmpfiles --create aurora-scheduler.conf && systemctl enable aurora-scheduler""")
