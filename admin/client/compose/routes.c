@@ -156,17 +156,17 @@ static void add_routes_of_option(struct project *p, struct site **routes, const 
             project_error(p, s->from, "--host gives %s to both %s and %s; add a path to one", option->host.p,
                           route->service->from->name.p, s->from->name.p);
 
-    const struct site *main = main_site(p, s);
-    if (!main || option->port || option->path.n > 1) {
-        uint16_t port = main && !option->port ? main->port : option->port;
+    const struct site *home = main_site(p, s);
+    if (!home || option->port || option->path.n > 1) {
+        uint16_t port = home && !option->port ? home->port : option->port;
         add_route(routes, (struct site){ s->from, s, option->host, option->path, .port = port });
         return;
     }
 
     /* The name replaces the service's host, also for the services that have paths below it. */
     for (const struct site *site = p->sites; site; site = site->next) {
-        if (!str_eq(site->host, main->host) || !site->path.p) continue;
-        if (site->service != s && site->path.n <= main->path.n && (option->service.n || site->path.n == 1)) continue;
+        if (!str_eq(site->host, home->host) || !site->path.p) continue;
+        if (site->service != s && site->path.n <= home->path.n && (option->service.n || site->path.n == 1)) continue;
         struct site route = *site;
         route.host = option->host;
         add_route(routes, route);
