@@ -285,13 +285,15 @@ class RestoreTest(SetupCluster):
 class DumpsTest(SetupCluster):
     def test_the_second_restore_of_two_databases_is_onto_mesos(self):
         self.type(INIT)
-        story, first = LostTwice(self), self.machines["aurora1"]
-        lend(first, *LostTwice.PROGRAMS)
+        self.type("sudo aurora-setup add-agent --no-probe node1")
+        story, first, agent = LostTwice(self), self.machines["aurora1"], self.machines["node1"]
+        for machine in first, agent:
+            lend(machine, *LostTwice.PROGRAMS)
         subprocess.run(["cp", "-r", f"{story.directory}/.", Path(f"/proc/{first.pid}", "root", "mnt")], check=True)
         serve_repository(first, "/mnt", first.address)
 
         print(self.type("sudo aurora-setup restore --yes /srv/restic.env"))
-        story.compare(first, first.address)
+        story.compare(agent)
         self.type("aurora_admin offsite_backup_now local")
 
 

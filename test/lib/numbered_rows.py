@@ -28,8 +28,8 @@ echo "grant all on *.* to root@'%' identified by '$MYSQL_ROOT_PASSWORD' with gra
   create database if not exists shop;" >init.sql
 exec /usr/sbin/mariadbd $options --socket= --pid-file=pid --init-file=$PWD/init.sql
 """
-CLIENTS = {"pg": f"PGPASSWORD={PASSWORD} /usr/lib/postgresql/*/bin/psql -h {{}} -U shop postgres -qAtc",
-           "maria": f"MYSQL_PWD={PASSWORD} mariadb --no-defaults -h {{}} -u root shop -NBe"}
+CLIENTS = {"pg": f"PGPASSWORD={PASSWORD} /usr/lib/postgresql/*/bin/psql -h 127.0.0.1 -U shop postgres -qAtc",
+           "maria": f"MYSQL_PWD={PASSWORD} mariadb --no-defaults -h 127.0.0.1 -u root shop -NBe"}
 
 
 def jobs(cron: str) -> dict[str, dict[str, object]]:
@@ -44,8 +44,8 @@ def jobs(cron: str) -> dict[str, dict[str, object]]:
             "maria": job("mysql", 3306, command=MARIADB, secrets={"MYSQL_ROOT_PASSWORD": "db"})}
 
 
-def query(name: str, statement: str, address: str = "127.0.0.1") -> str:
-    return f"{CLIENTS[name].format(address)} {shlex.quote(statement)}"
+def query(name: str, statement: str) -> str:
+    return f"{CLIENTS[name]} {shlex.quote(statement)}"
 
 
 class LostTwice:
@@ -96,7 +96,7 @@ class LostTwice:
 
     def write_during_dumps(self, server: PlainServer, first: int) -> set[int]:
         """Returns the rows that both databases had acknowledged before their last scheduled dump began."""
-        inserts = " && ".join(f'{client.format("127.0.0.1")} "insert into orders values ($n)"'
+        inserts = " && ".join(f'{client} "insert into orders values ($n)"'
                               for client in CLIENTS.values())
         put(server, "/srv/write", f"""n={first}; until [ -e /srv/stop ]; do
             ((n++)); if {inserts}; then echo $n $(date +%s%3N); else echo failed >&2; fi; sleep 0.3; done""")
@@ -114,8 +114,8 @@ class LostTwice:
         print(f"{server.name}: {len(rows)} rows in each database, {len(before)} before the last dump", flush=True)
         return before
 
-    def compare(self, machine: Host, address: str = "127.0.0.1") -> None:
+    def compare(self, machine: Host) -> None:
         for name in CLIENTS:
-            rows = set(map(int, eventually(machine, query(name, "select n from orders", address)).split()))
+            rows = set(map(int, eventually(machine, query(name, "select n from orders")).split()))
             self.test.assertEqual(self.promised - rows, set(), name)
             self.test.assertNotIn(-1, rows, f"{name} has a dump of the replaced server")
