@@ -100,6 +100,9 @@ def title(name: str) -> str:
 
 def show_passed_over(plan: Plan) -> None:
     copies = restore_copies.passed_over(plan.copies, plan.copy, plan.data)
+
+    # Once the state is back, the newest copies of it are this cluster's own.
+    copies = [copy for copy in copies if copy.name in plan.data or not plan.is_resumed]
     if not copies:
         return
     say(f"This is generation {plan.copy.generation}: each restore begins one. These newer copies are passed over:")
