@@ -1,5 +1,6 @@
 #include "mesos/transfer_launch.h"
 
+#include "mesos/container.h"
 #include "mesos/proto.h"
 #include "mesos/task_info.h"
 #include "mesos/transfer/program.h"
@@ -41,6 +42,14 @@ static struct str roots_of_disks(const Mesos__Offer *offer, struct arena *a)
     return copy;
 }
 
+/* A dump enters the process of another task, which a locked agent would hide. */
+static void share_processes(Mesos__TaskInfo *info, struct arena *a)
+{
+    Mesos__LinuxInfo *linux_info = container_of_task(info, a)->linux_info =
+        proto_new(&mesos__linux_info__descriptor, a);
+    linux_info->has_share_pid_namespace = linux_info->share_pid_namespace = true;
+}
+
 Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resource *volume, const Mesos__Offer *offer,
                                     struct task_files_source scheduler, struct arena *a)
 {
@@ -73,6 +82,7 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
     if (t->dump.script.p) {
+        share_processes(info, a);
         set_variable(e, TRANSFER_SCRIPT, t->dump.script, a);
         set_variable(e, TRANSFER_TASK, t->dump.task_id, a);
         set_variable(e, TRANSFER_LAUNCH, str_c(t->dump.launch), a);
