@@ -228,6 +228,11 @@ class Application(TaskClientTest):
         self.assertEqual([(name, job.get("service", True)) for name, job in self.jobs.items()],
                          [("db", True), ("schema", False), ("web", True)])
 
+    def test_a_seeder_is_a_step(self):
+        self.load(web={"depends_on": ["seeder"]}, seeder={"restart": "on-failure"})
+        self.assertIs(self.jobs["seeder"]["service"], False)
+        self.assertNotIn("Before you run", self.notes)
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

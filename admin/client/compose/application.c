@@ -74,7 +74,7 @@ static bool seems_to_be_migration(const struct service *s)
     if (restart && is_listed(restart->text, "always unless-stopped")) return false;
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->job, STR("health")))) return false;
     if (item_find(s->job, STR("instances"))->kind != ITEM_NULL) return false;
-    return has_word(s->job_name, "migrate migration migrations migrator init setup createbuckets") ||
+    return has_word(s->job_name, "migrate migration migrations migrator init setup seeder createbuckets") ||
            ends_with_migration(s);
 }
 
