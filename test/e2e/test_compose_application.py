@@ -233,6 +233,10 @@ class Application(TaskClientTest):
         self.assertIs(self.jobs["seeder"]["service"], False)
         self.assertNotIn("Before you run", self.notes)
 
+    def test_a_subcommand_is_no_host(self):
+        self.load(mail={"command": "celery worker"}, worker={"command": "celery worker"})
+        self.assertNotIn("Before you run", self.notes)
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

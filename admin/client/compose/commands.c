@@ -74,7 +74,10 @@ static void add_words(struct project *p, struct service *s, const struct item *f
         split(p, from, words);
 
     EACH_ITEM (word, words) {
-        service_mention(s, word->text);
+        /* These words name a program or its subcommand, even if a service has the same name. */
+        bool is_program = p->application && is_listed(word->text, "worker celery beat sidekiq cron");
+        if (!is_program) service_mention(s, word->text);
+
         struct placeholder found;
         if (placeholder_next(&(struct str){ word->text.p, word->text.n }, &found))
             note_add(p, from, "%.*s is a placeholder in \"%s\"; to keep it as it is, pass it in \"env\"",
