@@ -237,6 +237,12 @@ class Application(TaskClientTest):
         self.load(mail={"command": "celery worker"}, worker={"command": "celery worker"})
         self.assertNotIn("Before you run", self.notes)
 
+    def test_other_services_reach_a_tcp_port_of_traefik(self):
+        labels = [f"traefik.{protocol}.services.a.loadbalancer.server.port=10051" for protocol in ("tcp", "udp")]
+        self.load(proxy=TRAEFIK, server={"labels": labels}, web=labelled() | {"depends_on": ["server"]})
+        self.assertEqual((list(self.jobs["server"]["ports"]), self.fixed_ports()), (["tcp10051", "udp10051"], []))
+        self.assertNotIn("Before you run", self.notes)
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

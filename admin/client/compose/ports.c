@@ -176,6 +176,18 @@ static void add_exposed(struct port_list *list, const struct item *entry)
                          "it is exposed");
 }
 
+/* Adds the ports to which Traefik forwarded plain TCP or UDP, since other services may call them too. */
+static void add_stream_ports(struct port_list *list)
+{
+    EACH_ITEM (label, list->s->labels) {
+        bool is_udp = str_has_prefix(label->name, "traefik.udp.");
+        if (!is_udp && !str_has_prefix(label->name, "traefik.tcp.")) continue;
+
+        uint16_t port = name_ends_in(label->name, ".server.port") ? leading_port(label->text) : 0;
+        if (port) add_port(list, (struct port){ .at = label, .container = port, .is_udp = is_udp });
+    }
+}
+
 uint16_t leading_port(struct str text)
 {
     struct str digits = { text.p, 0 };
@@ -383,6 +395,7 @@ void read_ports(struct project *p, struct service *s)
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(list, user);
     if (p->application && !s->is_batch) add_own_ports(list);
+    if (p->application) add_stream_ports(list);
     if (p->application && (list->n || service_has_site(p, s))) return;
 
     if (p->application && !list->unserved && !s->is_batch && !has_word(s->job_name, worker_names))
