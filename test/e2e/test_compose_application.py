@@ -243,6 +243,11 @@ class Application(TaskClientTest):
         self.assertEqual((list(self.jobs["server"]["ports"]), self.fixed_ports()), (["tcp10051", "udp10051"], []))
         self.assertNotIn("Before you run", self.notes)
 
+    def test_a_variant_of_a_database(self):
+        self.load(migrate={}, db=DB | {"image": "pgautoupgrade/pgautoupgrade:17", "ports": ["5432:5432"]})
+        self.assertEqual((list(self.jobs), self.fixed_ports()), (["db", "migrate"], []))
+        self.assertEqual(self.jobs["db"]["health"]["port"], "tcp5432")
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

@@ -87,6 +87,10 @@ bool image_is_listed(struct str image, const char *names)
 
 bool service_is_database(const struct service *s)
 {
+    /* These count only in an application, since plain jobs must stay as version 0.7 imported them. */
+    static const char variants[] = "pgvecto-rs pgautoupgrade timescaledb-ha mysql-server percona-server";
+    if (s->from->scope->project->application && service_has_image(s, variants)) return true;
+
     return service_has_image(s,
                              "postgres postgresql postgis timescaledb pgvector mysql mariadb percona mongo mongodb "
                              "elasticsearch opensearch cassandra couchdb influxdb neo4j clickhouse clickhouse-server "
