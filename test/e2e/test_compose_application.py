@@ -248,6 +248,17 @@ class Application(TaskClientTest):
         self.assertEqual((list(self.jobs), self.fixed_ports()), (["db", "migrate"], []))
         self.assertEqual(self.jobs["db"]["health"]["port"], "tcp5432")
 
+    def test_a_directory_of_data_that_has_only_settings(self):
+        (self.dir / "files").mkdir()
+        (self.dir / "files/server.yaml").write_text("name: a")
+        for fields in {}, {"build": "."}:
+            self.load(web=fields | {"volumes": ["./files:/data"]})
+            self.assertEqual(self.jobs["web"]["data"]["mount"], "/data")
+            self.assertIn("is not copied", self.notes)
+
+        self.load(web={"volumes": ["./files:/data:ro"]})
+        self.assertNotIn("data", self.jobs["web"])
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

@@ -339,6 +339,9 @@ static enum local_use choose_use(const struct mounter *m, const struct mount *mo
 
         /* A directory outside the project is data, however little this machine has in it. */
         if (path[0] == '/' && !mount->is_read_only && !path_is_in_project(m->p, path)) return USE_DATA;
+
+        /* So is one at /data, which may have only its settings before the first start. */
+        if (is_mounted_as_data(mount)) return USE_DATA;
     }
 
     size_t bytes = m->file_bytes;

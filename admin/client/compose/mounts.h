@@ -51,5 +51,7 @@ bool share_mount(struct project *p, struct service *s, struct mount *m);
 
 /* source_code.c: whether a directory that is not empty is mounted over its copy in the service's image. */
 bool is_source_code(const struct service *s, const struct mount *mount, bool has_only_small_text);
+/* Whether the directory has no code, and is writable at a path such as /data. */
+bool is_mounted_as_data(const struct mount *mount);
 
 #endif

@@ -31,6 +31,12 @@ static bool has_file(const char *directory, const char *extensions, unsigned dep
     return found;
 }
 
+bool is_mounted_as_data(const struct mount *mount)
+{
+    if (mount->is_read_only || !is_listed(path_last_name(mount->target), data_names)) return false;
+    return !has_file(mount->storage.p, code_extensions, 0, &(int){ MAX_ENTRIES });
+}
+
 bool is_source_code(const struct service *s, const struct mount *mount, bool has_only_small_text)
 {
     /* Only what is in the context of the build can be in the image. */
