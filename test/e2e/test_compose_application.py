@@ -259,6 +259,12 @@ class Application(TaskClientTest):
         self.load(web={"volumes": ["./files:/data:ro"]})
         self.assertNotIn("data", self.jobs["web"])
 
+    def test_previews_have_no_fixed_port(self):
+        self.load("--application=shop/{{env}}/site", f"--host={HOST}", binds=("--bind=env=test",),
+                  git={"ports": ["2222:22", "3000:3000"]})
+        self.assertEqual(self.fixed_ports(), [])
+        self.assertIn("port 2222 is no longer published", self.notes)
+
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}
         for web, name in (({"environment": ["DB_HOST=postgres"]}, "postgres"), ({"links": ["db:sql"]}, "sql"),

@@ -68,6 +68,13 @@ static bool stays_fixed(struct project *p, const struct service *s, const struct
         return false;
     }
 
+    /* A file for several environments gets no fixed port, for which the second one would wait for ever. */
+    if (strstr(p->key.p, "{{")) {
+        note_add(p, port->at, "port %u is no longer published; to publish it, bind a \"host\" for each environment",
+                 port->host);
+        return false;
+    }
+
     note_add(p, port->at, "this port stays fixed, so no other job can have it; on one server, add it to OPEN_PORTS");
     return true;
 }
