@@ -104,7 +104,7 @@ export function BackupsPanel({ data, withState = false }: { data: StoredData; wi
                 <thead>
                     <tr>
                         <th>Data</th>
-                        <th className="w100">Newest</th>
+                        <th className="w120">Newest</th>
                     </tr>
                 </thead>
                 <tbody>
