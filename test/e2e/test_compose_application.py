@@ -253,7 +253,7 @@ class Application(TaskClientTest):
         (self.dir / "files/server.yaml").write_text("name: a")
         for fields in {}, {"build": "."}:
             self.load(web=fields | {"volumes": ["./files:/data"]})
-            self.assertEqual(self.jobs["web"]["data"]["mount"], "/data")
+            self.assertEqual(list(self.jobs["web"]["data"]["mounts"].values()), ["/data"])
             self.assertIn("is not copied", self.notes)
 
         self.load(web={"volumes": ["./files:/data:ro"]})
@@ -264,6 +264,10 @@ class Application(TaskClientTest):
                   git={"ports": ["2222:22", "3000:3000"]})
         self.assertEqual(self.fixed_ports(), [])
         self.assertIn("port 2222 is no longer published", self.notes)
+
+    def test_a_server_that_changes_its_user_gets_mounts(self):
+        self.load(web={"image": "mediawiki", "volumes": ["images:/var/www/html/images"]})
+        self.assertEqual(self.jobs["web"]["data"]["mounts"], {"images": "/var/www/html/images"})
 
     def test_other_names_of_a_service(self):
         db = DB | {"container_name": "postgres"}

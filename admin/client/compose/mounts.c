@@ -303,13 +303,18 @@ static void write_data(const struct mounter *m)
     data->comment = "starts empty; \"tier: preferred\" (needs quota) prevents preemption";
     if (m->p->application) data->comment = STARTS_EMPTY;
 
+    /* Every user of a container may write the directories of `mounts`. A server such as Apache needs that, whereas the
+     * image of a database sets the owner itself. */
+    bool needs_mounts = m->p->application && !service_is_backend(m->s);
+
     /* An import without `storage` has kept these files in a subdirectory, beside those that are shared now. */
-    if (item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
+    if (!needs_mounts && item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
         item_set_text(data, "mount", m->data->first->text);
         return;
     }
 
     struct item *mounts = item_field(data, STR("mounts"), ITEM_MAP);
+    if (m->p->application) mounts->comment = "`volume import` expects a directory for each name";
     EACH_ITEM (directory, m->data) item_append(mounts, item_copy(directory));
 }
 
