@@ -346,12 +346,13 @@ class RightCopiesTest(unittest.TestCase):
 
         self.old.run(f"{IN_STORE} 'echo stale >>data/rows' && aurora_admin offsite_backup_now")
         eventually(self.old, "aurora status | grep 'restored elsewhere'")
-        self.old.close()
         self.assertIn("is passed over", new.run("aurora volume restore --stop --yes shop/prod/db/0").stdout)
         self.assertEqual(self.rows(new), ["1", "2"])
         new.run("aurora_admin offsite_backup_now")
         eventually(new, "aurora status | grep 'has replaced is making'")
         new.close()
+        self.old.run("aurora_admin offsite_backup_now")
+        self.old.close()
 
         third = self.new_server("third")
         self.assertNotIn("passed over", third.run(f"{RESTORE} --dry-run --generation 0").stdout)
