@@ -72,7 +72,8 @@ def machine_problems(machine: Machine, addresses: str) -> Iterator[str]:
     if route := rival_route(machine, addresses):
         yield f"its route to {route} overlaps the addresses of jobs. Choose others with `init --job-addresses=RANGE`."
     if machine.attempt("nft", "--check", "-f", "-", input=NAT_CHECK).returncode:
-        yield "the addresses of jobs need nftables with NAT. After an upgrade of the kernel, reboot."
+        yield ("the addresses of jobs need nftables with NAT. After an upgrade of the kernel, reboot. To do without "
+               "them, run `init` with --job-addresses=off.")
 
 
 def flag_step(machine: Machine, addresses: str) -> Step:

@@ -12,7 +12,9 @@ import test_docs
 from edges import web_job
 from engines import PROGRAM, root_file_system
 from numbered_rows import LostTwice
+from offsite import FORMAT_1
 from restored_shop import Shop, serve_repository
+from schedules import NOT_DUE
 from setup_cluster import AGENTS, SERVERS, SetupCluster, lend
 
 TIER = "mesos"
@@ -107,6 +109,8 @@ class GuideTest(Growing):
 
     def test_1_three_commands_make_the_cluster(self):
         self.type(INIT)
+        self.assertIn("--job-addresses=off", self.type(ADD_AGENTS, status=1))  # the guest's kernel has no nftables
+        self.type(f"{INIT} --job-addresses=off")
         self.assertRegex(self.type(ADD_AGENTS), "tasks +passed")
         self.assertRegex(self.type(HELLO), PAGE[2].shape())
         self.type("aurora secret set www-data/db <<<swordfish")
@@ -147,6 +151,26 @@ class GuideTest(Growing):
         self.assertIn("terminal", self.type(f"""script -qec "{ssh} -c 'test -t 0 && echo terminal'" /dev/null"""))
         self.assertNotIn("swordfish", node.run("journalctl | cat -v").stdout)
         self.wait_for("aurora task exec www-data/prod/plain/0 true", "aurora task ssh --container")
+
+    def test_3_a_dump_enters_each_kind_of_container(self):
+        store = self.machines["node2"]
+        lend(store, "/usr/bin/rclone")
+        store.run(f"tar -C /mnt -xf /host{FORMAT_1} config keys && {OPEN_REPOSITORY}")
+        serve_repository(store, "/mnt", store.address)
+        self.type("ssh node2 sudo cat /srv/restic.env | grep RESTIC >restic.env")
+        self.type("sudo aurora-setup init --mesos --offsite restic.env")
+
+        rows = "$MESOS_SANDBOX/data/rows"
+        dump = {"save": f"cat {rows}", "load": f"sed 's/^/loaded /' >{rows}"}
+        for name, fields in {"plain": {}, "docker": {"docker": {"image": "shell"}},
+                             "group": {"image": "shell", "limits": {"ram": 256}}}.items():
+            with self.subTest(name):
+                instance = f"www-data/prod/db-{name}/0"
+                self.run_job(f"db-{name}", command=f"echo row >>{rows}; cat {rows}; exec sleep 9999", **fields,
+                             data={"size": 10, "backup": {"cron": NOT_DUE, "dump": dump}}, where={"host": "node1"})
+                self.wait_for(f"aurora task logs {instance}", "row")
+                self.type(f"aurora volume backup {instance} && aurora volume restore --stop --yes {instance}")
+                self.wait_for(f"aurora task logs {instance}", "loaded row")
 
 
 class InterruptionTest(Growing):

@@ -120,7 +120,7 @@ def as_ops(command: str) -> str:
 @unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")
 class SetupCluster(unittest.TestCase):
     """The five machines of docs/first-cluster.md, before its first command. It has no tests."""
-    guests: tuple[str, ...] = ()  # these have a kernel of their own, Docker, and the default settings
+    guests: tuple[str, ...] = ()  # these have Docker, the default settings, and a kernel of their own without nftables
     first_build = BUILD  # whose packages they begin with
     cluster: Machines
     machines: dict[str, Machine]
@@ -143,8 +143,8 @@ class SetupCluster(unittest.TestCase):
         install_mesos(machine)
         machine.run(f"sed -i 's/^{address} /127.0.1.1 /' /etc/hosts; sed -i '1i echo Welcome' ~ops/.bashrc")
         machine.run(NEW_HOST_KEY)
-        machine.run(f"echo '{FIREWALL_UNIT}' >/etc/systemd/system/firewall.service; systemctl enable firewall")
         if not is_guest:
+            machine.run(f"echo '{FIREWALL_UNIT}' >/etc/systemd/system/firewall.service; systemctl enable firewall")
             machine.run(WITHOUT_LIMITS.format(subsystems="container_exec" if has_container_exec() else ""))
         cls.admit_machines()
 
@@ -154,9 +154,10 @@ class SetupCluster(unittest.TestCase):
         keys = "".join(f"{name} {m.run('cat /etc/ssh/ssh_host_*.pub').stdout}" for name, m in cls.machines.items())
         addresses = {"servers": [m.address for name, m in cls.machines.items() if name not in AGENTS],
                      "agents": [m.address for name, m in cls.machines.items() if name in AGENTS + servers_with_agents]}
-        for machine in cls.machines.values():
-            machine.run(f"echo '{keys}' >/etc/ssh/ssh_known_hosts\n"
-                        f"echo '{firewall(machine.address, addresses)}' >/srv/firewall; nft -f /srv/firewall")
+        for name, machine in cls.machines.items():
+            machine.run(f"echo '{keys}' >/etc/ssh/ssh_known_hosts")
+            if name not in cls.guests:
+                machine.run(f"echo '{firewall(machine.address, addresses)}' >/srv/firewall; nft -f /srv/firewall")
 
     @classmethod
     def lose(cls, name: str) -> None:
