@@ -80,7 +80,8 @@ class Application(TaskClientTest):
         for services, target, fixed in (
             ({"git": {"ports": ["2222:22", "3000:3000"]}, "db": DB | {"ports": ["5432:5432"]}}, "git:3000", [2222]),
             ({"mail": {"ports": ["1025:1025", "8025:8025", "25:25"]}}, "mail:8025", [1025]),
-            ({"sql": {"image": "adminer", "ports": ["80:8080"]}, "a": {"ports": ["127.0.0.1:2368:2368"]}}, "a:2368", []),
+            ({"sql": {"image": "adminer", "ports": ["80:8080"]}, "a": {"ports": ["127.0.0.1:2368:2368"]}},
+             "a:2368", []),
             ({"a": {"ports": ["8000:8000"]}, "b": {"ports": ["3000:3000"], "depends_on": ["a"]}}, "b:3000", []),
             ({"a": {"ports": ["443:443", "80:80", "8080:80"]}}, "a:80", []),
             ({"a": {"healthcheck": {"test": "curl localhost:5800/up"}}}, "a:5800", []),
@@ -180,7 +181,8 @@ class Application(TaskClientTest):
 
     def test_the_route_leads_to_a_proxy_with_a_login(self):
         conf = "server { auth_basic x; location / { proxy_pass http://app; proxy_set_header X-Scheme $scheme; } }"
-        routes = self.load("--host", HOST, conf=conf, a=NGINX | {"ports": ["88:80"]}, app={"ports": ["127.0.0.1:80:80"]})
+        routes = self.load("--host", HOST, conf=conf, a=NGINX | {"ports": ["88:80"]},
+                           app={"ports": ["127.0.0.1:80:80"]})
         self.assertEqual(routes, {HOST: "a:80"})
         self.assertIn("in place of $scheme", self.notes)
 

@@ -447,7 +447,7 @@ class Import(TaskClientTest):
         b = jobs["b"]
         self.assertEqual((b["env"], b["args"], b["env_file"]), ({"A": "1", "B": "own"}, ["own"], ["base/b.env"]))
         self.assertEqual((len(b["ports"]), b["data"]["mount"], b.get("files")), (2, "/data", None))
-        self.assertRegex(self.notes, r"^base/base.yaml:4: not translated: cgroup: .*\n$")
+        self.assertRegex(self.notes, r"^base/base.yaml:4: not translated: cgroup: .*\nAnother project .*\n$")
 
     def test_order_profiles_and_names(self):
         compose = """
