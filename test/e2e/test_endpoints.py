@@ -209,7 +209,7 @@ class EndpointsTest(unittest.TestCase):
         self.wait_file([])
 
         (self.dir / "broken").touch()
-        self.cli("job", "create", JOB, self.job_file("v1", health=None, instances=3))
+        self.cli("job", "create", JOB, self.job_file("v1", instances=3))  # simulated tasks pass their checks
         endpoints = self.wait_endpoints(3)
         self.wait_file(endpoints)
         wait_until(lambda: "exited with status 1" in watcher.log, DEADLINE_S, what="the error")

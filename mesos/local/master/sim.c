@@ -238,6 +238,7 @@ static void runs(struct alarm *timer, void *arg)
     (void)timer;
     master_task_event(m, t, MESOS__TASK_STATE__TASK_RUNNING, -1, text_or_null(script_of(m, t)->running_message),
                       m->now_ms);
+    if (t->has_health_check) master_task_health(m, t, true, false, m->now_ms);
     step_after(m, t, &script_of(m, t)->lifetime, ends);
 }
 
@@ -297,6 +298,7 @@ static struct str own_script(const Mesos__TaskInfo *info)
 
 void sim_start(struct master *m, struct task *t, const Mesos__TaskInfo *info)
 {
+    t->has_health_check = info->health_check != NULL;
     struct str own = own_script(info);
     const struct sim_script *base = label_script(m, info);
     if (own.p || base) {

@@ -180,6 +180,7 @@ struct task {
     int64_t backoff_ms;
     struct alarm retry, sim;
     bool killing, unhealthy;   /* unhealthy: killed for failed health checks */
+    bool has_health_check;     /* a simulated task, which passes it */
     Mesos__TaskState outcome;  /* of a simulated task */
     struct sim_script *script; /* NULL: the master's script */
     void *run;                 /* the runner's handle; NULL: simulated, or ended */
