@@ -113,7 +113,7 @@ struct str maintenance_waiting_for(const struct sched *s, struct str host, struc
 
     if (h->n_movable || !h->has_others || !h->drain->n_with_movable || s->mono_ms >= h->deadline_ms)
         return (struct str){ 0 };
-    return STR("Instances with data stop last, when the other hosts of the drain have no tasks that can move.");
+    return STR("Instances that cannot move stop last, after the movable tasks of all hosts of the drain.");
 }
 
 /* ---------------- the plan ---------------- */
