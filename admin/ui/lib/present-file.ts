@@ -15,6 +15,8 @@ const tryPlan = (request: ReleaseRequest) => planRelease(request).catch(() => nu
 const changesSettings = ({ release }: ReleasePlan) =>
     release.jobs.some(({ changes = [] }) => changes.some(({ field }) => field !== "instances"));
 
+const countUnchanged = ({ release }: ReleasePlan) => release.jobs.filter(({ action }) => action === "NONE").length;
+
 /** `isCurrent` is false if no release has succeeded yet. */
 export async function readPresentFile(application: JobKey, number: number, isCurrent: boolean): Promise<PresentFile> {
     const args = { application: jobKey(application), number, withFile: true };
@@ -32,8 +34,10 @@ export async function readPresentFile(application: JobKey, number: number, isCur
     }
 
     // Keep the numbers of instances if the file would otherwise undo a scaling.
-    if (plan?.origin === "NEW")
-        request.keepInstances = (await tryPlan({ ...request, keepInstances: true }))?.origin === "UNCHANGED";
+    if (plan?.origin === "NEW") {
+        const kept = await tryPlan({ ...request, keepInstances: true });
+        request.keepInstances = kept !== null && countUnchanged(kept) > countUnchanged(plan);
+    }
 
     const warnings = isExported ? details.map((detail: { message: string }) => detail.message) : [];
     return { ...request, isExported, warnings };
