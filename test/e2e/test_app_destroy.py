@@ -1,4 +1,4 @@
-"""`aurora app destroy`, `secret copy` and the deletion of shared directories. test/unit/core/release.c has the races."""
+"""`aurora app destroy`, `secret copy` and deleting shared directories. test/unit/core/release.c has the races."""
 import base64
 import json
 import os

@@ -43,12 +43,14 @@ class PlainTest(DumpCase):
             """create database "it's=odd" encoding latin1 locale 'C' template template0""",
             """alter database "it's=odd" set default_transaction_read_only = on""",
             "create database pattern is_template true",
-            """create extension citext; create unlogged table t (id serial, name citext); insert into t values (default, 'A');
+            """create extension citext; create unlogged table t (id serial, name citext);
+            insert into t values (default, 'A');
             alter table t enable row level security; create materialized view m as table t;
             create role member in role shop; alter default privileges grant select on tables to member;
             comment on role member is 'two\nlines'"""],
             """select * from m where name = 'a'; select last_value from t_id_seq;
-            select datname, encoding, datistemplate from pg_database order by 1; select defaclacl from pg_default_acl""")
+            select datname, encoding, datistemplate from pg_database order by 1;
+            select defaclacl from pg_default_acl""")
 
     def test_rare_objects_of_mariadb(self) -> None:
         self.assert_survives("maria", [
@@ -58,7 +60,8 @@ class PlainTest(DumpCase):
             insert into z.t (n) values (nextval(z.s));
             create table `a;b`.child (n int references z.t (n)); insert into `a;b`.child values (1);
             create definer = gone@localhost sql security invoker view `a;b`.v as select z.seven(), twice from z.t;
-            create table prices (n int) with system versioning; insert into prices values (1); update prices set n = 2"""],
+            create table prices (n int) with system versioning;
+            insert into prices values (1); update prices set n = 2"""],
             """select * from `a;b`.v, `a;b`.child; select hidden, next_not_cached_value from z.t, z.s;
             select n from prices for system_time all order by n""")
 

@@ -58,7 +58,8 @@ class DumpCase(OffsiteCase):
             self.enterContext(container_agents(c, self.engine, []))
             install_on_agents(c)
             for agent in c.master.agents:  # as on a locked one
-                agent.argv = [word.replace("--isolation=", "--isolation=namespaces/pid,linux/nnp,") for word in agent.argv]
+                agent.argv = [word.replace("--isolation=", "--isolation=namespaces/pid,linux/nnp,")
+                              for word in agent.argv]
         else:
             c.master.argv.remove("--no-switch-user")
 

@@ -121,7 +121,8 @@ class StockImages(OnAgents):
         self.assertEqual([f.read_text() for f in self.dir.glob("**/volumes/**/roles/aurora/*/top")], ["top\n"])
 
     def test_a_user_without_the_group_writes_a_mounted_directory(self):
-        command = f"busybox start-stop-daemon -S -c 33:33 -n none -a /bin/sh -- -c ': >/a/upload'; echo ended $?; {IDLE}"
+        as_apache = "busybox start-stop-daemon -S -c 33:33 -n none -a /bin/sh -- -c"
+        command = f"{as_apache} ': >/a/upload'; echo ended $?; {IDLE}"
         self.apply("apache", docker={"image": SHELL}, command=command, stop="0s",
                    data={"size": "10 MB", "mounts": {"a": "/a"}})
         self.wait_output(self.wait_next("apache"), "ended 0")

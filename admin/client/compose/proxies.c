@@ -2,6 +2,8 @@
 #include "admin/client/compose/mounts.h"
 #include "admin/client/compose/sites.h"
 
+#include <assert.h>
+
 #define EDGE_DOES_IT "the edge forwards requests and gets certificates"
 
 static const char label_readers[] = "traefik nginx-proxy caddy-docker-proxy";
@@ -12,7 +14,8 @@ static const char companions[] = "acme-companion letsencrypt-nginx-proxy-compani
 static void leave_out(struct project *p, struct service *s, const char *reason)
 {
     struct service **link = &p->services;
-    while (*link != s) link = &(*link)->next;
+    while (*link && *link != s) link = &(*link)->next;
+    assert(*link);
     if (link == &p->services && !s->next) return;
     *link = s->next;
 

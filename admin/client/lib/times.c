@@ -39,7 +39,7 @@ static double take_years(const char **text)
 
 static bool read_duration(const char *text, enum time_direction direction, int64_t *ret_ms)
 {
-    if (direction == TIME_AHEAD && str_has_prefix(str_c(text), "in ")) text += strlen("in ");
+    if (direction == TIME_AHEAD && strncmp(text, "in ", strlen("in ")) == 0) text += strlen("in ");
     double years = take_years(&text), ms = 0;
     struct str rest = str_c(text), ago = STR(" ago");
     if (direction == TIME_AGO && rest.n >= ago.n && strcmp(text + rest.n - ago.n, ago.p) == 0) rest.n -= ago.n;
