@@ -154,6 +154,13 @@ class CommandsTest(DumpCase):
         self.load("@db/0", FORMAT_1.with_name("dump-1.txt").read_bytes())
         self.assertEqual((self.files("db") / "rows").read_text(), "teapot\n")
 
+    def test_a_task_group(self) -> None:
+        self.deploy_store(limits={"ram": 256}, sidecars={"side": {"command": "exec sleep 9999"}})
+        self.aurora("volume backup @db/0")
+        (self.files("db") / "rows").unlink()
+        self.aurora(RESTORE)
+        self.assertEqual((self.files("db") / "rows").read_bytes(), self.rows)
+
     def test_a_dump_runs_as_the_role(self) -> None:
         self.deploy_store(save="id -un >&2; false")
         self.assertIn("status 1: www-data", self.aurora("volume backup @db/0", status=4))

@@ -163,7 +163,7 @@ class GuideTest(Growing):
         rows = "$MESOS_SANDBOX/data/rows"
         dump = {"save": f"cat {rows}", "load": f"sed 's/^/loaded /' >{rows}"}
         for name, fields in {"plain": {}, "docker": {"docker": {"image": "shell"}},
-                             "group": {"image": "shell", "limits": {"ram": 256}}}.items():
+                             "group": {"limits": {"ram": 256}}}.items():
             with self.subTest(name):
                 instance = f"www-data/prod/db-{name}/0"
                 self.run_job(f"db-{name}", command=f"echo row >>{rows}; cat {rows}; exec sleep 9999", **fields,
