@@ -14,6 +14,7 @@ from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS, OWN_SETTINGS
 
 PROGRAMS = {f"{SCRIPTS}/start": "aurora-mesos", "openssl": "openssl", "ss": "iproute2", "curl": "curl"}
 NAMES_PORT, DEFAULT_SUBNET = 860, "10.77.0.0/24"  # as in that script
+LOCK, LOCK_HELD = "/run/aurora-setup.lock", 75  # as in main.py; an exit status
 CGROUPS = "/sys/fs/cgroup"
 CONTROLLERS = {"cgroups/cpu": "cpu", "cgroups/mem": "memory"}  # by the isolator that needs it
 
@@ -66,6 +67,22 @@ def member(machine: Machine) -> Iterator[str]:
         yield from checks.systemd(machine)
     except Failure as e:
         raise Failure(f"{e}\n    Only if it is down, add `--without {machine.name}`.") from None
+
+
+def no_other_run(machine: Machine) -> Iterator[str]:
+    """Two runs could each restart a member of one group. Each locks its own machine first, so one sees the other."""
+    probe = bash(f'[[ ! -e $1 ]] || flock --shared --nonblock --conflict-exit-code {LOCK_HELD} "$1" true', LOCK)
+    if machine.ssh and machine.attempt(*probe).returncode == LOCK_HELD:
+        yield "another aurora-setup is running there. Wait until it has ended."
+
+
+def needed_server(machine: Machine) -> Iterator[str]:
+    """Of a server that must be up while the others restart."""
+    try:
+        yield from checks.systemd(machine)
+    except Failure as e:
+        raise Failure(f"{e}\n    If it is down, start or replace it first: this command needs that server.") from None
+    yield from no_other_run(machine)
 
 
 def same_cluster(cluster: Cluster, machine: Machine) -> Iterator[str]:

@@ -67,6 +67,7 @@ def can_be_changed(machine: Machine) -> bool:
 
 def other_server_problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     mesos_checks.command_of(machine, "master")  # fails if its packages would not read the new settings
+    yield from mesos_checks.no_other_run(machine)
     yield from features.problems(machine, options)
 
 

@@ -333,6 +333,7 @@ def steps(r: Removal, move: Move | None) -> Iterator[Step]:
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
     checks.require({cluster.here: [cluster_problems(cluster)]})
+    checks.require({s: [mesos_checks.no_other_run(s)] for s in cluster.servers() if s.is_reachable()})
     machine = cluster.machine(options.host)
     try:
         name = options.host.rpartition("@")[2] if options.dead else name_in_mesos(machine)

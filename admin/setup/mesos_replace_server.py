@@ -65,7 +65,8 @@ def name_problems(cluster: Cluster, old: Machine, new: Machine) -> Iterator[str]
 
 def plan(cluster: Cluster, old: Machine, new: Machine, without: list[str]) -> Replacement:
     staying = [machine for machine in cluster.servers() if machine not in (old, new)]
-    checks.require({machine: [checks.systemd(machine)] for machine in [*staying, new]})
+    checks.require({machine: [mesos_checks.needed_server(machine)] for machine in staying}
+                   | {new: [checks.systemd(new)]})
 
     # The old name may lead to the new machine, if that has taken over its address.
     can_stop_old = old is not new and old.is_reachable() and cluster.address_of(old) != cluster.address_of(new)
@@ -107,6 +108,8 @@ def check(cluster: Cluster, r: Replacement) -> None:
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     found[cluster.here] += [mesos_schedulers.source_problems(cluster.here), old_server_problems(cluster, r)]
     found[r.new].append(mesos_add_servers.server_problems(cluster, r.new, r.growth))
+    if r.can_stop_old:
+        found[r.old].append(mesos_checks.no_other_run(r.old))
     for machine in r.staying:
         found[machine].append(staying_problems(machine))
     for machine in r.agents.values():

@@ -156,7 +156,7 @@ def run(options: argparse.Namespace) -> None:
     else:
         cluster = Cluster()
         checks.require({here: [client.leader_problems(here)]})
-        checks.require({machine: [checks.systemd(machine)] for machine in cluster.servers()})
+        checks.require({machine: [mesos_checks.needed_server(machine)] for machine in cluster.servers()})
         agents = cluster.agent_machines(options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster.servers(), edges, list(agents.values()))
