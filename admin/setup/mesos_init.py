@@ -17,6 +17,7 @@ from . import (
     services,
     settings,
 )
+from .groups import Role
 from .machine import Failure, Machine
 from .mesos_cluster import MASTER, MASTERS, SCHEDULERS, Cluster, has_log, urls_of
 from .paths import DNS_PORT, HTTPS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
@@ -92,6 +93,21 @@ def new_settings_steps(cluster: Cluster, ip: str) -> Iterator[Step]:
     yield services.start_step(here, MASTER, [MESOS_SETTINGS])
 
 
+def scheduler_steps(cluster: Cluster, servers: list[Machine]) -> Iterator[Step]:
+    """Restarts no working scheduler that the majority needs: with a mistake in its settings, it would not return."""
+    everyone = cluster.servers()
+    down = [m.name for m in everyone if m not in servers and not mesos_checks.accepts(cluster.here, m.name, HTTPS_PORT)]
+    needed = []
+    if down and len(everyone) - len(down) - 1 <= len(everyone) // 2:
+        needed = [m for m in servers
+                  if services.is_outdated(m, SCHEDULERS.unit, SCHEDULERS.reads) and SCHEDULERS.role(m) != Role.ABSENT]
+
+    yield from SCHEDULERS.restart_steps([machine for machine in servers if machine not in needed])
+    for machine in needed:
+        say(f"Warning: the scheduler of {machine.name} keeps its old settings, because the group cannot spare it. "
+            f"Start or replace {' and '.join(down)}, and run this again.")
+
+
 def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.Namespace) -> Iterator[Step]:
     here = cluster.here
     yield from addresses.flag_steps(here, options)
@@ -109,7 +125,7 @@ def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.N
         yield from features.steps(machine, options)
         if machine is not here and options.job_addresses:
             yield addresses.flag_step(machine, options.job_range)
-    yield from SCHEDULERS.restart_steps(servers)
+    yield from scheduler_steps(cluster, servers)
     yield credentials.login_step(cluster.server_names())
     yield from edge.steps(here, urls_of(cluster.server_names()))
     for machine in servers[1:]:
