@@ -1,4 +1,5 @@
 """What a server knows of its cluster on Mesos. The settings and the running services are the only inventory."""
+import contextlib
 import json
 import os
 import re
@@ -129,6 +130,14 @@ class Cluster:
         known = state["slaves"] + state.get("recovered_slaves", [])
         connected = {agent["hostname"] for agent in known if agent.get("active")}
         return {agent["hostname"]: agent["hostname"] in connected for agent in known}
+
+    def has_lost_agents(self, servers: Sequence[Machine]) -> bool:
+        """An agent that stays down leaves agents(). The leading master then only counts it, for two weeks."""
+        for machine in servers:
+            with contextlib.suppress(Failure):
+                if ask_master(machine, self.address_of(machine), "/metrics/snapshot").get("master/slaves_unreachable"):
+                    return True
+        return False
 
     def edges(self) -> list[str]:
         """A new leader lists only those that have called it, so this machine's own is added."""

@@ -240,6 +240,9 @@ def run(options: argparse.Namespace) -> None:
         replacement = plan(cluster, old, new, options.without)
         check(cluster, replacement)
         perform(steps(cluster, replacement), options.dry_run)
+        if cluster.has_lost_agents(replacement.servers):
+            say("\nWarning: agents that Mesos has lost are left out. If one returns, run `aurora-setup add-agent` "
+                "for it.")
     else:
         say(f"{new.name} is a server already, and {old.name} is none.")
         perform(SCHEDULERS.restart_steps(cluster.servers()), options.dry_run)

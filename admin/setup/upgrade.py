@@ -161,6 +161,8 @@ def run(options: argparse.Namespace) -> None:
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster.servers(), edges, list(agents.values()))
         perform(cluster_steps(cluster, edges, agents), options.dry_run)
+        if cluster.has_lost_agents(cluster.servers()):
+            say("\nWarning: agents that Mesos has lost are left out. If one returns, run this again.")
 
     if not options.dry_run:
         say(f"\nUpgraded to {scheduler_version(here)}. `aurora_admin check` says what else is advisable.")
