@@ -3,14 +3,14 @@ import argparse
 import json
 import subprocess
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
 from . import addresses, checks, client, mesos_checks, mesos_storage, settings
 from .machine import Failure, Machine, bash, text_of
 from .mesos_add_agent import BUNDLE, cluster_problems
-from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse
+from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse, resolve
 from .mesos_storage import COPY_S, ENDED, Move
 from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
 from .restore_calls import Rejection, call
@@ -45,6 +45,9 @@ class Removal:
             raise outcomes[0]
         return outcomes[0]
 
+    def is_known(self, name: str) -> bool:
+        return bool(self.call("maintenanceStatus", hosts={"hostNames": [name]})["maintenanceStatusResult"]["statuses"])
+
     def data(self) -> Any:
         return self.call("listVolumes")["volumesResult"]
 
@@ -71,6 +74,11 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def name_in_mesos(machine: Machine) -> str:
     own = settings.read(machine, MESOS_SETTINGS)
     return own.get("NAME") or own.get("IP") or machine.name
+
+
+def name_of_dead(r: Removal) -> str:
+    """Also tries the host's addresses, because the agent of a server is named by its address."""
+    return next(filter(r.is_known, [r.name, *resolve(r.cluster.here, r.name)]), r.name)
 
 
 def job_text(key: Any) -> str:
@@ -239,8 +247,7 @@ def loses_storage(r: Removal) -> bool:
 # ---------------- the agent ----------------
 
 def agent_problems(r: Removal) -> Iterator[str]:
-    known = r.call("maintenanceStatus", hosts={"hostNames": [r.name]})["maintenanceStatusResult"]["statuses"]
-    if not known:
+    if not r.is_known(r.name):
         yield f"the cluster has no agent {r.name}. `aurora agent list` has their names."
     if r.options.to and r.options.to not in r.other_agents():
         yield f"--to must name another agent that is in service (got {r.options.to})."
@@ -290,7 +297,10 @@ def ban(r: Removal) -> None:
 
 
 def token_steps(r: Removal) -> Iterator[Step]:
-    hosts = [r.name, r.name.partition(".")[0]] if r.options.dead else [r.machine.run("uname", "-n")]
+    if r.options.dead:
+        hosts = [host for name in (r.name, r.machine.name) for host in (name, name.partition(".")[0])]
+    else:
+        hosts = [r.machine.run("uname", "-n")]
     tokens = {t["name"]: t["state"] for t in r.call("listTokens")["tokensResult"]["tokens"]}
     name = next((name for host in hosts if (name := f"addresses-{host}"[:64]) in tokens), "")
     if name:
@@ -342,6 +352,8 @@ def run(options: argparse.Namespace) -> None:
     options.to = options.to and name_in_mesos(cluster.machine(options.to))
 
     r = Removal(cluster, machine, name, options)
+    if options.dead:
+        r = replace(r, name=name_of_dead(r))
     checks.require({machine: [agent_problems(r)]})
     move = plan_move(r)
     found = {machine: [task_problems(r, move), volume_problems(r, move)]}
@@ -353,6 +365,11 @@ def run(options: argparse.Namespace) -> None:
     checks.require(found)
 
     perform(steps(r, move), options.dry_run)
-    if not options.dry_run:
+    if options.dry_run:
+        return
+
+    if machine in cluster.servers():
+        say(f"\n{machine.name} is no longer an agent, but is still one of the cluster's servers.")
+    else:
         say(f"\n{name} is no longer an agent. Its disk still has sandboxes and any old shared directories, and had "
             "the credentials that all agents share. Erase it, or replace those (docs/reference/credentials.md).")

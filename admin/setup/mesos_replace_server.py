@@ -229,6 +229,14 @@ def steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
     yield from SCHEDULERS.restart_steps(r.servers)
 
 
+def advise_on_agent(cluster: Cluster, old: Machine) -> None:
+    """Mesos soon stops listing the agent of a dead server, but its volumes and its token remain."""
+    if not old.is_reachable():
+        say(f"If {old.name} was also an agent, run `aurora-setup remove-agent --dead {old.name}`.")
+    elif old in cluster.agent_machines([]).values():
+        say(f"{old.name} is still an agent, and may have data. First run `aurora-setup remove-agent {old.name}`.")
+
+
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
     checks.require({cluster.here: [cluster.problems(), mesos_growth.unfinished(cluster.here)]})
@@ -251,9 +259,8 @@ def run(options: argparse.Namespace) -> None:
 
     say(f"\n{client.admin(cluster.here, 'replica', 'list')}")
     say(f"Name {new.name} in the DNS records of your sites, and in clients and monitoring on other machines.")
-    for name, machine in cluster.agent_machines([]).items():
-        if machine is old and old is not new:
-            say(f"{old.name} is still an agent, and may have data. First run `aurora-setup remove-agent {name}`.")
+    if old is not new:
+        advise_on_agent(cluster, old)
     say("When you give up the old machine, erase its disk: it has the cluster's keys, and must never rejoin.")
     for name in options.without:
         say(f"When {name} is back, run `aurora-setup replace-server {new.name}`, which tells it of the new server.")
