@@ -188,7 +188,7 @@ def new_scheduler_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
 
 
 def agent_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
-    yield from map(cluster.connected_step, r.agents)
+    yield from (cluster.connected_step(name) for name in r.agents if services.is_active(r.agents[name], AGENT))
     for name, machine in r.agents.items():
         yield from cluster.remember_steps(name, machine)
         yield settings.step(machine, MESOS_SETTINGS, mesos_values(cluster, r, machine))

@@ -9,7 +9,7 @@ from functools import partial
 from . import (addresses, checks, client, edge, live_restore, mesos_checks, mesos_growth, mesos_zookeeper, server,
                services, settings)
 from .machine import Failure, Machine, text_of
-from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
+from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log, parse
 from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
 from .steps import Step, perform, say, wait_until
 
@@ -129,22 +129,35 @@ def mesos_files(machine: Machine, part: str) -> list[str]:
     return [MESOS_SETTINGS, MESOS_VERSION, mesos_checks.command_of(machine, part)[0]]
 
 
+def agent_steps(cluster: Cluster, name: str, machine: Machine) -> Iterator[Step]:
+    yield from helper_steps(machine, AGENT_HELPERS, MESOS_VERSION)
+    yield services.start_step(machine, AGENT, mesos_files(machine, "agent"))
+    yield cluster.connected_step(name)
+
+
 def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine]) -> Iterator[Step]:
     """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
-    servers = cluster.servers()
+    servers, connected = cluster.servers(), cluster.agents()
     yield from first_steps(servers, [*edges, *agents.values()])
     yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
     yield from scheduler_steps(servers)
 
     files = [file for machine in servers for file in mesos_files(machine, "master")]
     yield from replace(MASTERS, reads=files).restart_steps(servers)
-    yield from map(cluster.connected_step, agents)
+    yield from map(cluster.connected_step, filter(connected.get, agents))
     for machine in edges:
         yield from edge_steps(machine)
-    for name, machine in agents.items():
-        yield from helper_steps(machine, AGENT_HELPERS, MESOS_VERSION)
-        yield services.start_step(machine, AGENT, mesos_files(machine, "agent"))
-        yield cluster.connected_step(name)
+
+    # Begin with the agents that are out, so that a repeated run stops at a broken one and breaks no other.
+    for name in sorted(agents, key=lambda name: connected.get(name, False)):
+        yield from agent_steps(cluster, name, agents[name])
+
+
+def lost_agents(cluster: Cluster, without: Sequence[str]) -> dict[str, Machine]:
+    """Those that Mesos no longer lists, and that the scheduler misses. It misses no drained one."""
+    problems = parse(client.aurora(cluster.here, "status", "--json"), "the scheduler").get("problems", [])
+    names = [problem["host"] for problem in problems if problem["kind"] == "agent_lost"]
+    return {name: cluster.machine(name) for name in names if name not in without}
 
 
 def run(options: argparse.Namespace) -> None:
@@ -157,7 +170,7 @@ def run(options: argparse.Namespace) -> None:
         cluster = Cluster()
         checks.require({here: [client.leader_problems(here)]})
         checks.require({machine: [mesos_checks.needed_server(machine)] for machine in cluster.servers()})
-        agents = cluster.agent_machines(options.without)
+        agents = cluster.agent_machines(options.without) | lost_agents(cluster, options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster.servers(), edges, list(agents.values()))
         perform(cluster_steps(cluster, edges, agents), options.dry_run)
