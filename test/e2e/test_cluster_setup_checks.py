@@ -1,10 +1,20 @@
 """What aurora-setup does for a cluster without ssh and a real Mesos. test_setup_mesos has the rest."""
+import fcntl
 import shlex
+import sys
+import tempfile
 import unittest
+from unittest import mock
 
 from debian_image import install_build
 from machines import Machines
 from test_docs import NO_MASTER
+from tree import ROOT
+
+sys.path.append(f"{ROOT}/admin")
+from setup import main, mesos_checks, mesos_init
+from setup.groups import Role
+from setup.machine import Machine
 
 TIER = "ci"
 
@@ -43,6 +53,26 @@ class ChecksTest(unittest.TestCase):
                             "has no SSL support", "lack the controller memory")
         self.assert_refused(m, "aurora-setup add-servers aurora2", "name two or four other machines")
         self.assert_refused(m, "aurora-setup replace-server aurora2", "it is the only server")
+
+
+class OtherServersTest(unittest.TestCase):
+    def test_a_run_on_another_server_is_noticed(self):
+        self.assertEqual(mesos_checks.LOCK, main.LOCK)
+        other = mock.Mock(ssh="aurora2", attempt=Machine().attempt)
+        with tempfile.NamedTemporaryFile() as lock, mock.patch.object(mesos_checks, "LOCK", lock.name):
+            self.assertEqual(list(mesos_checks.no_other_run(other)), [])
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.assertIn("another aurora-setup", next(mesos_checks.no_other_run(other)))
+            self.assertEqual(list(mesos_checks.no_other_run(Machine())), [])
+
+    def test_init_restarts_no_scheduler_that_the_majority_needs(self):
+        self.enterContext(mock.patch("setup.mesos_checks.accepts", return_value=False))
+        self.enterContext(mock.patch("setup.services.is_outdated", return_value=True))
+        self.enterContext(mock.patch("setup.groups.Group.role", return_value=Role.FOLLOWER))
+        for size, up, restarted in (1, 1, 1), (3, 3, 3), (3, 2, 0), (5, 4, 4), (5, 3, 0):
+            servers = [Machine(f"aurora{i}") for i in range(size)]
+            steps = mesos_init.scheduler_steps(mock.Mock(servers=servers.copy), servers[:up])
+            self.assertEqual(sum(step.text.startswith("start") for step in steps), restarted, (size, up))
 
 
 if __name__ == "__main__":
