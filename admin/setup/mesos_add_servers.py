@@ -88,10 +88,13 @@ def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str]
     own = {str(address.ip) for _, address in mesos_checks.interfaces(machine)}
     is_server, is_agent = (not own.isdisjoint(addresses.values()) for addresses in (servers, agents))
 
-    # ZooKeeper's ports cannot be tried from an agent, whose own firewall lets only its services reach them.
+    # ZooKeeper's ports cannot be tried from an agent, whose own firewall lets only its services reach them. A former
+    # agent keeps those rules until it reboots.
     ports = [paths.HTTPS_PORT]
     if is_agent:
         ports = [*SERVER_PORTS, paths.DNS_PORT]
+    elif is_server and machine.succeeds("iptables", "--wait", "-t", "mangle", "-S", "AURORA-ZOOKEEPER"):
+        ports = list(SERVER_PORTS)
     elif is_server:
         ports = [*SERVER_PORTS, *mesos_zookeeper.PORTS]
 
