@@ -241,7 +241,9 @@ def storage_problems(r: Removal, move: Move) -> Iterator[str]:
 
 
 def loses_storage(r: Removal) -> bool:
-    return bool(r.options.dead) and any(mesos_storage.site_of(server)[1] == r.name for server in r.cluster.servers())
+    """A dead agent may be a server too, whose settings cannot be read."""
+    servers = [server for server in r.cluster.servers() if server is r.cluster.here or server is not r.machine]
+    return bool(r.options.dead) and any(mesos_storage.site_of(server)[1] == r.name for server in servers)
 
 
 # ---------------- the agent ----------------
@@ -361,7 +363,7 @@ def run(options: argparse.Namespace) -> None:
         found[machine].append(storage_problems(r, move))
         found[move.target] = [move.target_problems()]
     for server in cluster.servers() if move or loses_storage(r) else []:
-        found.setdefault(server, []).append(mesos_storage.server_problems(server))
+        found.setdefault(server, []).extend([mesos_checks.needed_server(server), mesos_storage.server_problems(server)])
     checks.require(found)
 
     perform(steps(r, move), options.dry_run)
