@@ -147,6 +147,7 @@ class DestroyTest(DirectoryCase):
         outside.mkdir()
         (outside / "file").touch()
         self.aurora("job run @web", sharing(command=f"ln -s {outside} up/link; mkdir -p up/a/b; chmod 0 up/a; {IDLE}"))
+        self.wait((self.scope / "up/a/b").exists, "the task has made its files")
         self.aurora("job stop @web")
         self.assertIn("www-data/prod/web uses", self.aurora("volume delete --shared @up", status=10))
         self.aurora("job forget @web")
