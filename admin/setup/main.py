@@ -8,6 +8,7 @@ from types import ModuleType
 
 from . import init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server, restore, upgrade
 from .machine import Failure
+from .paths import LOCK
 from .steps import printable
 
 # Each has add_options(parser) and run(options). The first line of its docstring is its help.
@@ -20,7 +21,6 @@ SUBCOMMANDS: dict[str, ModuleType] = {
     "replace-server": mesos_replace_server,
     "upgrade": upgrade,
 }
-LOCK = "/run/aurora-setup.lock"
 INTERRUPTED = 130
 
 

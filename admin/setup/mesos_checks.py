@@ -10,11 +10,11 @@ from .assignments import COMPUTED
 from .machine import Failure, Machine, bash, text_of
 from .mesos_cluster import (AGENT, AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, SCRIPTS, Cluster, in_bundle,
                             resolve)
-from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS, OWN_SETTINGS
+from .paths import BUNDLES, LOCK, MASTER_PORT, MESOS_SETTINGS, OWN_SETTINGS
 
 PROGRAMS = {f"{SCRIPTS}/start": "aurora-mesos", "openssl": "openssl", "ss": "iproute2", "curl": "curl"}
 NAMES_PORT, DEFAULT_SUBNET = 860, "10.77.0.0/24"  # as in that script
-LOCK, LOCK_HELD = "/run/aurora-setup.lock", 75  # as in main.py; an exit status
+LOCK_HELD = 75  # an exit status
 CGROUPS = "/sys/fs/cgroup"
 CONTROLLERS = {"cgroups/cpu": "cpu", "cgroups/mem": "memory"}  # by the isolator that needs it
 

@@ -24,6 +24,7 @@ EDGE_TOKEN = "/etc/aurora-edge.token"
 SECRETS_KEY = "/var/lib/aurora/secrets.key"
 OFFSITE_FILE = "/var/lib/aurora/offsite.env"
 NOTIFY_FILE = "/var/lib/aurora/notify.json"
+LOCK = "/run/aurora-setup.lock"
 LOCAL_STATE = "/var/lib/aurora-local"
 
 MASTER_PORT, HTTP_PORT, LIBPROCESS_PORT, HTTPS_PORT, DNS_PORT = 5050, 8081, 8083, 8443, 8600

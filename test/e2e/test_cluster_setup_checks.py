@@ -12,7 +12,7 @@ from test_docs import NO_MASTER
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import main, mesos_checks, mesos_init
+from setup import mesos_checks, mesos_init
 from setup.groups import Role
 from setup.machine import Machine
 
@@ -57,7 +57,6 @@ class ChecksTest(unittest.TestCase):
 
 class OtherServersTest(unittest.TestCase):
     def test_a_run_on_another_server_is_noticed(self):
-        self.assertEqual(mesos_checks.LOCK, main.LOCK)
         other = mock.Mock(ssh="aurora2", attempt=Machine().attempt)
         with tempfile.NamedTemporaryFile() as lock, mock.patch.object(mesos_checks, "LOCK", lock.name):
             self.assertEqual(list(mesos_checks.no_other_run(other)), [])
