@@ -51,8 +51,8 @@ def scheduler_role(machine: Machine) -> Role:
     return Role.LEADER if server.is_registered(machine) else Role.FOLLOWER
 
 
-def ask_master(machine: Machine, ip: str, path: str) -> Any:
-    p = machine.attempt("curl", "-sfL", "--max-time", "20", "-K", f"/run/{MASTER}/curlrc",
+def ask_master(machine: Machine, ip: str, path: str, *options: str) -> Any:
+    p = machine.attempt("curl", "-sfL", "--max-time", "20", "-K", f"/run/{MASTER}/curlrc", *options,
                         f"https://{ip}:{MASTER_PORT}{path}")
     if p.returncode:
         raise Failure(f"no leading Mesos master responds. See `journalctl -u {MASTER}`; a group also needs "
@@ -126,10 +126,13 @@ class Cluster:
 
     def agents(self) -> dict[str, bool]:
         """By name, whether each is connected. After its restart, a master lists those that it awaits separately."""
-        state = ask_master(self.here, self.ip, "/slaves")
-        known = state["slaves"] + state.get("recovered_slaves", [])
-        connected = {agent["hostname"] for agent in known if agent.get("active")}
-        return {agent["hostname"]: agent["hostname"] in connected for agent in known}
+        # This call gets 503 until a new leader has read its registry, whereas /slaves would list no agent.
+        state = ask_master(self.here, self.ip, "/api/v1", "--retry", "4", "-H", "Content-Type: application/json",
+                           "--data-binary", '{"type": "GET_AGENTS"}').get("get_agents", {})
+        registered = state.get("agents", [])
+        known = [agent["agent_info"] for agent in registered] + state.get("recovered_agents", [])
+        connected = {agent["agent_info"]["hostname"] for agent in registered if agent.get("active")}
+        return {info["hostname"]: info["hostname"] in connected for info in known}
 
     def has_lost_agents(self, servers: Sequence[Machine]) -> bool:
         """An agent that stays down leaves agents(). The leading master then only counts it, for two weeks."""
