@@ -77,7 +77,7 @@ class GoingBackTest(SecretsTest):
         receivers = pathlib.Path(self.c.dir, "notify.json")
         receivers.write_text(json.dumps([{"url": f"http://127.0.0.1:{free_port()}", "format": "heartbeat"}]))
         self.restart(notify_config=receivers, reject_unplaceable_jobs="false", dlog_config_references="true",
-                     job_addresses="127.9.0.0/24")
+                     job_addresses="127.9.0.0/24", dns_port=free_port())
         backup = {"cron": NOT_DUE, "dump": {"save": "true", "load": "true"}}
         self.deploy("db", "sleep 999", "PENDING", cpus=999, data={"size": "10 MB", "backup": backup})
         self.assert_warnings("0.7.0", "heartbeat", "-job_addresses", '"dump"')
