@@ -141,7 +141,7 @@ class LifeTest(ProductionTest):
         self.sells("an upgrade")
         self.assertEqual((self.running("shop"), self.pids()), before)
         self.assertRegex(self.type("aurora_admin check --probe --image postgres:17"), r"docker +passed")
-        restart_under_requests(self, f"{SITE}/", UNITS)
+        restart_under_requests(self, f"{SITE}/", (*UNITS, "aurora-local-addresses", "aurora-local-dns"))
 
     def pass_three_days(self) -> None:
         """The scheduler's clock jumps by an hour whenever no backup is in progress. That of mesos-local follows less
@@ -192,6 +192,7 @@ class LifeTest(ProductionTest):
 
         self.upgrade()
         self.follow(restart + open_port)
+        self.until("the database has restarted with its port open", lambda: self.reachable(SERVER, {5432}))
         self.sells("a restart")
         self.assertEqual(self.reachable(SERVER), PUBLIC_PORTS | {5432})
         self.pass_three_days()
