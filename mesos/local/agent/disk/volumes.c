@@ -85,12 +85,15 @@ static bool make_parent(const char *path, mode_t mode)
     return ok;
 }
 
+/* As on a real agent, every user of a container may pass through: an image may give only a subdirectory to its own. */
+enum { SEALED_MODE = 0771 };
+
 /* The group stands in for the ACL of a real agent, so that a trial needs no setfacl. The link lets people, and a
  * mesos-local of 0.3.0, find the data. */
 static bool make_sealed(const char *sealed, const char *path)
 {
     if (!make_parent(sealed, 0700)) return false;
-    if (!exists(sealed) && (mkdir(sealed, 0700) || chmod(sealed, 0770))) return false;
+    if (!exists(sealed) && (mkdir(sealed, 0700) || chmod(sealed, SEALED_MODE))) return false;
     struct stat st;
     if (lstat(path, &st) == 0) return true;
 
@@ -117,6 +120,12 @@ static int drop_privileges(const char *path, const struct stat *st, int type, st
 static bool unseal(const char *sealed, const char *path)
 {
     if (nftw(sealed, drop_privileges, OPEN_DIRECTORIES, FTW_PHYS)) return false;
+
+    /* Keep the other users of the host out, unless the job has chosen a mode of its own. */
+    struct stat st;
+    if (stat(sealed, &st)) return false;
+    if ((st.st_mode & ACCESSPERMS) == SEALED_MODE && chmod(sealed, st.st_mode & ALLPERMS & ~S_IRWXO)) return false;
+
     return (unlink(path) == 0 || errno == ENOENT) && rename(sealed, path) == 0;
 }
 
