@@ -62,8 +62,8 @@ class StaticClientTest(unittest.TestCase):
         # Without $HOME, the password is found through /etc/passwd.
         self.put("etc/resolv.conf", "nameserver 127.0.0.53\n")
         self.put("etc/nsswitch.conf", "hosts: mdns4_minimal resolve\npasswd: sss systemd\n")
-        self.put("etc/passwd", "root:x:0:0::/home/ci:/bin/sh\n")
-        self.put("home/ci/.netrc", f"machine {HOST} login root password pw-root\n")
+        self.put("etc/passwd", "root:x:0:0::/srv/ci:/bin/sh\n")
+        self.put("srv/ci/.netrc", f"machine {HOST} login root password pw-root\n")
         for path in ("etc/ssl/certs/ca-certificates.crt", "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"):
             self.put(path, self.certificate.read_text())
             self.aurora("job list")

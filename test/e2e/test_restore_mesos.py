@@ -1,5 +1,4 @@
 """A cluster on a real Mesos is restored onto another one, whose agents lack the roles' accounts."""
-import subprocess
 import unittest
 
 import offsite
@@ -24,7 +23,7 @@ class AccountsTest(SetupCluster):
         self.admit_machines("aurora3")
         old.run("nft add rule ip manual input tcp dport 18000 accept")
         lend(old, "/usr/bin/rclone")
-        subprocess.run(["tar", "-xf", offsite.FORMAT_1, "config", "keys"], cwd=f"/proc/{old.pid}/root/mnt", check=True)
+        old.run(f"tar -C /mnt -xf /host{offsite.FORMAT_1} config keys")
         serve_repository(old, "/mnt", old.address)
         self.machines["node1"].run("useradd -r -u 871 shop; useradd -r mailer")
         self.type(f"sudo aurora-setup init --mesos --ip {old.address} --offsite /srv/restic.env")

@@ -109,7 +109,7 @@ class LifeTest(SetupCluster):
         self.assertEqual(self.failed_requests(), [])
 
     def unplug(self, name: str) -> None:
-        with open(f"/proc/{self.visitor.pid}/root/srv/visits", "rb") as log:
+        with Path(f"/proc/{self.visitor.pid}", "root", "srv/visits").open("rb") as log:
             fcntl.flock(log, fcntl.LOCK_EX)
             self.machines[name].run("ip link set eth0 down")
 

@@ -46,8 +46,8 @@ static void adopt_alias(struct project *p, struct service *s)
         if (!is_settled && service_rename(p, s, alias->name))
             is_settled = true;
         else
-            note_todo(p, caller ? caller->from : s->from,
-                      "replace the host name \"%s\" with \"%s\": a job has one name", alias->name.p, s->job_name.p);
+            note_action(p, caller ? caller->from : s->from,
+                        "replace the host name \"%s\" with \"%s\": a job has one name", alias->name.p, s->job_name.p);
     }
 }
 
@@ -94,7 +94,7 @@ void application_prepare(struct project *p)
     EACH_ITEM (proxy, &p->left_out) {
         const struct service *caller = find_caller(p, NULL, proxy->name);
         if (caller)
-            note_todo(p, caller->from, "replace the host name \"%s\", since that service is left out", proxy->name.p);
+            note_action(p, caller->from, "replace the host name \"%s\", since that service is left out", proxy->name.p);
     }
 }
 
@@ -151,7 +151,7 @@ static void replace_caddyfile(struct project *p, const struct service *s)
                  s->job_name.p);
         return;
     }
-    note_todo(p, s->from, "write http:// before each site of the Caddyfile: the edge has the certificates");
+    note_action(p, s->from, "write http:// before each site of the Caddyfile: the edge has the certificates");
 }
 
 void application_finish(struct project *p)

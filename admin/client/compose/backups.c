@@ -132,8 +132,8 @@ static void note_other_mounts(struct project *p, const struct service *s)
         if (m->fate != FATE_STORAGE || s->is_batch) continue;
 
         if (database_kind(s) && has_database_files(s, m))
-            note_todo(p, m->at, "remove %s from the other services: a shared database gets no safe backup",
-                      m->source.p);
+            note_action(p, m->at, "remove %s from the other services: a shared database gets no safe backup",
+                        m->source.p);
         else if (!database_kind(s) && !can_copy_while_running(p, s))
             note_add(p, m->at, "%s is shared, and so backed up while it changes; keep no database there", m->source.p);
     }
@@ -144,7 +144,7 @@ static void check_pgdata(struct project *p, const struct service *s)
     if (!database_kind(s) || !service_variable(s, "PGDATA").n) return;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         if (m->fate != FATE_DROPPED && has_database_files(s, m)) return;
-    note_todo(p, s->from, "mount \"data\" at PGDATA, or each restart loses the database");
+    note_action(p, s->from, "mount \"data\" at PGDATA, or each restart loses the database");
 }
 
 void translate_backup(struct project *p, struct service *s)

@@ -128,8 +128,9 @@ static void interpolate_text(struct project *p, struct item *item)
     else if (problem)
         project_error(p, item, "%s", problem);
     else if (in.unset.p)
-        note_todo(p, item, "variable %.*s is not set, and is empty here; set it in .env, or write $$ for a dollar sign",
-                  STR_ARG(in.unset));
+        note_action(p, item,
+                    "variable %.*s is not set, and is empty here; set it in .env, or write $$ for a dollar sign",
+                    STR_ARG(in.unset));
 
     in.source.lookup = look_up_masked;
     interpolate(&in, item->text, &masked);

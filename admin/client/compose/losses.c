@@ -11,7 +11,7 @@ static void note_dropped(struct project *p, const struct service *s, const struc
 {
     assert(m->why);
     if (p->application && m->kind == MOUNT_PATH)
-        note_todo(p, m->at, "%s is not mounted: %s", m->target.p, m->why);
+        note_action(p, m->at, "%s is not mounted: %s", m->target.p, m->why);
     else if (m->is_read_only)
         note_untranslated(p, m->at, "%s", m->why);
     else if (item_is_true(item_find(s->from, STR("read_only"))))
@@ -24,7 +24,7 @@ static void note_agent_path(struct project *p, const struct mount *m)
 {
     if (p->application) {
         if (!host_path_is_harmless(m->source, m->is_read_only))
-            note_todo(p, m->at, "add %s to the scheduler's -allowed_host_paths, or remove the mount", m->source.p);
+            note_action(p, m->at, "add %s to the scheduler's -allowed_host_paths, or remove the mount", m->source.p);
         return;
     }
 

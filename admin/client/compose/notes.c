@@ -94,13 +94,13 @@ void note_add(struct project *p, const struct item *at, const char *fmt, ...)
     va_end(ap);
 }
 
-void note_todo(struct project *p, const struct item *at, const char *fmt, ...)
+void note_action(struct project *p, const struct item *at, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
     add(p, at, "", fmt, ap);
     va_end(ap);
-    if (p->application) p->last_note->rank = NOTE_TODO;
+    if (p->application) p->last_note->rank = NOTE_ACTION;
 }
 
 void note_detail(struct project *p, const struct item *at, const char *fmt, ...)

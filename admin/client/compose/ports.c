@@ -401,8 +401,8 @@ void read_ports(struct project *p, struct service *s)
     if (p->application && !list->unserved && !s->is_batch && !has_word(s->job_name, worker_names))
         note_add(p, s->from, "the file names no port of this service; if others call it, add that to \"expose\"");
     if (list->unserved && !s->is_batch)
-        note_todo(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
-                  list->unserved->job_name.p);
+        note_action(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
+                    list->unserved->job_name.p);
     if (!list->n && known_port(p, s) && !s->is_batch)
         note_detail(
             p, s->from,

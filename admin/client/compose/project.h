@@ -70,7 +70,7 @@ struct compose_secret {
 };
 
 /* The order in which notes are shown. */
-enum note_rank { NOTE_TODO, NOTE_LOSS, NOTE_READ_ONLY, NOTE_OTHER };
+enum note_rank { NOTE_ACTION, NOTE_LOSS, NOTE_READ_ONLY, NOTE_OTHER };
 
 struct compose_note {
     enum note_rank rank;
@@ -273,7 +273,7 @@ struct item *expect(struct project *p, struct item *item, enum item_kind kind);
 /* Something that works differently, or that the user must do. */
 void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The same for what an application needs before it runs, which is shown first. */
-void note_todo(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void note_action(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The same for what needs no action in an application, whose notes omit it. */
 void note_detail(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Removes the notes about the service's lines. */

@@ -72,8 +72,8 @@ static void replace_label_reader(struct project *p, struct service *s)
     EACH_ITEM (file, mounted_texts(p, s, "/")) has_own_routers |= is_traefik && contains(file, "routers");
     for (const struct site *site = p->sites; site; site = site->next) has_labels |= site->service != s;
     if (has_own_routers && !has_labels) {
-        note_todo(p, s->from, "let %s serve plain HTTP on port 80, without a redirect: it stays behind the route",
-                  s->from->name.p);
+        note_action(p, s->from, "let %s serve plain HTTP on port 80, without a redirect: it stays behind the route",
+                    s->from->name.p);
         site_add(p, &p->sites, (struct site){ .at = s->from, .service = s, .port = 80 });
         return;
     }
@@ -86,7 +86,7 @@ static void replace_label_reader(struct project *p, struct service *s)
     } else {
         leave_out(p, s, EDGE_DOES_IT);
     }
-    if (has_own_routers) note_todo(p, s->from, "add \"routes\" for the routers in the files of %s", s->from->name.p);
+    if (has_own_routers) note_action(p, s->from, "add \"routes\" for the routers in the files of %s", s->from->name.p);
 }
 
 /* ---------------- proxies with a configuration ---------------- */
@@ -135,13 +135,13 @@ static void keep_behind_route(struct project *p, struct service *s, const struct
 {
     const char *name = s->from->name.p;
     if (settings->needs_certificate)
-        note_todo(p, s->from, "let %s serve plain HTTP, without a redirect to HTTPS: the edge has the certificates",
-                  name);
+        note_action(p, s->from, "let %s serve plain HTTP, without a redirect to HTTPS: the edge has the certificates",
+                    name);
     if (settings->sends_own_scheme)
-        note_todo(p, s->from, "let %s send $http_x_forwarded_proto in place of $scheme, which is now \"http\"", name);
+        note_action(p, s->from, "let %s send $http_x_forwarded_proto in place of $scheme, which is now \"http\"", name);
     if (settings->checks_addresses) s->guard = "a check of the client's address, which is now the edge's";
     if (settings->chooses_by_host && p->hosts.n)
-        note_todo(p, s->from, "check that the sites in the Caddyfile of %s have the names of --host", name);
+        note_action(p, s->from, "check that the sites in the Caddyfile of %s have the names of --host", name);
     if (service_has_site(p, s)) return;
 
     struct site site = { .at = s->from, .service = s, .port = settings->port };

@@ -63,8 +63,8 @@ static bool stays_fixed(struct project *p, const struct service *s, const struct
     }
     if (port->host < FIRST_OFFERED || port->host > LAST_OFFERED || is_among(port->host, taken_ports)) {
         if (port->host != 80 && port->host != 443)
-            note_todo(p, port->at, "a server does not offer this port; to publish it, add a \"host\" from %d to %d",
-                      FIRST_OFFERED, LAST_OFFERED);
+            note_action(p, port->at, "a server does not offer this port; to publish it, add a \"host\" from %d to %d",
+                        FIRST_OFFERED, LAST_OFFERED);
         return false;
     }
 

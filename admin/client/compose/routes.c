@@ -91,8 +91,8 @@ uint16_t site_port(struct project *p, const struct site *site)
     if (port) return port->container;
 
     const char *name = site->service->from->name.p;
-    note_todo(p, site->at, "check that %s listens on port 80, since the file names none; or add --host %s:PORT=NAME",
-              name, name);
+    note_action(p, site->at, "check that %s listens on port 80, since the file names none; or add --host %s:PORT=NAME",
+                name, name);
     return 80;
 }
 
@@ -190,14 +190,15 @@ static struct site *choose_routes(struct project *p)
 static void note_missing_routes(struct project *p, const struct site *routes)
 {
     const struct service *rival, *web = find_web_service(p, &rival);
-    if (!routes && web) note_todo(p, web->from, "add --host NAME, so that %s gets a route and HTTPS", web->job_name.p);
+    if (!routes && web)
+        note_action(p, web->from, "add --host NAME, so that %s gets a route and HTTPS", web->job_name.p);
 
     for (const struct site *site = p->sites; site && routes; site = site->next) {
         const struct site *route = routes;
         while (route && route->service != site->service && !str_eq(route->host, site->host)) route = route->next;
         const char *name = site->service->from->name.p;
         if (!site->path.p)
-            note_todo(p, site->at, "add a route to %s: the path of a route is a prefix, and no pattern", name);
+            note_action(p, site->at, "add a route to %s: the path of a route is a prefix, and no pattern", name);
         else if (!route && !site->service->guard)
             note_add(p, site->at, "%s has no route; for one, add --host %s=NAME", name, name);
     }
@@ -221,8 +222,8 @@ static void note_old_address(struct project *p, const struct site *route)
         if (is_listed(variable->name, "VIRTUAL_HOST LETSENCRYPT_HOST") || strstr(variable->text.p, route->host.p))
             continue;
         if (has_sample_address(variable) || (old && find_host(variable->text, old->host)))
-            note_todo(p, route->service->from, "change %s to name %s, if it is the site's address", variable->name.p,
-                      route->host.p);
+            note_action(p, route->service->from, "change %s to name %s, if it is the site's address", variable->name.p,
+                        route->host.p);
     }
 }
 
@@ -279,8 +280,8 @@ void translate_routes(struct project *p)
 
         /* Publish nothing that the proxy may have kept behind a login. */
         if (s->guard)
-            note_todo(p, s->from, "%s has no route, because that would lack %s; to accept this, add --host %s=%s",
-                      s->from->name.p, s->guard, s->from->name.p, (*link)->host.p);
+            note_action(p, s->from, "%s has no route, because that would lack %s; to accept this, add --host %s=%s",
+                        s->from->name.p, s->guard, s->from->name.p, (*link)->host.p);
         *link = (*link)->next;
     }
 

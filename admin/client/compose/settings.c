@@ -84,7 +84,7 @@ static void translate_image(struct project *p, struct service *s)
     if (build && p->application && strchr(name.p, '/'))
         note_add(p, build, "nothing builds %s; if its registry lacks it, build and push it", name.p);
     else if (build)
-        note_todo(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
+        note_action(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
 
     struct item *policy = item_take(s->from, "pull_policy");
     if (item_is(policy, "always"))
@@ -232,10 +232,10 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
 {
     struct item *parameters = item_field(item_field(s->job, STR("docker"), ITEM_MAP), STR("parameters"), ITEM_LIST);
     if (!docker_parameter_is_harmless(str_c(name), value))
-        note_todo(p, at,
-                  "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
-                  "-allowed_docker_parameters, or -allow_docker_parameters",
-                  name);
+        note_action(p, at,
+                    "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
+                    "-allowed_docker_parameters, or -allow_docker_parameters",
+                    name);
     item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
 }
 

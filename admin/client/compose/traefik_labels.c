@@ -171,7 +171,7 @@ static void read_router(struct project *p, struct service *s, const struct item 
     const struct item *port = find_label(s, services, ".server.port");
     const struct item *scheme = find_label(s, services, ".server.scheme");
     if (scheme && !item_is(scheme, "http"))
-        note_todo(p, scheme, "let %s serve plain HTTP on the port of its route", s->from->name.p);
+        note_action(p, scheme, "let %s serve plain HTTP on the port of its route", s->from->name.p);
 
     struct site router = { .at = rule, .service = s, .middlewares = item_new(ITEM_LIST) };
     if (port) router.port = leading_port(port->text);

@@ -63,8 +63,8 @@ static void note_open_database(struct project *p, const struct item *at, struct 
         is_listed(v.value, "yes true 1"))
         advice = "a password";
     if (advice)
-        note_todo(p, at, "the database asks for no password, and no private network protects it; set %s instead",
-                  advice);
+        note_action(p, at, "the database asks for no password, and no private network protects it; set %s instead",
+                    advice);
 }
 
 /* ---------------- environment ---------------- */

@@ -8,7 +8,7 @@
 
 enum { WIDTH = 110, INDENT = 2 };
 
-#define TODO_HEADING "Before you run the file:"
+#define ACTION_HEADING "Before you run the file:"
 #define ADVICE_FOR_KEY                                                                                                 \
     "Another project that is imported with the same key would replace these jobs. With --application, it cannot, and " \
     "the jobs get \"routes\" for HTTPS and a \"backup\" of their data."
@@ -293,11 +293,11 @@ static bool has_notes(const struct project *p, enum note_rank first, enum note_r
 
 static void add_head_of_application(struct buf *out, const struct project *p)
 {
-    if (has_notes(p, NOTE_TODO, NOTE_TODO)) buf_adds(out, "# " TODO_HEADING "\n");
+    if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) buf_adds(out, "# " ACTION_HEADING "\n");
     for (const struct compose_note *note = p->notes; note; note = note->next)
-        if (note->rank == NOTE_TODO) add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
+        if (note->rank == NOTE_ACTION) add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
     add_commands(out, p, "# ");
-    if (has_notes(p, NOTE_TODO, NOTE_TODO)) buf_addc(out, '\n');
+    if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) buf_addc(out, '\n');
     add_notes(out, p, NULL);
 
     /* Only the keys of the jobs name the cluster. */
@@ -392,8 +392,8 @@ void project_report_secrets(const struct project *p)
 void project_report(const struct project *p)
 {
     if (p->application) {
-        if (has_notes(p, NOTE_TODO, NOTE_TODO)) say(TODO_HEADING);
-        report_notes(p, NOTE_TODO);
+        if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) say(ACTION_HEADING);
+        report_notes(p, NOTE_ACTION);
         report_commands(p);
         if (has_notes(p, NOTE_LOSS, NOTE_OTHER)) say("Check these differences:");
     }

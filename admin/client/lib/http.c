@@ -260,10 +260,10 @@ static int on_progress(void *transfer, curl_off_t to_receive, curl_off_t receive
     return t->given_up || (t->x->on_tick && !t->x->on_tick(t->x->arg));
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl prescribes the type */
-static int before_request(void *transfer, char *peer_ip, char *own_ip, int peer_port, int own_port)
+static int before_request(void *transfer, __attribute__((unused)) char *peer_ip, __attribute__((unused)) char *own_ip,
+                          int peer_port, int own_port)
 {
-    (void)peer_ip, (void)own_ip, (void)peer_port, (void)own_port;
+    (void)peer_port, (void)own_port;
     struct transfer *t = transfer;
 
     /* Stop libcurl from sending a write again by itself, as it does when a kept connection breaks. */
