@@ -30,7 +30,9 @@ export const LogoutButton = ({ className = "" }) =>
 export function User() {
     const { login } = useLogin();
     if (login && mustLogIn(login)) return <LoginButton className="user">Log in</LoginButton>;
-    if (!login?.user) return null;
+
+    // A login that the scheduler rejects has no user, and can still be ended.
+    if (!login?.user) return <LogoutButton className="user" />;
 
     const expiresMs = login.token?.expiresMs;
     return (
