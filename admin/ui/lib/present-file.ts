@@ -36,7 +36,7 @@ export async function readPresentFile(application: JobKey, number: number, isCur
     // Keep the numbers of instances if the file would otherwise undo a scaling.
     if (plan?.origin === "NEW") {
         const kept = await tryPlan({ ...request, keepInstances: true });
-        request.keepInstances = kept !== null && countUnchanged(kept) > countUnchanged(plan);
+        if (kept) request.keepInstances = kept.origin === "UNCHANGED" || countUnchanged(kept) > countUnchanged(plan);
     }
 
     const warnings = isExported ? details.map((detail: { message: string }) => detail.message) : [];
