@@ -308,6 +308,7 @@ class LoginTest(Case):
         self.token("revoke", "ci2")
         self.b.open("/scheduler", "was revoked")
         self.log_in("owner")
+        self.b.open("/scheduler", "was revoked")
         self.b.press("Log out")  # the login of the form goes before that of the browser
         self.b.wait("User owner")
 
