@@ -26,15 +26,18 @@ def plan(cluster: Cluster, options: argparse.Namespace) -> Growth:
     wanted = [cluster.name, *sorted(new)]
 
     growth = mesos_growth.recorded(cluster.here)
-    if not growth:
+    if growth:
+        servers = growth.servers
+    else:
         servers = cluster.server_names() if cluster.setting("ZK_ENDPOINTS") else wanted
-        growth = Growth(servers, sorted(cluster.agents()), cluster.edges())
 
-    if set(growth.servers) != set(wanted):
-        raise Failure(f"this cluster has its servers already: {', '.join(growth.servers)}. To finish adding them, name "
+    if set(servers) != set(wanted):
+        raise Failure(f"this cluster has its servers already: {', '.join(servers)}. To finish adding them, name "
                       "them all. To replace one, use `aurora-setup replace-server`.")
     if len(wanted) not in GROUP_SIZES:
         raise Failure(f"name two or four other machines, since a majority must outlast a failure (got {len(new)})")
+
+    growth = growth or Growth(servers, sorted(cluster.agents()), cluster.edges())
     if unknown := set(options.without) - {*growth.agents, *growth.edges}:
         say(f"{', '.join(sorted(unknown))}: no such agent or edge is known, so --without changes nothing")
     return Growth(growth.servers, [name for name in growth.agents if name not in options.without],
