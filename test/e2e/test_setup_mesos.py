@@ -298,6 +298,8 @@ class RestoreTest(SetupCluster):
         for machine in self.machines.values():
             lend(machine, "/usr/lib/postgresql", "/usr/share/postgresql", "/usr/bin/rclone")
         subprocess.run(["cp", "-r", f"{shop.directory}/.", Path(f"/proc/{first.pid}", "root", "mnt")], check=True)
+        for name in AGENTS:
+            self.machines[name].run("nft add rule ip manual input tcp dport 8000 accept")  # the shop's fixed port
         first.run(OPEN_REPOSITORY)
         serve_repository(first, "/mnt", first.address)
 
