@@ -74,7 +74,7 @@ class StaticClientTest(unittest.TestCase):
         (self.root / "proc").mkdir()
         subprocess.run(["mount", "-t", "proc", "-o", "ro", "proc", self.root / "proc"], check=True)
         self.addCleanup(subprocess.run, ["umount", self.root / "proc"], check=True)
-        for directory in ("etc", "home"):
+        for directory in ("etc", "srv"):
             shutil.rmtree(self.root / directory)
         self.put("etc/hosts", f"127.0.0.1 {HOST}\n")
         self.put("app.yaml", "application: www-data/prod/app\njobs:\n- {job: www-data/prod/web, command: sleep 999}\n")
