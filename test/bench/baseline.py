@@ -1,4 +1,4 @@
-"""The last release, which groups measure in turns with this build."""
+"""The last release, or the commit $BASELINE, which groups measure in turns with this build."""
 import functools
 import os
 import subprocess
@@ -10,7 +10,7 @@ from releases import RELEASES, build_release
 from table import median, row
 from tree import ROOT, make
 
-COMMIT = RELEASES[-1]
+COMMIT = os.environ.get("BASELINE") or RELEASES[-1]
 LEFT_OUT = "not compared: the last release is not in the git history"
 
 
