@@ -143,6 +143,9 @@ class SharedStorageTest(test_launch_table.OnAgents):
             self.wait_reason("patient", "does not respond")
             self.run_batch("other", command="true")
         self.unmount()
+        self.unmount()  # the export below it
+        self.wait_reason("patient", "not mounted")
+        self.mount()
         self.wait_task("patient", "FINISHED")
 
     @extended

@@ -91,7 +91,10 @@ static void record_vetoes(struct assignment *as, const struct vetoes *v)
     struct nearest_fit *n = &as->group->nearest;
     placement_count_vetoes(as->s, v);
     int64_t score = vetoes_score(v);
-    if (n->vetoes.n && n->score <= score) return;
+
+    /* Of equally near vetoes the first stays, except that a check of the shared storage has only its latest result. */
+    bool is_check = v->n && v->v[0].type == VETO_CONSTRAINT_MISMATCH && score == SCORE_STORAGE_CHECK;
+    if (n->vetoes.n && n->score <= score && !is_check) return;
     if (!n->vetoes.n) n->since_ms = as->s->mono_ms;
     n->vetoes = *v;
     n->score = score;

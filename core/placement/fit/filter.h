@@ -28,8 +28,8 @@ struct vetoes {
     uint32_t n; /* 0: it fits */
 };
 
-/* How far a host is from fitting. */
-enum { SCORE_CONSTRAINT = 10000, SCORE_MAINTENANCE = 100000, SCORE_DEDICATED = 1000000 };
+/* How far a host is from fitting. A task shows the reason with the lowest score. */
+enum { SCORE_STORAGE_CHECK = 0, SCORE_CONSTRAINT = 10000, SCORE_MAINTENANCE = 100000, SCORE_DEDICATED = 1000000 };
 /* 0 if nothing is missing. */
 int64_t resource_score(enum resource_kind kind, milli missing);
 

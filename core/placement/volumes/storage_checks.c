@@ -314,9 +314,8 @@ enum obstacle_type storage_obstacle(const struct sched *s, const struct config *
     struct storage_check *check = find_check(s, config, a->agent.id);
     if (!check || check->state != STORAGE_FAILED) return OBSTACLE_NONE;
 
-    /* With the lowest score, this is the reason that the task shows. */
     check->is_wanted = true;
-    a->vetoes = veto_of(check->failure, 0);
+    a->vetoes = veto_of(check->failure, SCORE_STORAGE_CHECK);
     return OBSTACLE_STORAGE_MISSING;
 }
 
