@@ -156,8 +156,8 @@ class Detached(Supervised):
             return self.aurora("status", status=None).stdout.decode()
 
         task = self.start("hog", f"head -c 30000000 /dev/zero >/tmp/big; {IDLE}", docker=DOCKER, disk="16 MB")
-        wait_until(lambda: "www-data/prod/hog exceeds its" in notice(), 3 * DEADLINE_S, pause=1)
-        self.assertRegex(notice(), r"of 16 MB.*/tmp/ 28\.\d MB")
+        wait_until(lambda: "/tmp/ 28." in notice(), 3 * DEADLINE_S, pause=1)  # an earlier survey may see a part
+        self.assertRegex(notice(), r"www-data/prod/hog exceeds its .* of 16 MB.*/tmp/ 28\.\d MB")
         self.assertEqual(self.running("hog"), {task})
 
 
