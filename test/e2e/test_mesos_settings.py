@@ -206,7 +206,7 @@ class UnitsTest(unittest.TestCase):
 
         m.run("echo MASTER=10.0.0.4:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos")
         first = started()
-        self.assertEqual(first.count("\n-A "), 3)
+        self.assertEqual(first.count("\n-A "), 4)
         self.assertIn(";aurora_dns_search:a.example,b.example\n", first)
 
         # The agent has registered, and DHCP changes the domains.
