@@ -40,7 +40,8 @@ void map_fetch(const struct map *m, const struct str *keys, uint32_t n)
 
 struct map_link *map_find(const struct map *m, struct str key)
 {
-    if (!key.p) return NULL;
+    /* The map of a feature that is not in use is empty, and needs no hash. */
+    if (!key.p || !m->first) return NULL;
     struct table_link *l = table_first(&m->table, hash_key(key.p, key.n));
     while (l && !str_eq(container_of(l, struct map_link, link)->key, key)) l = table_next(l);
     return l ? container_of(l, struct map_link, link) : NULL;

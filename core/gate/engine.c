@@ -82,7 +82,7 @@ static void enter(struct sched *s, struct replacement *r, enum replacement_stage
 
 struct gated_job *gated_job_find(const struct sched *s, struct str job)
 {
-    return s->gate->jobs.first ? (struct gated_job *)map_find(&s->gate->jobs, job) : NULL;
+    return (struct gated_job *)map_find(&s->gate->jobs, job);
 }
 
 static void forget_job(struct sched *s, struct gated_job *g)

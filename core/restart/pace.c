@@ -514,7 +514,7 @@ static void on_look(struct sched *s, struct sched_timer *timer)
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
-    struct pacer *p = j && s->restarts->pacers.first ? (struct pacer *)map_find(&s->restarts->pacers, j->text) : NULL;
+    struct pacer *p = j ? (struct pacer *)map_find(&s->restarts->pacers, j->text) : NULL;
 
     /* One that has ended must still give up the room that it holds. */
     if (!p && !restart_running(j)) return;

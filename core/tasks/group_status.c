@@ -61,7 +61,7 @@ struct members {
 
 static struct instance *find(const struct sched *s, struct str task_id)
 {
-    return s->members->instances.first ? (struct instance *)map_find(&s->members->instances, task_id) : NULL;
+    return (struct instance *)map_find(&s->members->instances, task_id);
 }
 
 static struct member member_new(struct str task_id, struct str sidecar, const struct api_health_check *h,
