@@ -151,6 +151,8 @@ static __attribute__((noinline)) int out_container(struct out *o, const struct t
     uint32_t n = *tfield_count(f, obj);
     if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
     out_container_head(o, t, n);
+    if (!n) return 0;
+
     size_t key_size = t->key ? ttype_size(t->key) : 0, size = ttype_size(t->elem);
     const char *keys = t->key ? *tfield_keys(f, obj) : NULL, *v = *tfield_array(f, obj);
     for (uint32_t i = 0; i < n; i++) {
@@ -359,6 +361,14 @@ static int in_container(struct in *in, bool is_map, unsigned *ret_key, unsigned 
 
 static int in_skip(struct in *in, unsigned type);
 
+static inline int in_skip_string(struct in *in)
+{
+    uint32_t n;
+    int err = in_length(in, &n);
+    if (err == 0) in->p += n;
+    return err;
+}
+
 static int in_skip_struct(struct in *in)
 {
     for (;;) {
@@ -367,10 +377,10 @@ static int in_skip_struct(struct in *in)
         if (*p == TT_STOP) return 0;
         if (!in_take(in, 2)) return ERR_TRUNCATED;
 
-        /* Most fields are numbers, which need no call. */
+        /* Most fields are numbers or strings, which need no call. */
         if (*p == TT_I32 && in_take(in, 4)) continue;
         if (*p == TT_I64 && in_take(in, 8)) continue;
-        int err = in_skip(in, *p);
+        int err = *p == TT_STRING ? in_skip_string(in) : in_skip(in, *p);
         if (err) return err;
     }
 }
@@ -401,9 +411,7 @@ static int in_skip(struct in *in, unsigned type)
     case TT_DOUBLE:
         return in_take(in, n) ? 0 : ERR_TRUNCATED;
     case TT_STRING:
-        err = in_length(in, &n);
-        if (err == 0) in->p += n;
-        return err;
+        return in_skip_string(in);
     case TT_STRUCT:
     case TT_SET:
     case TT_LIST:
