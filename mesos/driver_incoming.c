@@ -83,12 +83,11 @@ static void on_framework_error(struct driver *d, const void *message, struct are
 /* ---------------- offers ---------------- */
 
 /* Keeps the packed offer. Returns false if the core must not see it. */
-static bool keep_offer(struct driver *d, const Mesos__Offer *m, struct buf *packed)
+static bool keep_offer(struct driver *d, const Mesos__Offer *m)
 {
     struct str id = str_c(m->id->value);
-    buf_reset(packed);
-    proto_pack(m, packed);
-    int err = offer_table_add(&d->offers, id, packed->data, packed->len);
+    ProtobufCBinaryData packed = packer_pack(&d->packer, m);
+    int err = offer_table_add(&d->offers, id, packed.data, packed.len);
     if (err == ERR_FULL) {
         logline(LOG_WARN, "mesos-offers-full", "limit=%d declined=%s", LIMIT_DRIVER_OFFERS, m->id->value);
         driver_decline_surplus(d, id);
@@ -100,11 +99,9 @@ static void on_offers(struct driver *d, const void *message, struct arena *a)
 {
     const Mesos__Internal__ResourceOffersMessage *m = message;
     struct offer *offers = ARENA_ARRAY(a, struct offer, m->n_offers);
-    struct buf packed = { 0 };
     uint32_t n = 0;
     for (size_t i = 0; i < m->n_offers; i++)
-        if (keep_offer(d, m->offers[i], &packed)) offer_convert(m->offers[i], &offers[n++], a);
-    buf_release(&packed);
+        if (keep_offer(d, m->offers[i])) offer_convert(m->offers[i], &offers[n++], a);
     if (n == 0) return;
     uint64_t begin = uv_hrtime();
     struct sched_event ev = { .type = EV_OFFERS };

@@ -32,6 +32,12 @@ static void put_bytes(struct packer *p, const void *bytes, size_t n)
 
 static inline void put_varint(struct packer *p, uint64_t value)
 {
+    /* Most are tags and short lengths. */
+    if (!(value >> 7)) {
+        *prepend(p, 1) = (uint8_t)value;
+        return;
+    }
+
     size_t n = 1;
     for (uint64_t rest = value >> 7; rest; rest >>= 7) n++;
     uint8_t *at = prepend(p, n);
@@ -125,8 +131,9 @@ static void put_message(struct packer *p, const ProtobufCMessage *m)
         put_varint(p, (uint64_t)f->tag << 3 | f->wire_type);
     }
 
-    for (unsigned i = m->descriptor->n_fields; i > 0; i--) {
-        const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i - 1];
+    const ProtobufCFieldDescriptor *fields = m->descriptor->fields;
+    for (size_t i = m->descriptor->n_fields; i > 0; i--) {
+        const ProtobufCFieldDescriptor *f = &fields[i - 1];
         const void *member = (const char *)m + f->offset, *quantifier = (const char *)m + f->quantifier_offset;
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             const char *elements = *(const char *const *)member;
