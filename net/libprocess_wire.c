@@ -3,7 +3,6 @@
 #include "core/base/err.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
 #include <strings.h>
 
 #define NO_ANSWER "Aurora-Answer"
@@ -33,10 +32,25 @@ int upid_parse(struct str text, struct upid *ret)
     return 0;
 }
 
+/* Returns the end of the digits. */
+static char *put_decimal(char *at, uint16_t n)
+{
+    if (n >= 10) at = put_decimal(at, n / 10);
+    *at = (char)('0' + n % 10);
+    return at + 1;
+}
+
+/* Each message of the log needs this text, and snprintf() is too slow for that. */
 const char *upid_text(const struct upid *u, char out[UPID_TEXT_MAX])
 {
     const uint8_t *b = (const uint8_t *)&u->ip;
-    snprintf(out, UPID_TEXT_MAX, "%s@%u.%u.%u.%u:%u", u->id, b[0], b[1], b[2], b[3], u->port);
+    char *at = stpcpy(out, u->id);
+    for (size_t i = 0; i < sizeof(u->ip); i++) {
+        *at++ = i ? '.' : '@';
+        at = put_decimal(at, b[i]);
+    }
+    *at++ = ':';
+    *put_decimal(at, u->port) = '\0';
     return out;
 }
 
