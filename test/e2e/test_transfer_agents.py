@@ -61,6 +61,7 @@ class GuideTest(TransferCase):
 class TrialsTest(TransferCase, test_names.OtherTrials or unittest.TestCase):
     """The trials of that class: as root, with Docker for another user, and with rootless Podman."""
     test_without_names_a_command_stays_in_the_namespaces_of_the_trial = None
+    test_addresses_of_jobs_without_root = test_addresses_of_jobs_with_rootless_podman = None
 
     def check_each_launch(self):
         command = f'for p in mkdir chown stat cat; do alias $p="busybox $p"; done\n{PRIVATE}'
