@@ -234,7 +234,8 @@ class ClusterTest(TransferCase):
         self.aurora("job stop @rival")
         self.assertEqual(self.running("db"), task)
 
-        proxy.edit = lambda r: r.update(action=r["action"].replace("get", "ping"))
+        # The relay has room for the whole archive, so the sender must be held too.
+        proxy.edit = lambda r: r.update(action=r["action"].replace("get", "ping").replace("put", "ping"))
         client = self.spawn(f"volume move --yes --to {other} @db/0")
         self.wait(lambda: [t for t in self.listed("transfers") if t["phase"] == "COPYING"], "the copy")
         self.assertIn("is getting a volume", self.aurora(f"agent drain --dry-run {other}"))
