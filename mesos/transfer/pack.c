@@ -239,6 +239,9 @@ static void go_to(struct packer *p, const char *path)
 
 static bool pack_files_by_age(struct packer *p)
 {
+    /* A move keeps the order of the tree. A receiver of 0.6.0 loses the time of a directory that follows its files. */
+    if (p->options->verifies) return true;
+
     for (size_t i = 0; i < p->survey.n; i++) {
         struct surveyed *file = &p->survey.entries[i];
         if (!S_ISREG(file->mode)) continue;

@@ -20,6 +20,7 @@ TIER = "ci"
 
 RELEASE_0_6 = "4f9a4cfc"
 PROGRAM = VolumeProgram()
+EXPORTER = VolumeProgram(switches=())
 
 
 def shell(script, directory):
@@ -73,17 +74,23 @@ class ArchivesTest(ArchiveCase):
         fill(self.source)
         self.assert_moves(self.source, self.copy)
 
+    def test_an_export_restores_the_same_as_a_move(self):
+        fill(self.source)
+        shell("find . -type d -execdir touch -d @5 {} +", self.source)
+        self.assertEqual(self.load(EXPORTER.pack(self.source)[0]), PROGRAM.pack(self.source)[1])
+        self.assertEqual(everything(self.copy), everything(self.source))
+
     def test_files_come_first_in_the_order_of_their_age(self):
         shell("mkdir a b; touch a/edited b/old; sleep 0.02; touch -d @1 a/upload; sleep 0.02; echo >a/edited",
               self.source)
-        with tarfile.open(fileobj=io.BytesIO(PROGRAM.pack(self.source)[0])) as tar:
+        with tarfile.open(fileobj=io.BytesIO(EXPORTER.pack(self.source)[0])) as tar:
             self.assertEqual(tar.getnames()[:3], ["./b/old", "./a/upload", "./a/edited"])
 
     def test_gnu_tar_restores_the_times_and_modes_of_directories(self):
         shell("mkdir -p a/c b; touch a/1 b/2 a/c/3; ln -s /etc a/link; touch -d @5 a a/c b; chmod 750 a a/c b",
               self.source)
         self.copy.mkdir()
-        subprocess.run(["tar", "-xpC", self.copy], input=PROGRAM.pack(self.source)[0], check=True)
+        subprocess.run(["tar", "-xpC", self.copy], input=EXPORTER.pack(self.source)[0], check=True)
         found = [(self.copy / name).stat() for name in ("a", "a/c", "b")]
         self.assertEqual([(st.st_mtime, st.st_mode & 0o777) for st in found], [(5, 0o750)] * 3)
 
@@ -199,7 +206,7 @@ class ArchivesTest(ArchiveCase):
         """Returns the release's archive."""
         older = VolumeProgram(releases.build_release(release))
         test_volume_transfers.fill(self.source)
-        shell("setfacl -m g:64997:rwx . sub", self.source)
+        shell("setfacl -m g:64997:rwx . sub; touch -d @5 sub", self.source)
         for sender, receiver in ((PROGRAM, older), (older, PROGRAM)):
             data, sent = sender.pack(self.source)
             self.assertEqual((self.load(data, receiver), tree(self.copy)), (sent, tree(self.source)))
