@@ -21,7 +21,7 @@ from debian_image import BUILD, debian, install_build  # noqa: E402
 from engines import root_file_system  # noqa: E402
 from guest_machine import add_guest  # noqa: E402
 from machines import Machines, lasting_boot  # noqa: E402
-from one_server import OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
+from one_server import ALL_UNITS, OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
 from package import with_version  # noqa: E402
 from production import ACME, ORDER, SITE, Docker, ProductionTest  # noqa: E402
 from releases import RELEASES, build_release  # noqa: E402
@@ -141,7 +141,7 @@ class LifeTest(ProductionTest):
         self.sells("an upgrade")
         self.assertEqual((self.running("shop"), self.pids()), before)
         self.assertRegex(self.type("aurora_admin check --probe --image postgres:17"), r"docker +passed")
-        restart_under_requests(self, f"{SITE}/", (*UNITS, "aurora-local-addresses", "aurora-local-dns"))
+        restart_under_requests(self, f"{SITE}/", ALL_UNITS)
 
     def pass_three_days(self) -> None:
         """The scheduler's clock jumps by an hour whenever no backup is in progress. That of mesos-local follows less

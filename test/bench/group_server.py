@@ -12,7 +12,7 @@ from cluster import wait_until
 from debian_image import install_build
 from engines import root_file_system
 from machines import Machine, Machines
-from one_server import SERVER, UNITS
+from one_server import ALL_UNITS, SERVER
 from production import Docker, enable_docker
 from table import row
 
@@ -87,7 +87,7 @@ def measure_containers(rounds: int) -> None:
         server.run("SUDO_USER=ops aurora-setup init")
         Docker(server).run("import", "-", "web", data=root_file_system(["httpd"], {}))
         server.run(f"runuser -u ops -- aurora job run --timeout 20m - <<<{shlex.quote(json.dumps(web))}")
-        shares, sizes = measure(server, UNITS + ENGINE_UNITS, rounds)
+        shares, sizes = measure(server, ALL_UNITS + ENGINE_UNITS, rounds)
 
         server.run("systemctl stop aurora-local && systemctl restart docker")
         server.run(f"for n in $(seq {CONTAINERS}); do docker run -d -p 127.0.0.1::8000 web {shlex.join(SERVE)}; done")
@@ -96,10 +96,11 @@ def measure_containers(rounds: int) -> None:
     def total(values: dict[str, float], units: tuple[str, ...]) -> float:
         return sum(values[unit] for unit in units)
 
-    row(f"{CONTAINERS} idle containers with HTTP checks: CPU of our services", f"{total(shares, UNITS):.2%} of a core",
-        "; ".join(f"{unit}: {shares[unit]:.2%}" for unit in UNITS), aim="< 2%")
-    row("the same, resident memory", f"{total(sizes, UNITS):.0f} MB",
-        "; ".join(f"{unit}: {sizes[unit]:.0f}" for unit in UNITS), aim="< 100 MB")
+    row(f"{CONTAINERS} idle containers with HTTP checks: CPU of our services",
+        f"{total(shares, ALL_UNITS):.2%} of a core",
+        "; ".join(f"{unit}: {shares[unit]:.2%}" for unit in ALL_UNITS), aim="< 2%")
+    row("the same, resident memory", f"{total(sizes, ALL_UNITS):.0f} MB",
+        "; ".join(f"{unit}: {sizes[unit]:.0f}" for unit in ALL_UNITS), aim="< 100 MB")
     row("the same, Docker itself", f"{total(shares, ENGINE_UNITS):.2%}; {total(sizes, ENGINE_UNITS):.0f} MB",
         f"plain Docker: {total(plain_shares, ENGINE_UNITS):.2%}; {total(plain_sizes, ENGINE_UNITS):.0f} MB")
 
@@ -108,7 +109,7 @@ def measure_commands(rounds: int) -> None:
     with Machines() as machines:
         server = machines.add("server", SERVER)
         set_up(server)
-        shares, sizes = measure(server, UNITS, rounds)
+        shares, sizes = measure(server, ALL_UNITS, rounds)
         root = Path(f"/proc/{server.pid}/root")
         has_task_cgroups = any(cgroup(root, "aurora-local").parent.glob("task-*"))
 

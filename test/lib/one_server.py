@@ -11,6 +11,7 @@ PATIENCE_S = 300
 RESTIC_PASSWORD = "restic-barley"
 RESTIC_ENV = f"RESTIC_REPOSITORY=rest:http://{OUTSIDE}:8000/\nRESTIC_PASSWORD={RESTIC_PASSWORD}\n"
 UNITS = ("aurora-firewall", "aurora-local", "aurora-scheduler", "aurora-edge")
+ALL_UNITS = (*UNITS, "aurora-local-addresses", "aurora-local-dns")
 
 
 class ServerTest(unittest.TestCase):
