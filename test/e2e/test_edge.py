@@ -195,12 +195,17 @@ class EdgeTest(Case):
     def test_a_crashed_instance_costs_no_get(self):
         edge = self.start()
         self.publish(web=job([route("a.test")], self.a, self.b))
-        with SteadyRequests(edge, "a.test", methods=["GET"]) as first, SteadyRequests(edge, "a.test", methods=["GET"]):
+        first, second = (SteadyRequests(edge, "a.test", methods=["GET"]) for _ in range(2))
+        with first, second:
             for server in (self.a, self.b, self.a, self.b):
                 server.kill9()
                 first.wait_for_more(20)
                 server.spawn()
                 edge.wait_for("a.test", server.name.encode())
+
+                # A request has one retry, which HAProxy may delay by a second. It must not meet the next crash.
+                first.wait_for_more(2)
+                second.wait_for_more(2)
 
     @extended
     def test_a_reload_keeps_connections_and_the_old_worker_follows_instances(self):
