@@ -26,7 +26,6 @@
 enum { SECOND = 1000, TICK_MS = 200, SETTLE_MS = 180 * SECOND, ACTIONS = 40, AGENTS = 3 };
 /* Longer than it takes to recover from one crash, and than any penalty for flapping. */
 enum { CALM_MS = 6 * SECOND };
-enum { WORK_PER_VERSION = 50000 }; /* in basic blocks: test/lib/sched_rig.h */
 enum kind { SERVICE, BATCH, CRON, JOBS };
 
 struct run {
@@ -285,7 +284,6 @@ static void check_service(struct run *r)
     else
         expect_state(r, SERVICE, status, "RUNNING", "AVAILABLE");
 
-    /* The history compares all versions, so its work does not follow the tasks that it touches. */
     r->m->rig.config_bytes = (size_t)w->n_releases * WORK_PER_VERSION / 2;
     const struct node *history = call(r, "getJobHistory", SERVICE, "") ? last_result(r) : NULL;
     r->m->rig.config_bytes = 0;

@@ -664,8 +664,12 @@ static void judge_services(struct team *t, const struct layout *wanted, bool any
 
 static void judge_history(struct team *t)
 {
-    if (!model_call(t->m, "getJobHistory", "{" JOB "}", WEB)) return;
     struct api_job_key key = { STR("web"), STR("prod"), STR("j3") };
+    t->m->rig.config_bytes = (size_t)store_job_versions(t->m->rig.mirror, &key).n * WORK_PER_VERSION / 2;
+    bool is_known = model_call(t->m, "getJobHistory", "{" JOB "}", WEB);
+    t->m->rig.config_bytes = 0;
+    if (!is_known) return;
+
     const struct api_stored_job_version *v =
         store_job_version(t->m->rig.mirror, &key, t->m->rig.reply->result->job_history_result->previous);
     int version = v ? version_of_config(v->job->task_config) : 0;

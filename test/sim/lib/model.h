@@ -205,6 +205,9 @@ void model_trace(const struct model *m, const char *fmt, ...) __attribute__((for
 /* The same for the scheduler's log. */
 void model_trace_scheduler(void);
 
+/* getJobHistory compares all versions, so its work does not follow the tasks that it touches. */
+enum { WORK_PER_VERSION = 50000 }; /* in basic blocks: test/lib/sched_rig.h */
+
 /* These return whether the response, which is in rig.reply, is OK. In JSON arguments, ' stands for ". */
 bool model_call(struct model *m, const char *method, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool model_call_with(struct model *m, const char *method, const void *args, const char *shown);
