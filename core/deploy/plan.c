@@ -57,16 +57,16 @@ static void add_diffs(const struct deployment *d, struct command *c, struct api_
     if (d->config->is_per_agent && before.instance_count) before.instance_count = 1;
 
     size_t bytes = 0;
-    enum jobspec_format format = JOBSPEC_LONG;
+    const struct node *short_file = NULL;
     for (uint32_t i = 0; i < groups.n && i < LIMIT_PLAN_DIFFS; i++) {
         bytes += d->config->n_bytes + groups.first[i]->config->n_bytes;
         if (bytes > jobspec_diff_budget(d->config->api)) break;
-        if (i == 0) format = jobspec_best_format(d->job);
+        if (i == 0) short_file = jobspec_short_tree(d->job, &c->s->step.scratch);
 
         before.task_config = groups.v[i].config;
         before.owner = before.task_config->owner;
         struct api_job_diff *diff = &plan->diffs[plan->n_diffs++];
-        *diff = jobspec_diff_with(&before, d->job, format, c->a);
+        *diff = jobspec_diff_with(&before, d->job, short_file, c->a);
         diff->n_instances = groups.v[i].n_instances;
         diff->instances = groups.v[i].instances;
     }

@@ -21,7 +21,10 @@ static void add_config(struct listing *l, const struct api_task_config *task)
     if (l->bytes > jobspec_diff_budget(task)) return;
 
     struct api_job_configuration job = job_of_tasks(task, 1);
-    if (jobspec_best_format(&job) == JOBSPEC_SHORT) *entry = jobspec_diff_with(NULL, &job, JOBSPEC_SHORT, l->c->a);
+    struct arena scratch = { 0 };
+    const struct node *short_file = jobspec_short_tree(&job, &scratch);
+    if (short_file) *entry = jobspec_diff_with(NULL, &job, short_file, l->c->a);
+    arena_release(&scratch);
 }
 
 static const struct api_task_config *config_before(const struct api_job_update_instructions *update, int32_t instance)

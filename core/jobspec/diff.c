@@ -51,15 +51,6 @@ static void add_tree(struct differ *d, struct str path, const struct node *n)
     }
 }
 
-static void add_job(struct differ *d, const struct api_job_configuration *job, enum jobspec_format format)
-{
-    struct buf file = { 0 };
-    const char *at, *why;
-    jobspec_write(&file, job, format);
-    const struct node *root = node_parse(move_to_arena(&file, &d->scratch), &d->scratch, &at, &why);
-    if (root) add_tree(d, STR(""), root);
-}
-
 size_t jobspec_diff_budget(const struct api_task_config *task)
 {
     return task_is_extended(task) ? LIMIT_JOB_DIFF_FILES_BYTES : LIMIT_JOB_COMPARED_BYTES;
@@ -68,19 +59,29 @@ size_t jobspec_diff_budget(const struct api_task_config *task)
 struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,
                                  struct arena *a)
 {
-    return jobspec_diff_with(before, after, jobspec_best_format(after), a);
+    struct arena scratch = { 0 };
+    struct api_job_diff diff = jobspec_diff_with(before, after, jobspec_short_tree(after, &scratch), a);
+    arena_release(&scratch);
+    return diff;
 }
 
 struct api_job_diff jobspec_diff_with(const struct api_job_configuration *before,
-                                      const struct api_job_configuration *after, enum jobspec_format format,
+                                      const struct api_job_configuration *after, const struct node *short_after,
                                       struct arena *a)
 {
-    if (before && format == JOBSPEC_SHORT) format = jobspec_best_format(before);
-
     struct differ d = { .result = a, .is_after = true };
-    add_job(&d, after, format);
+    const struct node *new_file = short_after;
+    const struct node *old_file = before && new_file ? jobspec_short_tree(before, &d.scratch) : NULL;
+
+    /* Both jobs get the long format if one needs it. */
+    if (!new_file || (before && !old_file)) {
+        new_file = jobspec_tree(after, JOBSPEC_LONG, &d.scratch);
+        old_file = before ? jobspec_tree(before, JOBSPEC_LONG, &d.scratch) : NULL;
+    }
+
+    if (new_file) add_tree(&d, STR(""), new_file);
     d.is_after = false;
-    if (before) add_job(&d, before, format);
+    if (old_file) add_tree(&d, STR(""), old_file);
 
     struct api_job_diff diff = { .has_instances = true, .has_fields = true };
     diff.fields = ARENA_ARRAY(a, struct api_field_diff, map_count(&d.rows));

@@ -243,6 +243,9 @@ void finish_sla(struct draft *d, const struct node *group);
 bool is_long_format(const struct node *object);
 void long_format_read(struct draft *d, const struct node *object);
 void long_format_write(struct buf *out, const struct api_job_configuration *job, struct arena *a);
+
+/* The parsed job file; NULL if it cannot be parsed. */
+const struct node *jobspec_tree(const struct api_job_configuration *job, enum jobspec_format format, struct arena *a);
 /* The string that an executor receives for data that a file has as an object. */
 struct str executor_data_from_json(struct str executor, struct str json, struct arena *a);
 /* The data as a tree if it is a JSON object without repeated keys, of at most LIMIT_JOB_COMPARED_BYTES; or NULL. */

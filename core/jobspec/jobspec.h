@@ -117,6 +117,8 @@ enum jobspec_format { JOBSPEC_SHORT, JOBSPEC_LONG };
 
 /* The short format if the job runs a command and that format loses nothing; otherwise the long one. */
 enum jobspec_format jobspec_best_format(const struct api_job_configuration *job);
+/* The parsed job file in the short format; NULL if that is not the best one. */
+const struct node *jobspec_short_tree(const struct api_job_configuration *job, struct arena *a);
 /* Whether reading what jobspec_write() writes yields an equivalent job. The long format loses only what JSON cannot
  * represent: strings that are not UTF-8, and numbers that are not finite. */
 bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_format format);
@@ -144,9 +146,9 @@ size_t jobspec_diff_budget(const struct api_task_config *task);
 /* Lists the fields of both jobs' files side by side, equal ones included. `before` is NULL for a new job. */
 struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,
                                  struct arena *a);
-/* For several diffs of one job: `format` is jobspec_best_format() of `after`, which is a third of the work. */
+/* The same for several comparisons with one job. `short_after` is its jobspec_short_tree(). */
 struct api_job_diff jobspec_diff_with(const struct api_job_configuration *before,
-                                      const struct api_job_configuration *after, enum jobspec_format format,
+                                      const struct api_job_configuration *after, const struct node *short_after,
                                       struct arena *a);
 
 #endif

@@ -11,13 +11,17 @@ static struct str write_compact(const struct api_job_configuration *job, enum jo
     return move_to_arena(&json, a);
 }
 
-bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_format format)
+const struct node *jobspec_tree(const struct api_job_configuration *job, enum jobspec_format format, struct arena *a)
+{
+    const char *at, *why;
+    return node_parse(write_compact(job, format, a), a, &at, &why);
+}
+
+static bool reads_back(const struct node *root, const struct api_job_configuration *job, enum jobspec_format format)
 {
     struct arena a = { 0 };
     struct jobspec_report report = { .arena = &a };
     struct jobspec again;
-    const char *at, *why;
-    const struct node *root = node_parse(write_compact(job, format, &a), &a, &at, &why);
 
     struct api_job_configuration expected = *job;
     struct api_task_config task = *job->task_config;
@@ -30,11 +34,29 @@ bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_f
     return same;
 }
 
-enum jobspec_format jobspec_best_format(const struct api_job_configuration *job)
+bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_format format)
+{
+    struct arena a = { 0 };
+    bool same = reads_back(jobspec_tree(job, format, &a), job, format);
+    arena_release(&a);
+    return same;
+}
+
+const struct node *jobspec_short_tree(const struct api_job_configuration *job, struct arena *a)
 {
     const struct api_executor_config *executor = job->task_config->executor_config;
-    bool runs_command = !executor || executor_runs_command(executor);
-    return runs_command && jobspec_is_lossless(job, JOBSPEC_SHORT) ? JOBSPEC_SHORT : JOBSPEC_LONG;
+    if (executor && !executor_runs_command(executor)) return NULL;
+
+    const struct node *root = jobspec_tree(job, JOBSPEC_SHORT, a);
+    return reads_back(root, job, JOBSPEC_SHORT) ? root : NULL;
+}
+
+enum jobspec_format jobspec_best_format(const struct api_job_configuration *job)
+{
+    struct arena a = { 0 };
+    enum jobspec_format format = jobspec_short_tree(job, &a) ? JOBSPEC_SHORT : JOBSPEC_LONG;
+    arena_release(&a);
+    return format;
 }
 
 void jobspec_write(struct buf *out, const struct api_job_configuration *job, enum jobspec_format format)
