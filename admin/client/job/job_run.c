@@ -69,10 +69,12 @@ static enum status keep_size(struct set_job *j)
     enum status st = rpc_call(j->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
     if (st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return st; /* the job is new */
 
-    int32_t size = present_size(j, r->result ? r->result->job_status_result : NULL);
+    const struct api_job_status_result *status = r->result ? r->result->job_status_result : NULL;
+    if (!status) return rpc_check(r);
+
+    int32_t size = present_size(j, status);
     if (size) j->request.description->instance_count = size;
-    if (size && r->result->job_status_result->reason_code == API_JOB_REASON_STOPPED)
-        THRIFT_SET(&j->request, stays_at_zero, true);
+    if (size && status->reason_code == API_JOB_REASON_STOPPED) THRIFT_SET(&j->request, stays_at_zero, true);
     return rpc_check(r);
 }
 

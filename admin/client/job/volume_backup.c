@@ -9,6 +9,7 @@
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #define TARGET_ARGUMENT ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instances_key, &o.key, "the instance")
@@ -242,6 +243,7 @@ static const struct api_offsite_copy *choose_copy(const struct api_offsite_copie
 
 static void name_passed_over(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen)
 {
+    assert(all->copies);
     for (const struct api_offsite_copy *c = all->copies; c < chosen && !o.id; c++) {
         if (o.before_ms && c->time_ms >= o.before_ms) continue;
         say("The newer copy %s from %s is passed over: it is of another cluster or generation. --id chooses it.",
