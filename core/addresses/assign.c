@@ -222,12 +222,12 @@ static struct addressed_job *oldest_in(const struct map *m)
 
 static void reuse_freed_addresses(struct sched *s)
 {
-    struct addresses *all = s->addresses;
-    for (struct addressed_job *job; (job = oldest_in(&all->freed)) && step_has_capacity(&s->step);) {
-        if (s->wall_ms - job->freed_ms < (all->waiting.first ? KEPT_IF_FULL_MS : KEPT_MS)) return;
+    const struct map *waiting = &s->addresses->waiting;
+    for (struct addressed_job *job; (job = oldest_in(&s->addresses->freed)) && step_has_capacity(&s->step);) {
+        if (s->wall_ms - job->freed_ms < (waiting->first ? KEPT_IF_FULL_MS : KEPT_MS)) return;
         s->step.sla_looks += REVIEW_LOOKS;
         forget_job(s, job);
-        if (all->waiting.first) give_address(s, oldest_in(&all->waiting));
+        if (waiting->first) give_address(s, oldest_in(waiting));
     }
 }
 
