@@ -146,6 +146,8 @@ class LifeTest(SetupCluster):
         self.reboot("aurora1")
         for name in "aurora1", "aurora2", "node1":
             install_build(self.machines[name])
+        # Masters may abort after the loss of a server. Once a task starts, their restarts are over.
+        self.run_job("once", command="true", service=False)
         with self.nothing_changes():
             self.assertRegex(self.type("sudo aurora-setup upgrade", status=1), "(?s)aurora3: it has .*node2: it has ")
 
