@@ -57,6 +57,11 @@ def dropping(port):
     return tuple(f"iptables {action} INPUT -p tcp --dport {port} -j DROP" for action in ("-I", "-D"))
 
 
+def has_nftables(machine):
+    """Debian's kernel for guests has none for IPv4."""
+    return machine.run("nft --check add table ip probe", check=False).returncode == 0
+
+
 NO_SSL = replaced("/usr/local/sbin/mesos-agent", "echo --work_dir")
 WRONG_CLOCK = replaced("/usr/bin/date", 'exec date.real -d "1 hour" "$@"')
 # Each of these would hide other faults.
@@ -109,8 +114,9 @@ class GuideTest(Growing):
 
     def test_1_three_commands_make_the_cluster(self):
         self.type(INIT)
-        self.assertIn("--job-addresses=off", self.type(ADD_AGENTS, status=1))  # the guest's kernel has no nftables
-        self.type(f"{INIT} --job-addresses=off")
+        if not has_nftables(self.machines["node1"]):
+            self.assertIn("--job-addresses=off", self.type(ADD_AGENTS, status=1))
+            self.type(f"{INIT} --job-addresses=off")
         self.assertRegex(self.type(ADD_AGENTS), "tasks +passed")
         self.assertRegex(self.type(HELLO), PAGE[2].shape())
         self.type("aurora secret set www-data/db <<<swordfish")
