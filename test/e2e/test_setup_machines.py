@@ -102,6 +102,12 @@ class LifeTest(SetupCluster):
             self.wait_for(ZOOKEEPER, "Mode: ", name)
             self.wait_for(f"aurora_admin check --may-stop {name} && echo it may stop", "it may stop")
 
+    def await_master(self) -> None:
+        """After the loss of a server, a newly elected master may fail to read its registry, and abort a minute later.
+        Once a task starts, that is over."""
+        self.wait_for("aurora job list && echo a scheduler leads", "a scheduler leads")
+        self.run_job("once", command="true", service=False)
+
     def assert_undisturbed(self, tasks: set[str]) -> None:
         self.await_redundancy()
         self.run_job("once", command="true", service=False)
@@ -146,8 +152,7 @@ class LifeTest(SetupCluster):
         self.reboot("aurora1")
         for name in "aurora1", "aurora2", "node1":
             install_build(self.machines[name])
-        # Masters may abort after the loss of a server. Once a task starts, their restarts are over.
-        self.run_job("once", command="true", service=False)
+        self.await_master()
         with self.nothing_changes():
             self.assertRegex(self.type("sudo aurora-setup upgrade", status=1), "(?s)aurora3: it has .*node2: it has ")
 
@@ -207,6 +212,7 @@ class LifeTest(SetupCluster):
 
         # Mesos must start although the name of a ZooKeeper server is gone.
         self.machines["aurora3"].run("systemctl restart aurora-mesos-master")
+        self.await_master()
         with self.nothing_changes():
             self.assertIn("aurora2: it is down", self.type("sudo aurora-setup init --mesos --host b.test", status=1))
             self.assertIn("+ server.2=10.0.0.6:", self.type(f"{command} --dry-run"))
@@ -220,6 +226,7 @@ class LifeTest(SetupCluster):
         self.unplug("aurora3")
         self.lose("aurora3")
         self.add_machine("aurora3", "10.0.0.7")
+        self.await_master()
         self.type("sudo aurora-setup replace-server aurora3", "aurora4")
         self.assert_replaced(tasks)
 
