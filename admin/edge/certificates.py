@@ -1,5 +1,6 @@
 """Fetches the certificates that have changed, and the ACME account's thumbprint."""
 import contextlib
+from collections.abc import Iterator
 from typing import Any
 
 from .edge import Edge
@@ -31,6 +32,11 @@ class Follower:
         self.edge.probes.follow(failing, thumbprint)
         return hosts, thumbprint
 
+    def fetch(self, hosts: list[str]) -> Iterator[list[Any]]:
+        """Yields the certificates of each call."""
+        for at in range(0, len(hosts), HOSTS_PER_CALL):
+            yield [c for c in self.call(hosts=hosts[at:at + HOSTS_PER_CALL])["certificates"] if "pem" in c]
+
     def report_arrivals(self) -> None:
         """A leader of 0.7.0 would reject the call, but its list of hosts has ended all probes."""
         if arrived := self.edge.probes.news()[:ARRIVALS_PER_CALL]:
@@ -49,8 +55,7 @@ class Follower:
 
         wanted = [host for host, fingerprint in hosts.items() if fingerprint not in ("", self.fingerprints.get(host))]
         errors: dict[str, str] = {}
-        for at in range(0, len(wanted), HOSTS_PER_CALL):
-            sent = [c for c in self.call(hosts=wanted[at:at + HOSTS_PER_CALL])["certificates"] if "pem" in c]
+        for sent in self.fetch(wanted):
             errors |= self.edge.set_certificates(unchanged | {c["host"]: c["pem"] for c in sent}, thumbprint)
             self.fingerprints |= {c["host"]: c["fingerprint"] for c in sent if c["host"] not in errors}
         return next((f"the certificate of {host} cannot be used: {why}" for host, why in errors.items()), None)
@@ -71,6 +76,15 @@ class Follower:
             error = f"it cannot get its certificates: {e}"
         self.edge.report("certificates", error)
         return not error
+
+
+def fetch_before_start(edge: Edge) -> None:
+    follower = Follower(edge)
+    hosts, _ = follower.list_hosts()
+    for sent in follower.fetch([host for host, fingerprint in hosts.items() if fingerprint]):
+        for certificate in sent:
+            with contextlib.suppress(ValueError):  # run() reports it
+                edge.tls.put_before_start(certificate["host"], certificate["pem"])
 
 
 def run(edge: Edge) -> None:

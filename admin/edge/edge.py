@@ -60,7 +60,7 @@ class Edge:
         certificates = self.tls.write_list()
 
         launch()
-        self.tls.served = certificates
+        self.tls.served, self.tls.untried = certificates, []
         self.routing.note_new_worker(n_slots)
         self.needs_reload = False
 

@@ -67,6 +67,14 @@ def last_state() -> State | None:
         return None
 
 
+def fetch_first_state(edge: Edge) -> None:
+    """DNS may already lead to a new edge. A visitor tries the next address if the port is closed, but not after a 404.
+    If this one attempt fails, the threads repeat it, and report why."""
+    with contextlib.suppress(OSError, *MALFORMED):
+        watcher.fetch_before_start(edge)
+        certificates.fetch_before_start(edge)
+
+
 def keep_running(edge: Edge, name: str, run: Callable[[Edge], None]) -> None:
     """A fault in one thread must not take the sites down."""
     while not edge.stopping.is_set():
@@ -144,6 +152,8 @@ def serve(options: argparse.Namespace) -> None:
     if options.keep_haproxy:
         with contextlib.suppress(OSError):  # a full disk must not keep the sites down
             replace_file(PID_FILE, f"{os.getpid()}\n", durable=False)
+    if not edge.state:
+        fetch_first_state(edge)
     notify_address = os.environ.pop("NOTIFY_SOCKET", "")
     edge.start()
     announce_readiness(notify_address)

@@ -27,11 +27,19 @@ def only_blocks(pem: str) -> str:
                    for kind, body in PEM_BLOCK.findall(pem))
 
 
+def checked_pem(text: str) -> str:
+    pem = only_blocks(text)
+    if "PRIVATE KEY-----" not in pem or "CERTIFICATE-----" not in pem or len(pem) > MAX_PEM_BYTES:
+        raise ValueError(f"it must be a certificate and its key, of at most {MAX_PEM_BYTES} bytes")
+    return pem
+
+
 class Tls:
     def __init__(self, haproxy: HAProxy) -> None:
         self.haproxy = haproxy
         self.served: dict[str, str] = {}
         self.unsaved: set[str] = set()
+        self.untried: list[Path] = []  # written before HAProxy's first start
         DIRECTORY.mkdir(exist_ok=True)
         Path(ACME_MAP).touch()
 
@@ -45,9 +53,19 @@ class Tls:
         replace_file(Path(CERTIFICATE_LIST), "".join(f"{path_of(host)} {host}\n" for host in stored), durable=False)
         return stored
 
+    def put_before_start(self, host: str, text: str) -> None:
+        """Raises OSError or ValueError. A certificate that HAProxy has accepted earlier stays."""
+        path = path_of(checked(HOST, host))
+        if not path.exists():
+            replace_file(path, f"{host}\n{checked_pem(text)}")
+            self.untried.append(path)
+
     def drop_damaged(self) -> bool:
-        """One file that OpenSSL cannot load would keep HAProxy from starting. Returns whether there was one."""
-        has_dropped = False
+        """One file that OpenSSL cannot load would keep HAProxy from starting. Returns whether there may have been one.
+        The untried ones all go, since HAProxy may be stricter than this check."""
+        has_dropped = bool(self.untried)
+        while self.untried:
+            self.untried.pop().unlink(missing_ok=True)
         for path in DIRECTORY.glob("*.pem"):
             try:
                 ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(path, password="")
@@ -80,10 +98,7 @@ class Tls:
 
     def put(self, host: str, text: str) -> None:
         """Raises OSError or ValueError. A host whose certificate is rejected keeps its last one."""
-        pem = only_blocks(text)
-        if "PRIVATE KEY-----" not in pem or "CERTIFICATE-----" not in pem or len(pem) > MAX_PEM_BYTES:
-            raise ValueError(f"it must be a certificate and its key, of at most {MAX_PEM_BYTES} bytes")
-
+        pem = checked_pem(text)
         if self.served.get(checked(HOST, host)) != pem:
             self.load(host, pem)
             self.served[host] = pem

@@ -87,11 +87,15 @@ class Watcher:
         self.edge.sends_stray_errors = page.get("takesStrayErrors", False)
         self.edge.reach.is_wanted = page.get("takesUnreachablePorts", False)
 
-    def apply(self, jobs: dict[str, Job]) -> None:
+    def state_of(self, jobs: dict[str, Job]) -> State:
         agents = {endpoint.agent for job in jobs.values() for endpoint in job.endpoints}
         state = State(jobs, self.addresses.resolve(agents), self.framework_id)
         unknown = agents - state.addresses.keys()
         self.edge.report("agents", f"the name of the agent {min(unknown)!r} does not resolve" if unknown else None)
+        return state
+
+    def apply(self, jobs: dict[str, Job]) -> None:
+        state = self.state_of(jobs)
         try:
             if state != self.edge.state or "routes" in self.edge.errors:
                 self.edge.apply(state)
@@ -126,6 +130,15 @@ class Watcher:
             logging.warning("no changes from a scheduler; serving the last state. %s", failure)
         else:
             logging.info("following %s", self.edge.scheduler.leader)
+
+
+def fetch_before_start(edge: Edge) -> None:
+    watcher = Watcher(edge)
+    watcher.fetch()
+    assert watcher.jobs is not None
+    state = watcher.state_of(watcher.jobs)
+    save_state(STATE_FILE, state)
+    edge.state = state
 
 
 def run(edge: Edge) -> None:

@@ -121,13 +121,48 @@ class Case(unittest.TestCase):
         self.assertIn(b" 101 ", s.recv(1000))
         return lambda: self.assertEqual(b"ping\n", s.sendall(b"ping\n") or s.recv(100)) or s
 
-    def certify(self, edge, host):
+    def issue(self, host):
         """Returns a context that trusts the host's new certificate."""
         ca = Authority(self.dir)
         pem = "".join(Path(path).read_text() for path in ca.issue("site", f"DNS:{host}"))
         self.scheduler.certificates.append({"host": host, "fingerprint": "1", "pem": pem})
-        edge.wait_for(host, 301)
         return ssl.create_default_context(cafile=ca.cert)
+
+    def certify(self, edge, host):
+        context = self.issue(host)
+        edge.wait_for(host, 301)
+        return context
+
+
+class FirstStartTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.scheduler.jobs["web"] = job([route("a.test"), route("safe.test", certificate="AUTO")], self.a)
+        self.tls = self.issue("safe.test")
+
+    def test_the_ports_open_with_routes_and_certificates(self):
+        edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"])
+
+        def is_listening():
+            with socket.socket() as s:
+                return s.connect_ex(("127.0.0.1", edge.https_port)) == 0
+
+        # From then on the scheduler takes no call, so the edge has only what it knew before.
+        self.scheduler.verify_request = lambda *_: not is_listening()
+        edge.spawn()
+        self.addCleanup(edge.stop)
+        edge.wait_ready(is_listening)
+        self.assertEqual(b"a", edge.get("a.test").body)
+        self.assertEqual(b"a", edge.get("safe.test", tls=self.tls).body)
+
+    def test_a_bad_certificate_prevents_no_start(self):
+        kinds = "CERTIFICATE", "PRIVATE KEY"
+        pem = "".join(f"-----BEGIN {kind}-----\nAAAA\n-----END {kind}-----\n" for kind in kinds)
+        self.scheduler.certificates.append({"host": "bad.test", "fingerprint": "1", "pem": pem})
+        edge = self.start()
+        edge.wait_for("safe.test", 301)
+        self.assertEqual(b"a", edge.get("safe.test", tls=self.tls).body)
+        wait_until(lambda: "the certificate of bad.test cannot be used" in self.scheduler.last["error"])
 
 
 class EdgeTest(Case):
