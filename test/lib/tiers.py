@@ -43,10 +43,10 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
             "test_task_logs", "test_transfer_faults", "test_trimmed_reads", "test_updates", "test_volume_database",
             "test_volume_growth", "test_volume_transfers", "test_volumes", "test_routes",
             "test_health_headers", "test_token_tasks", "test_job_addresses"]
-# These start a guest of their own, which cannot run inside that of CGROUPS=v2.
-WITH_GUEST = ["test_agent_year", "test_edge_cluster", "test_first_cluster", "test_locked_cluster", "test_rotation",
-              "test_remove_agent", "test_restore_mesos", "test_setup_machines", "test_setup_mesos",
-              "test_transfer_agents"]
+# These start a guest of their own, which cannot run inside that of CGROUPS=v2. The longest come first.
+WITH_GUEST = ["test_setup_machines", "test_setup_mesos", "test_setup_interrupted", "test_agent_year",
+              "test_edge_cluster", "test_first_cluster", "test_locked_cluster", "test_rotation", "test_remove_agent",
+              "test_transfer_agents", "test_restore_mesos"]
 
 
 def mark(tier: str) -> Callable[[Any], Any]:
