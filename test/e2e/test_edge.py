@@ -111,7 +111,9 @@ class Case(unittest.TestCase):
         return server
 
     def start(self, *options):
-        return self.enterContext(Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"], options=options))
+        edge = self.enterContext(Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"], options=options))
+        wait_until(lambda: "INFO following" in edge.log, pause=0.02)
+        return edge
 
     def open_socket(self, edge, host):
         """Returns a function that checks that the WebSocket still works, and returns its socket."""
