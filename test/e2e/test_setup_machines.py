@@ -221,11 +221,22 @@ class LifeTest(SetupCluster):
             self.type(command)
         self.assert_replaced(tasks)
 
+    def add_machine_with_stopped_zookeeper(self, name: str, address: str) -> None:
+        """The manual asks for this if the name stays. A master that starts could lead in that ZooKeeper's empty tree,
+        beside the real leader. The image starts it at boot, so the others have no route to it until it has stopped."""
+        others = list(self.machines.values())
+        for other in others:
+            other.run(f"ip route add unreachable {address}")
+        self.add_machine(name, address)
+        self.machines[name].run("systemctl stop zookeeper")
+        for other in others:
+            other.run(f"ip route delete unreachable {address}")
+
     def test_7_a_server_keeps_its_name_at_another_address(self) -> None:
         tasks = self.running()
         self.unplug("aurora3")
         self.lose("aurora3")
-        self.add_machine("aurora3", "10.0.0.7")
+        self.add_machine_with_stopped_zookeeper("aurora3", "10.0.0.7")
         self.await_master()
         self.type("sudo aurora-setup replace-server aurora3", "aurora4")
         self.assert_replaced(tasks)
