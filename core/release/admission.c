@@ -8,6 +8,7 @@
 #include "core/routes/routes.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
+#include "core/status/status.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/job_options.h"
 
@@ -23,6 +24,7 @@ struct admission {
     bool is_plan, deploys_whole_role;
     int32_t compared;         /* the application's release when the call began */
     struct api_release found; /* the jobs that have been checked */
+    bool is_failing[LIMIT_RELEASE_JOBS];
     bool has_changes;
     struct usage quota_taken;
     struct route_list routes[LIMIT_RELEASE_JOBS];
@@ -244,6 +246,17 @@ static void keep_warnings(struct admission *m, struct str job, const struct api_
     }
 }
 
+/* The state in the job's record is up to a second old. */
+static bool is_failing_now(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *job = store_job(s->store, key);
+    if (!job || !job->record) return false;
+
+    struct verdict v;
+    job_verdict(s, job, record_load(s, key, &s->step.scratch), &v);
+    return v.state == API_JOB_STATE_FAILING;
+}
+
 /* Checks one job of the request. A rejection does not end the checks, so that one attempt shows all mistakes. */
 static bool check_next_job(struct sched *s, struct batched_read *read)
 {
@@ -257,6 +270,7 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
     c.deploys_whole_role = m->deploys_whole_role;
     c.quota_taken = m->quota_taken;
     try_job(&c, m, at);
+    m->is_failing[at] = is_failing_now(s, key);
 
     struct str job = job_key_text(key, c.a), error = deployment_error(c.response, c.a);
     if (error.p)
@@ -297,25 +311,25 @@ static bool check_left_jobs(struct command *c, const struct api_stored_applicati
 }
 
 /* Adds a note for each failing service that the file leaves unchanged, because the release will not check it. */
-static void note_failing_services(struct command *c, const struct api_release *found)
+static void note_failing_services(struct command *c, const struct admission *m)
 {
-    for (const struct api_release_job *j = found->jobs; j < found->jobs + found->n_jobs; j++) {
-        const struct job *job = j->action == API_RELEASE_ACTION_NONE ? store_job(c->s->store, j->key) : NULL;
-        if (job && job->record && job->record->state == API_JOB_STATE_FAILING)
-            command_note(c,
-                         arena_strf(c->a, "%.*s is failing, and the file does not change it.", STR_ARG(job->text)).p);
+    for (uint32_t i = 0; i < m->found.n_jobs; i++) {
+        if (!m->is_failing[i] || m->found.jobs[i].action != API_RELEASE_ACTION_NONE) continue;
+        struct str job = job_key_text(m->found.jobs[i].key, c->a);
+        command_note(c, arena_strf(c->a, "%s is failing, and the file does not change it.", job.p).p);
     }
 }
 
-static void list_down_services(struct command *c, const struct api_release *found)
+static void list_down_services(struct command *c, const struct admission *m)
 {
     struct api_release_result *result = c->response->result->release_result;
-    result->down_jobs = ARENA_ARRAY(c->a, struct api_job_key, found->n_jobs);
-    for (const struct api_release_job *j = found->jobs; j < found->jobs + found->n_jobs; j++) {
-        const struct job *job = store_job(c->s->store, j->key);
+    result->down_jobs = ARENA_ARRAY(c->a, struct api_job_key, m->found.n_jobs);
+    for (uint32_t i = 0; i < m->found.n_jobs; i++) {
+        const struct api_job_key *key = m->found.jobs[i].key;
+        const struct job *job = store_job(c->s->store, key);
         if (!job || !job->record || job->record->kind != API_JOB_KIND_SERVICE) continue;
-        if (job->record->state != API_JOB_STATE_FAILING || job_running_healthy(job)) continue;
-        result->down_jobs[result->n_down_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, j->key, c->a);
+        if (!m->is_failing[i] || job_running_healthy(job)) continue;
+        result->down_jobs[result->n_down_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
     }
     result->has_down_jobs = result->n_down_jobs > 0;
 }
@@ -399,7 +413,7 @@ static void decide(struct command *c, struct batched_read *read)
     for (uint32_t i = 0; i < m->n_rejections; i++) REJECT(c, "%s", m->rejections[i].p);
     if (m->n_rejections) return;
     for (uint32_t i = 0; i < m->n_warnings; i++) command_warn(c, m->warnings[i]);
-    note_failing_services(c, &m->found);
+    note_failing_services(c, m);
 
     /* Make a release even without changes while another one is active: that may replace what matches the file now. */
     const struct api_stored_release *current = release_find(c->s, app->key, app->current);
@@ -417,7 +431,7 @@ static void decide(struct command *c, struct batched_read *read)
     }
     if (m->stale.p) command_note(c, m->stale.p);
     release_respond_as(c, current->info, API_RELEASE_ORIGIN_UNCHANGED);
-    list_down_services(c, &m->found);
+    list_down_services(c, m);
 }
 
 static const struct batched_read_kind admission_kind = { check_next_job, decide };

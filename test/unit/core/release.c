@@ -750,6 +750,18 @@ CASE(a_release_keeps_the_text_of_its_file)
     }
 }
 
+CASE(an_unchanged_file_reports_a_service_that_has_just_crashed)
+{
+    run("worker=1");
+    small_run(m, MINUTE);
+    assert_int_equal(start("worker=1")->n_down_jobs, 0);
+
+    rig_status(&m->rig, TEXT("%s", tasks_in(ST(RUNNING)).v[0]->id.p), RIG_FAILED);
+    const char *answer = send_file("startRelease", "worker=1", "");
+    assert_int_equal(result_of(answer)->n_down_jobs, 1);
+    EXPECT_IN(answer, "role/prod/worker is failing");
+}
+
 CASE(a_failed_release_is_one_problem)
 {
     run("web=1 worker=1");
@@ -966,6 +978,7 @@ int main(void)
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
         TEST(a_release_keeps_the_text_of_its_file),
+        TEST(an_unchanged_file_reports_a_service_that_has_just_crashed),
         TEST(a_failed_release_is_one_problem),
         TEST(a_restored_release_does_not_continue),
         TEST(failures_do_not_displace_the_good_releases),
