@@ -96,6 +96,11 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     }
     for (uint32_t i = 0; i < in->n; i++)
         in->members[i].only_marks = health_check_only_marks(plan->task, plan->processes[i].command.health_check);
+
+    /* An earlier leader has heard the start. Only a sidecar or a check keeps a task STARTING once its command runs. */
+    if (t->status == API_SCHEDULE_STATUS_STARTING && !c.n_sidecars && !c.health_check)
+        in->members[0].state = MEMBER_STARTING;
+
     map_add(&s->members->instances, &in->by_id, in->members[0].id);
     return in;
 }

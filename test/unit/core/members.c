@@ -143,9 +143,10 @@ static void settle(void)
 #define TCP_CHECK "\\\"healthCheck\\\":{\\\"tcp\\\":{\\\"port\\\":\\\"80\\\"}}"
 #define COMMAND_CHECK "\\\"healthCheck\\\":{\\\"command\\\":\\\"true\\\"}"
 #define SIDECAR(name) "{\\\"name\\\":\\\"" name "\\\",\\\"command\\\":\\\"x\\\",\\\"cpus\\\":0.1,\\\"ramMb\\\":16"
+#define FILES ",\\\"files\\\":[{\\\"path\\\":\\\"a\\\",\\\"text\\\":\\\"\\\"}]"
+#define IMAGE ",\"container\":{\"mesos\":{\"image\":{\"docker\":{\"name\":\"a\",\"tag\":\"1\"}}}}"
 
-/* The main process has a port check, and the proxy has `check`. */
-static void assign(uint64_t seed, bool is_service, const char *check, const char *fields)
+static void assign_task(uint64_t seed, bool is_service, const char *command_fields, const char *fields)
 {
     static struct executor_setting executors[] = { { .name = { "CommandExecutor", 15 }, .runs_as_role = true } };
     struct sched_config config;
@@ -161,15 +162,23 @@ static void assign(uint64_t seed, bool is_service, const char *check, const char
     rig_init(&w.rig, &config);
     struct str more = arena_strf(&w.arena,
                                  ",\"isService\":%s,\"maxTaskFailures\":1,\"executorConfig\":{\"name\":"
-                                 "\"CommandExecutor\",\"data\":\"{\\\"command\\\":\\\"x\\\"," TCP_CHECK
-                                 ",\\\"sidecars\\\":[" SIDECAR("shipper") "}," SIDECAR("proxy") ",%s}]}\"}%s",
-                                 is_service ? "true" : "false", check, fields);
+                                 "\"CommandExecutor\",\"data\":\"{\\\"command\\\":\\\"x\\\"%s}\"}%s",
+                                 is_service ? "true" : "false", command_fields, fields);
     assert_string_equal(rig_create(&w.rig, "web", 1, more.p), "OK");
     rig_offer(&w.rig, "agent", 1, 128, 64, NULL);
     rig_run(&w.rig, 1000);
     assert_string_equal(rig_tasks(&w.rig), "t0 ASSIGNED");
 
     for (int i = 0; i < MEMBERS; i++) w.members[i].id = member_task_id(task()->id, str_c(sidecar_names[i]), &w.arena);
+}
+
+/* The main process has a port check, and the proxy has `check`. */
+static void assign(uint64_t seed, bool is_service, const char *check, const char *fields)
+{
+    char command_fields[512];
+    snprintf(command_fields, sizeof(command_fields),
+             "," TCP_CHECK ",\\\"sidecars\\\":[" SIDECAR("shipper") "}," SIDECAR("proxy") ",%s}]", check);
+    assign_task(seed, is_service, command_fields, fields);
     w.rig.after_step = after_step;
     for (int i = 0; i < MEMBERS; i++) report(i, MESOS_STARTING, HEALTH_UNKNOWN, NULL);
 }
@@ -316,6 +325,36 @@ static void test_status_1_is_a_failed_fetch_only_before_the_command_runs(void **
     }
 }
 
+static void report_at_once(int state, const char *message)
+{
+    report(MAIN, state, HEALTH_UNKNOWN, message);
+    rig_status_of(&w.rig, &w.members[MAIN].updates[w.members[MAIN].n - 1]);
+}
+
+static bool new_leader_blames_the_fetch(const char *command_fields, int last_state)
+{
+    assign_task(0, false, command_fields, IMAGE);
+    report_at_once(last_state, NULL);
+    fail_over();
+    report_at_once(MESOS_FAILED, "Command exited with status 1");
+    rig_run(&w.rig, 10 * 60 * 1000);
+
+    bool is_blamed = task()->status == API_SCHEDULE_STATUS_LOST;
+    if (!is_blamed) assert_int_equal(task()->status, API_SCHEDULE_STATUS_FAILED);
+    rig_release(&w.rig);
+    arena_release(&w.arena);
+    return is_blamed;
+}
+
+static void test_a_new_leader_blames_the_fetch_only_if_the_command_cannot_have_run(void **state)
+{
+    (void)state;
+    assert_true(new_leader_blames_the_fetch(FILES, MESOS_STARTING));
+    assert_false(new_leader_blames_the_fetch(FILES, MESOS_RUNNING));
+    assert_false(new_leader_blames_the_fetch(FILES "," TCP_CHECK, MESOS_RUNNING));
+    assert_false(new_leader_blames_the_fetch(FILES ",\\\"sidecars\\\":[" SIDECAR("shipper") "}]", MESOS_RUNNING));
+}
+
 static void test_the_sidecars_of_a_lost_task_are_killed_when_they_return(void **state)
 {
     (void)state;
@@ -339,6 +378,7 @@ int main(void)
         cmocka_unit_test(test_scenarios),
         cmocka_unit_test(test_a_command_check_that_never_reports),
         cmocka_unit_test(test_status_1_is_a_failed_fetch_only_before_the_command_runs),
+        cmocka_unit_test(test_a_new_leader_blames_the_fetch_only_if_the_command_cannot_have_run),
         cmocka_unit_test(test_the_sidecars_of_a_lost_task_are_killed_when_they_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
