@@ -1,7 +1,8 @@
 """Lets requests wait in HAProxy while their job has no instance, but is getting one.
 
-HOLDS_MAP has the backends of such jobs, each with its route's `hold` in milliseconds. HAProxy itself queues requests
-only for servers that exist, so a few lines of Lua do the waiting. A HAProxy without Lua holds nothing.
+HOLDS_MAP has the backends of such jobs, each with its route's `hold` in milliseconds, or with 0 while the old instance
+is still stopping and that time does not count yet. HAProxy itself queues requests only for servers that exist, so a few
+lines of Lua do the waiting. A HAProxy without Lua holds nothing.
 """
 HOLDS_MAP, HOLD_SCRIPT = "holds.map", "hold.lua"
 HELD_PER_BACKEND, HELD_IN_ALL = 1000, 4000  # each has a buffer
@@ -16,11 +17,13 @@ local function now_ms()
 end
 
 core.register_action("hold", {{ "http-req" }}, function(txn)
-  local backend, deadline = txn:get_var("txn.backend"), now_ms() + txn:get_var("txn.hold_ms")
-  while holds:lookup(backend) do
+  local backend, deadline = txn:get_var("txn.backend"), nil
+  for hold in function() return holds:lookup(backend) end do
+    if not deadline and tonumber(hold) > 0 then deadline = now_ms() + tonumber(hold) end
+
     -- An old worker would never learn of the instance. Versions of HAProxy differ in the type of this value.
     local stopping = txn.f:stopping()
-    if stopping == true or stopping == 1 or now_ms() >= deadline then return end
+    if stopping == true or stopping == 1 or (deadline and now_ms() >= deadline) then return end
     core.msleep(50)
   end
   txn:set_var("txn.was_held", true)

@@ -12,6 +12,7 @@ from .state import Route, State
 
 SPARE_SLOTS = 128
 LEAVING_S = 15  # a server's counters stay readable for this long
+SLOWEST_STOP_S = 3600  # the longest shutdown_delay
 SLOWEST_START_S = 120  # a job that takes longer than this and its hold is down, and its visitors no longer wait
 
 
@@ -59,6 +60,7 @@ class Backend:
     leaving: dict[str, Server] = field(default_factory=dict)  # they get no new requests, and keep their connections
     left_at: dict[str, float] = field(default_factory=dict)
     starting_since: float | None = None  # None: its job has an instance, or is not getting one
+    is_stopping: bool = False  # an instance of its job may still be completing requests
 
     def admit(self, wanted: set[Server]) -> list[str]:
         commands = []
@@ -130,15 +132,17 @@ class Routing:
     def note_starts(self, state: State) -> None:
         for target, backend in self.backends.items():
             job = state.jobs.get(target.job)
+            was_stopping, backend.is_stopping = backend.is_stopping, bool(job and job.stopping_tasks)
             if not job or not job.is_starting:
                 backend.starting_since = None
-            elif backend.starting_since is None:
+            elif backend.starting_since is None or was_stopping:
                 backend.starting_since = time.monotonic()
 
     def wanted_holds(self) -> dict[str, str]:
         now = time.monotonic()
-        return {b.name: str(t.hold_ms) for t, b in self.backends.items() if t.hold_ms and b.starting_since is not None
-                and now - b.starting_since < SLOWEST_START_S + t.hold_ms / 1000}
+        return {b.name: "0" if b.is_stopping else str(t.hold_ms) for t, b in self.backends.items()
+                if t.hold_ms and b.starting_since is not None
+                and now - b.starting_since < (SLOWEST_STOP_S if b.is_stopping else SLOWEST_START_S + t.hold_ms / 1000)}
 
     def wanted_maps(self, state: State, certified: Container[str]) -> dict[str, dict[str, str]]:
         maps: dict[str, dict[str, str]] = {name: {} for name in MAPS}
