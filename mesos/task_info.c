@@ -81,11 +81,12 @@ static Mesos__Labels *labels_new(size_t n, struct arena *a)
     return m;
 }
 
-static void set_labels(struct builder *b, struct str tier)
+static void set_labels(struct builder *b, const struct launch_task *lt)
 {
     const struct api_task_config *c = b->config;
-    Mesos__Labels *m = labels_new(1 + c->n_metadata, b->a);
-    m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), tier, b->a);
+    Mesos__Labels *m = labels_new(2 + c->n_metadata, b->a);
+    m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), lt->tier, b->a);
+    if (lt->is_released) m->labels[m->n_labels++] = label(STR(LABEL_KEEPS_IMAGES), STR("true"), b->a);
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = arena_strf(b->a, "org.apache.aurora.metadata.%.*s", STR_ARG(c->metadata[i].key));
         m->labels[m->n_labels++] = label(key, c->metadata[i].value, b->a);
@@ -324,11 +325,12 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     *ret_why = "the task has no tier";
     if (!lt->tier.p) return ERR_INVALID;
     set_identity(&b);
-    set_labels(&b, lt->tier);
+    set_labels(&b, lt);
     *ret_why = "a resource of the task is not in the offer";
     int err = carve_all(&b, lt->task_resources, lt->n_task_resources, &b.info->n_resources, &b.info->resources);
     if (!err) err = set_what_runs(&b, lt, ret_why);
     if (err) return err;
+    if (lt->pulls && b.info->container) container_pull_always(b.info->container);
     *ret_why = locked_agent_adapt(b.info, b.plan, offer, a);
     if (*ret_why) return ERR_UNSUPPORTED;
     set_network(&b);

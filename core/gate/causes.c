@@ -87,7 +87,7 @@ static bool is_at_work(const struct sched *s, enum gate_rival rival, const struc
     case RIVAL_MASS_FAILURE:
         return is_mass_failure(s);
     case RIVAL_MIGRATION:
-        return t && migration_needs(s, t);
+        return t && task_is_migration(s, t);
     case RIVALS:
         break;
     }

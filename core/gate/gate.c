@@ -190,6 +190,9 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     v = check_successor(s, r, has_stand_in, ret_why);
     if (v != GATE_ALLOWS) return v;
 
+    v = outage_check(s, w, ret_why);
+    if (v != GATE_ALLOWS) return v;
+
     return coordinator_check(s, r, limits.policy);
 }
 

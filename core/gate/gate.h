@@ -41,6 +41,14 @@ const char *gate_rival(const struct sched *s, enum gate_cause cause, const struc
 /* Whether the stop must wait for the successor: the instance would lose something if the successor did not start. */
 bool gate_protects(struct sched *s, const struct task *t, const struct config *successor);
 
+/* ---- outages.c ---- */
+
+extern const struct sched_feature outage_feature;
+/* Whether an instance that a restart or a drain has stopped is on its way back. */
+bool gate_is_in_outage(struct sched *s, const struct job *j);
+/* The release for which a restart or a drain of the task would wait, in the step's scratch memory; unset: none. */
+struct str gate_lock_forecast(struct sched *s, const struct task *t);
+
 /* ---- waits.c ---- */
 
 /* Completes "Instance N ..."; NULL if `r` is NULL, or no check holds it back. */

@@ -88,6 +88,10 @@ void gate_collect(struct sched *s, struct replacement *r);
 /* Hands the room to the instance, and stops its task. gate_check() must have just allowed that. */
 void gate_stop(struct sched *s, struct replacement *r);
 
+/* outages.c */
+/* The check LOCK. Sets *ret_why with GATE_WAITS_FOR_LOCK. */
+enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str *ret_why);
+
 /* waits.c */
 void wait_note(struct sched *s, struct replacement *r, enum gate_verdict v, struct str why);
 void wait_set_stuck(struct sched *s, struct replacement *r, bool is_stuck);

@@ -354,6 +354,12 @@ static int32_t count_missing(const struct job *j, const struct census *c, const 
     return wanted < allowed ? wanted : allowed;
 }
 
+int32_t surge_free_number(const struct job *j)
+{
+    int64_t id = first_extra_number(j, store_job_last_instance(j));
+    return id <= INT32_MAX ? (int32_t)id : -1;
+}
+
 static void start_extras(struct sched *s, const struct job *j, struct config *config, int32_t n, int32_t highest)
 {
     for (int64_t id = first_extra_number(j, highest); n && id <= INT32_MAX && !step_full(&s->step); id++) {
@@ -405,6 +411,10 @@ static struct surging_job *find(const struct sched *s, const struct job *j)
 void surge_remove(struct sched *s, const struct task *extra)
 {
     assert(extra->is_extra);
+
+    /* A task that has handed its instance over (core/update/handover.c) keeps the time that its update gives it. */
+    if (extra->status == API_SCHEDULE_STATUS_KILLING && !replacement_config(s, extra)) return;
+
     step_pin(&s->step, extra);
     task_change(s, extra->id,
                 &(struct task_order){ .to = API_SCHEDULE_STATUS_KILLING,
@@ -433,14 +443,26 @@ static bool can_stand_in(const struct sched *s, const struct task *extra)
     return task_may_recover(s, extra) || task_awaits_readiness(s, extra);
 }
 
+/* Whether the extra alone serves, and a regular instance with its config keeps trying to start. That instance may
+ * need a database which is down, and the site must not go down with it. */
+static bool is_last_stand_in(struct sched *s, const struct job *j, const struct task *extra)
+{
+    if (job_has_available(s, j, 2, -1)) return false;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
+        if (!t->is_extra && t->config == extra->config && !task_is_leaving(t)) return true;
+    return false;
+}
+
 /* One extra stays for each regular instance that is on its way back. Those that are available come first. */
 static void remove_surplus(struct sched *s, const struct job *j)
 {
     if (job_present(j) && !gate_knows_what_runs(s, j)) return;
     int32_t needed = take_census(s, j, &(struct surge_terms){ 0 }, NULL).down;
     struct task_list extras = surge_extras(s, j);
-    for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++)
-        if (task_is_available(s, extras.v[i]) && needed-- <= 0) surge_remove(s, extras.v[i]);
+    for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++) {
+        const struct task *t = extras.v[i];
+        if (task_is_available(s, t) && needed-- <= 0 && !is_last_stand_in(s, j, t)) surge_remove(s, t);
+    }
 
     extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++) {

@@ -60,6 +60,8 @@ bool surge_gave_up_on(struct sched *s, const struct task *t);
 
 /* The job's active extras, in the step's scratch memory. Visits all its tasks unless it has none. */
 struct task_list surge_extras(struct sched *s, const struct job *j);
+/* A number for one more extra of a job that has active tasks; -1: none is left. */
+int32_t surge_free_number(const struct job *j);
 void surge_remove(struct sched *s, const struct task *extra);
 /* For an update or a restart that needs them no more: removes the extras that it can. Returns whether some are shutting
  * down; the caller then looks again after SURGE_RETIRE_MS. */

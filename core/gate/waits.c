@@ -19,6 +19,7 @@ static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_WATCH] = "until the last replacement has passed its watch",
     [GATE_WAITS_FOR_BATCH] = "until another instance has returned from a restart or a drain",
     [GATE_WAITS_FOR_RIVAL] = "during",
+    [GATE_WAITS_FOR_LOCK] = "before the end of",
     [GATE_WAITS_FOR_ANSWER] = "until it is known whether its next task can start",
     [GATE_WAITS_FOR_OFFERS] = "until Mesos has offered the free resources",
     [GATE_WAITS_FOR_CLEARING] = "until other tasks have made room for its next task, by shutdown or preemption",

@@ -118,6 +118,7 @@ enum gate_verdict {
     GATE_WAITS_FOR_WATCH,
     GATE_WAITS_FOR_BATCH,
     GATE_WAITS_FOR_RIVAL, /* a cause to which this one yields */
+    GATE_WAITS_FOR_LOCK,  /* core/operation/lock.h */
     /* From here on they concern the successor. */
     GATE_WAITS_FOR_ANSWER, /* secrets are being read, or its turn in the queue has yet to come */
     GATE_WAITS_FOR_OFFERS,

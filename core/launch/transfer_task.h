@@ -7,6 +7,8 @@
 #define TRANSFER_TASK_PREFIX VOLUME_OPENER_PREFIX "transfer."
 /* The task in which a dump is loaded. Unlike all others with VOLUME_OPENER_PREFIX, it runs the code of a job. */
 #define LOADER_TASK_PREFIX VOLUME_OPENER_PREFIX "load."
+/* Like a loader, the probe of an image is a user's container without a network. */
+#define PROBE_TASK_PREFIX LOADER_TASK_PREFIX "image."
 /* A transfer's script ends with this. The arguments are variables: mesos/transfer/program.h. */
 #define TRANSFER_COMMAND "exec aurora-volume"
 

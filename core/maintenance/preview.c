@@ -4,6 +4,7 @@
 #include "core/maintenance/maintenance.h"
 #include "core/maintenance/plan.h"
 #include "core/operation/migrations.h"
+#include "core/operation/operation.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/health.h"
@@ -134,20 +135,27 @@ static void report_group(struct sched *s, struct preview *x, const struct leavin
         add_remarks(s, x, g);
 }
 
+/* NULL: no release delays the task's stop. */
+static const char *why_release_delays(struct sched *s, const struct task *t)
+{
+    if (task_is_migration(s, t))
+        return "is the migration of a release. The drain waits for its end, and kills it only at the timeout.";
+
+    struct str release = gate_lock_forecast(s, t);
+    if (!release.p) return NULL;
+    return arena_strf(&s->step.scratch, "stays until the end of %s, or the drain's timeout.", release.p).p;
+}
+
 static void add_host(struct sched *s, struct preview *x, struct str host)
 {
     drain_plan_add_host(s, x->plan, host);
-    if (!migrations_exist(s)) return;
+    if (!s->operations->active) return;
 
     struct task_list l = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     s->step.sla_looks += l.n;
     for (uint32_t i = 0; i < l.n; i++) {
-        if (!migration_needs(s, l.v[i])) continue;
-        const char *predicate =
-            "is the migration of a release. The drain waits for its end, and kills it only at the timeout.";
-        if (l.v[i]->config->api->is_service)
-            predicate = "stays until the migration of a release has ended, or the drain's timeout.";
-        add_sentence(x, store_job_of(l.v[i]), x->result.notes, &x->result.n_notes, predicate);
+        const char *predicate = why_release_delays(s, l.v[i]);
+        if (predicate) add_sentence(x, store_job_of(l.v[i]), x->result.notes, &x->result.n_notes, predicate);
     }
 }
 

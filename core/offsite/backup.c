@@ -5,7 +5,6 @@
 #include "core/base/uuid.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/record/record.h"
-#include "core/release/release.h"
 #include "core/store/volume_records.h"
 
 #include <assert.h>
@@ -47,6 +46,7 @@ static void note_failure(struct sched *s, struct item *it, struct str why)
     if (r->failures < INT32_MAX) THRIFT_SET(r, failures, r->failures + 1);
     THRIFT_SET(r, failed_ms, s->wall_ms);
     r->is_running = false;
+    r->put_off_ms = r->aborts = 0;
 
     if (why.n && why.p[why.n - 1] == '.') why.n--;
     it->api->error = arena_str(&s->step.scratch, utf8_cut(why, LIMIT_OFFSITE_ERROR_BYTES));
@@ -86,30 +86,26 @@ static int64_t retry_ms(const struct item *it)
 }
 
 /* Returns why the item's backup cannot begin now, or an unset string if it can. */
-static struct str find_obstacle(struct sched *s, const struct item *it, enum api_backup_mode mode)
+static struct str find_obstacle(struct sched *s, struct item *it, enum api_backup_mode mode, bool is_requested)
 {
     if (!it->api->job) return (struct str){ 0 };
     if (!it->series.p) return STR("its data is gone");
     if (!s->connected) return STR("the scheduler is not connected to Mesos");
 
-    /* Postpone a backup that stops the instance, because a stopped database would fail the release. Postpone a dump
-     * too: a migration would wait for its locks, and all queries for the migration. */
     struct transfer_request request = offsite_export_of(it, mode);
-    if ((request.access == ACCESS_STOP || request.access == ACCESS_DUMP) && release_is_at_work_for(s, it->api->job))
-        return STR("a release of its application is in progress");
-
     struct transfer_refusal refusal;
-    return transfer_is_possible(s, &request, &refusal) ? (struct str){ 0 } : refusal.why;
+    if (!transfer_is_possible(s, &request, &refusal)) return refusal.why;
+    return offsite_await_lock(s, it, request.access, is_requested);
 }
 
 /* find_obstacle() for a scheduled backup, which also skips drained hosts: a transfer would make the host DRAINING again
  * while an operator may be shutting it down. */
-static struct str find_obstacle_to_schedule(struct sched *s, const struct item *it)
+static struct str find_obstacle_to_schedule(struct sched *s, struct item *it)
 {
     const struct api_persistent_volume *v = store_volume(s->store, it->series);
     const struct api_host_attributes *host = v ? store_host(s->store, v->host) : NULL;
     if (host && !host_is_in_service(host)) return STR("its agent is being drained, or is drained");
-    return find_obstacle(s, it, it->policy.mode);
+    return find_obstacle(s, it, it->policy.mode, false);
 }
 
 static bool last_run_has_failed(const struct item *it)
@@ -129,7 +125,7 @@ static int64_t review_request(struct sched *s, struct item *it)
     }
 
     /* A requested backup is due at time 0, ahead of all scheduled ones, because a user is waiting for it. */
-    struct str obstacle = find_obstacle(s, it, it->stored.request);
+    struct str obstacle = find_obstacle(s, it, it->stored.request, true);
     if (!obstacle.p) return 0;
 
     if (s->wall_ms - it->stored.requested_ms > REQUEST_PATIENCE_MS) {
@@ -199,7 +195,7 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
 
     r->is_running = false;
     r->failures = 0;
-    r->uncopied_run_ms = 0;
+    r->uncopied_run_ms = r->put_off_ms = r->aborts = 0;
     r->series = lane->work->series;
     r->repository_id = offsite_repository(s)->id;
     THRIFT_SET(r, needs_retention, !begins_series);
@@ -219,13 +215,24 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
             (long long)result->bytes);
 }
 
+/* A dump that has given way is due again, and has not failed. */
+static void repeat_dump(struct sched *s, struct item *it, const struct lane *lane)
+{
+    it->stored.is_running = false;
+    offsite_note_abort(s, it);
+    if (lane->is_requested) offsite_request(s, it, lane->mode);
+    logline(LOG_INFO, "offsite-dump-gave-way", "item=%s", it->key.p);
+}
+
 static void on_copied(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
     struct item it;
     if (!offsite_find_item(s, lane->work->item, &it)) return;
 
     const struct api_volume_transfer *t = transfer_find(s, lane->work->transfer_id);
-    if (result->error.p) {
+    if (result->error.p && lane->has_given_way) {
+        repeat_dump(s, &it, lane);
+    } else if (result->error.p) {
         /* Make the failed backup due again only if it has not stopped the instance, so that one scheduled time causes
          * one outage. */
         it.stored.served_ms = t && t->has_stopped ? s->wall_ms : lane->served_before_ms;
@@ -240,6 +247,15 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
 
 /* ---------------- the copy ---------------- */
 
+/* Ends restic at once if the dump has given way. It might otherwise be busy with a slow upload. */
+static void on_transfer_end(struct sched *s, const struct api_volume_transfer *t)
+{
+    struct lane *lane = &s->offsite->lanes[LANE_DATA];
+    if (!lane->work || !str_eq(lane->work->transfer_id, t->id) || !transfer_has_given_way(s, t->id)) return;
+    lane->has_given_way = true;
+    lane_cancel(s, lane, "the dump has given way");
+}
+
 static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
 {
     struct offsite_work work = {
@@ -248,8 +264,11 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
     if (it->api->job) {
         struct transfer_refusal refusal;
         struct transfer_request request = offsite_export_of(it, lane->mode);
+        request.insists_since_ms = offsite_insists_since_ms(s, it, lane->is_requested);
+        request.on_end = on_transfer_end;
         const struct api_volume_transfer *t = transfer_start(s, &request, &refusal);
         assert(t); /* find_obstacle() has checked that the transfer is possible */
+        offsite_leave_queue(s, it);
         work.task = OFFSITE_COPY_DATA;
         work.transfer_id = t->id;
     }
@@ -286,7 +305,7 @@ static void remember_repository(struct sched *s, const struct offsite_result *re
 
 static bool may_go_on(struct sched *s, const struct lane *lane, struct item *it)
 {
-    if (lane->is_requested) return !find_obstacle(s, it, lane->mode).p;
+    if (lane->is_requested) return !find_obstacle(s, it, lane->mode, true).p;
     return it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms && !find_obstacle_to_schedule(s, it).p;
 }
 

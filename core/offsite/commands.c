@@ -3,6 +3,7 @@
 
 #include "core/cron/cron.h"
 #include "core/jobs/volume_commands.h"
+#include "core/operation/lock.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/store/volume_records.h"
@@ -73,6 +74,10 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
     if (!transfer_is_possible(c->s, &request, &refusal)) {
         if (refusal.kind == REFUSED_INVALID) return REJECT(c, "%.*s", STR_ARG(refusal.why));
         command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why)));
+    } else if (request.access == ACCESS_DUMP || request.access == ACCESS_STOP) {
+        struct str release = lock_forecast(c->s, LOCK_DUMP, it->api->job);
+        if (release.p)
+            command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %s is in progress", release.p));
     }
     return it->series.p || REJECT(c, "There is no such data. See 'aurora volume list'.");
 }

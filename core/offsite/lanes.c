@@ -47,7 +47,7 @@ void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, in
     lane->on_result = on_result;
     lane->limit_ms = limit_ms;
     lane->why_cancelled = (struct str){ 0 };
-    lane->has_timed_out = false;
+    lane->has_timed_out = lane->has_given_way = false;
     if (limit_ms) sched_timer_set(s, &lane->deadline, TIMER_NEEDS_NOTHING, limit_ms, on_deadline);
     add_effect(s, &work);
 }

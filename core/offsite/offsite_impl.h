@@ -33,7 +33,7 @@ struct lane {
 
     /* These fields are set only while the lane runs a backup. */
     enum api_backup_mode mode;
-    bool is_requested;
+    bool is_requested, has_given_way;
     int64_t began_ms, served_before_ms;
 };
 
@@ -148,6 +148,19 @@ void offsite_request(struct sched *s, struct item *it, enum api_backup_mode mode
  * recorded in the item as a failure. */
 int64_t offsite_review_backup(struct sched *s, struct item *it);
 void offsite_start_backup(struct sched *s, struct item *it);
+
+/* ---- yielding.c ---- */
+
+/* For a backup that is due: the release for which it must wait, or an unset string. Notes the wait in the item. */
+struct str offsite_await_lock(struct sched *s, struct item *it, enum transfer_access access, bool is_requested);
+/* For transfer_request.insists_since_ms. */
+int64_t offsite_insists_since_ms(const struct sched *s, const struct item *it, bool is_requested);
+/* The item's transfer has begun, and has a place of its own. */
+void offsite_leave_queue(struct sched *s, const struct item *it);
+/* The item's dump has given way. */
+void offsite_note_abort(struct sched *s, struct item *it);
+/* Makes dumps give way if the job, which has changed, has a batch run or an update in progress. */
+void offsite_note_deployment(struct sched *s, const struct api_job_key *key);
 
 /* ---- upkeep.c ---- */
 

@@ -265,7 +265,9 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
-    if (offsite_mode(s) == OFFSITE_ON && store_first_job_volume(s->store, key)) sweep_within(s, AFTER_CHANGE_MS);
+    if (offsite_mode(s) != OFFSITE_ON) return;
+    offsite_note_deployment(s, key);
+    if (store_first_job_volume(s->store, key)) sweep_within(s, AFTER_CHANGE_MS);
 }
 
 static void on_step_end(struct sched *s)

@@ -31,9 +31,9 @@ static const struct job *find_migration(const struct sched *s, const struct task
     return NULL;
 }
 
-bool migration_needs(const struct sched *s, const struct task *t)
+bool task_is_migration(const struct sched *s, const struct task *t)
 {
-    return find_migration(s, t) != NULL;
+    return !t->config->api->is_service && find_migration(s, t) != NULL;
 }
 
 bool migration_delays_preemption(const struct sched *s, const struct task *t)

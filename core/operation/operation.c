@@ -26,6 +26,13 @@ struct operation *operation_find(const struct sched *s, struct str id)
     return op;
 }
 
+bool operations_pull_for(struct sched *s, const struct task *t)
+{
+    for (const struct operation *op = s->operations->active; op; op = op->next)
+        if (op->kind->pulls_for && op->kind->pulls_for(s, op, t)) return true;
+    return false;
+}
+
 /* ---------------- the record ---------------- */
 
 static void record_operation(struct sched *s, struct api_operation *record)
@@ -43,6 +50,7 @@ void operation_save(struct sched *s, struct operation *op)
 static void free_operation(struct sched *s, struct operation **list, struct operation *op)
 {
     DL_DELETE(*list, op);
+    lock_drop(s, &op->claim);
     sched_timer_cancel(s, &op->timer);
     sched_timer_cancel(s, &op->kill_timer);
     buf_release(&op->message);
@@ -79,6 +87,7 @@ static void end(struct sched *s, struct operation *op, enum api_operation_state 
     op->kind->report(s, op);
     operation_save(s, op);
     operation_kill_tasks(s, op, outcome == API_OPERATION_STATE_SUCCEEDED ? EXIT_MS : 0);
+    if (op->claim.state != LOCK_HELD || !op->record.n_tasks) lock_drop(s, &op->claim);
     op->kind->on_end(s, op);
     operation_tell_hosts(s, op);
 }
@@ -217,6 +226,7 @@ static void release(struct sched *s)
 {
     while (s->operations->active) free_operation(s, &s->operations->active, s->operations->active);
     while (s->operations->ended) free_operation(s, &s->operations->ended, s->operations->ended);
+    locks_release(s);
     free(s->operations);
 }
 

@@ -10,6 +10,7 @@
 #define AURORA_CORE_OPERATION_OPERATION_H
 
 #include "core/base/buf.h"
+#include "core/operation/lock.h"
 #include "core/sched/sched_impl.h"
 
 struct operation;
@@ -34,6 +35,8 @@ struct operation_kind {
     void (*on_exit)(struct sched *s, struct operation *op, const struct status_update *u);
     /* One of its tasks has left the host, for whatever reason. Optional. */
     void (*on_room)(struct sched *s, struct str host);
+    /* Whether the launch of this task of a job must pull its image. Optional. */
+    bool (*pulls_for)(struct sched *s, const struct operation *op, const struct task *t);
     /* Completes "Waiting for ...". */
     struct str (*describe)(const struct operation *op, struct arena *a);
     /* Frees the struct whose first member it is. */
@@ -47,6 +50,8 @@ struct operation {
     const struct operation_step *step;   /* NULL: it was inherited, and has not been continued */
     struct str needed_host;              /* where it has yet to launch a task; may be unset */
     const struct api_job_key *migration; /* of a release: its batch job in progress, or NULL. See migrations.h. */
+    const struct task *fetching_task;    /* one that is not stored, for as long as it may fetch files; or NULL */
+    struct lock_claim claim;             /* it is dropped at the end; one that is held, when the tasks have gone too */
     struct buf message;                  /* what it waits for, or why it has failed */
     struct arena arena;
     /* On the monotonic clock. */
@@ -63,6 +68,7 @@ struct operation {
  * of each kind. */
 struct operations {
     struct operation *active, *ended;
+    struct locks locks;
     uint32_t n_ticks; /* in this step */
     void (*on_host)(struct sched *s, struct str host);
 };
@@ -98,8 +104,13 @@ struct operation *operation_next(const struct sched *s, const struct operation *
 /* Also one that has ended; NULL: none. */
 struct operation *operation_find(const struct sched *s, struct str id);
 
+/* Whether any operation_kind.pulls_for says so. */
+bool operations_pull_for(struct sched *s, const struct task *t);
+
 /* ---- own_tasks.c ---- */
 
+/* The operation.fetching_task with this id; NULL: none. */
+const struct task *operations_fetching_task(const struct sched *s, struct str task_id);
 /* The task is launched in this step. */
 void operation_add_task(struct sched *s, struct operation *op, const struct api_operation_task *task);
 /* Kills its tasks after the delay, and again until they have terminated. */

@@ -7,7 +7,10 @@
 
 #include <assert.h>
 
-enum { KILL_RETRY_MS = 5000 };
+enum {
+    KILL_RETRY_MS = 5000,
+    LOCK_PATIENCE_MS = 10 * 1000, /* for which the tasks of an operation that has ended keep its lock */
+};
 
 #define EACH_TASK(op, t)                                                                                               \
     for (struct api_operation_task * (t) = (op)->record.tasks; (t) < (op)->record.tasks + (op)->record.n_tasks; (t)++)
@@ -62,6 +65,13 @@ void operation_tell_hosts(struct sched *s, const struct operation *op)
 
 /* ---------------- tasks ---------------- */
 
+const struct task *operations_fetching_task(const struct sched *s, struct str task_id)
+{
+    for (const struct operation *op = s->operations->active; op; op = op->next)
+        if (op->fetching_task && str_eq(op->fetching_task->id, task_id)) return op->fetching_task;
+    return NULL;
+}
+
 void operation_add_task(struct sched *s, struct operation *op, const struct api_operation_task *task)
 {
     /* With this prefix, leaders of all releases acknowledge the task's updates and do not kill it as unknown. */
@@ -84,6 +94,7 @@ static void remove_task(struct sched *s, struct operation *op, struct api_operat
     struct str host = t->host;
     *t = op->record.tasks[--op->record.n_tasks];
     operation_save(s, op);
+    if (!operation_is_active(op) && !op->record.n_tasks) lock_drop(s, &op->claim);
     s->operations->on_host(s, host);
     if (op->kind->on_room) op->kind->on_room(s, host);
 }
@@ -96,6 +107,8 @@ void operation_forget_tasks(struct sched *s, struct operation *op)
 static void on_kill_due(struct sched *s, struct sched_timer *timer)
 {
     struct operation *op = container_of(timer, struct operation, kill_timer);
+
+    if (!operation_is_active(op) && s->mono_ms - op->ended_ms >= LOCK_PATIENCE_MS) lock_drop(s, &op->claim);
 
     /* Give up on a task that Mesos never reports, as on the task of a job. */
     int64_t from_ms = op->killed_ms > sched_connected_since(s) ? op->killed_ms : sched_connected_since(s);

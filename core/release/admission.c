@@ -30,8 +30,9 @@ struct admission {
     struct route_list routes[LIMIT_RELEASE_JOBS];
     struct str rejections[LIMIT_RELEASE_JOBS], warnings[LIMIT_RELEASE_JOBS];
     uint32_t n_rejections, n_warnings;
-    struct str stale;     /* a sentence on the first job that `force` might change; may be unset */
-    struct str restarted; /* the names of the unchanged services that it restarts; may be unset */
+    struct str stale;      /* a sentence on the first job that `force` might change; may be unset */
+    struct str not_pulled; /* a sentence on the first image that `force` cannot pull; may be unset */
+    struct str restarted;  /* the names of the unchanged services that it restarts; may be unset */
 };
 
 /* ---------------- the form of the request ---------------- */
@@ -201,6 +202,8 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     if (m->is_plan) release_compare_job(j, released, job, &m->read.arena);
     if (!is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
 
+    if (m->request->force && !m->not_pulled.p)
+        m->not_pulled = arena_str(&m->read.arena, str_c(image_why_not_pulled(c->s, job->description->task_config)));
     if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)
         note_force(c->s, m, job->description);
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && is_as_released(released, job->description) &&
@@ -282,15 +285,24 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
 
 /* ---------------- the decision ---------------- */
 
-/* The queued or active release that an equal request has made, unless it is being aborted; NULL: there is none. */
-static const struct api_release *find_repeated(struct sched *s, const struct api_stored_application *app,
-                                               int64_t digest)
+/* Whether the request, which equals that of the release, asks for nothing that the release will not do. */
+static bool is_served_by(const struct api_release_request *request, const struct api_release *r)
 {
-    const int32_t numbers[] = { app->queued, app->active };
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
-        const struct api_stored_release *r = release_find(s, app->key, numbers[i]);
-        if (!r || r->digest != digest || r->info->reverts_to) continue;
-        if (!r->info->failure || !r->info->failure->is_abort) return r->info;
+    /* A call with an id finds its own release even after that has ended. */
+    if (request->call_id.n) return true;
+    if (release_has_ended(r) || (r->failure && r->failure->is_abort)) return false;
+
+    /* A forced release that has begun may have pulled a tag, or read a secret, before the caller changed it. */
+    return !request->force || r->state == API_RELEASE_STATE_QUEUED;
+}
+
+/* The release that an equal request has made, and that this one only repeats; NULL: there is none. */
+static const struct api_release *find_repeated(struct sched *s, const struct api_stored_application *app,
+                                               const struct admission *m)
+{
+    for (uint32_t i = app->n_releases; i-- > 0;) {
+        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
+        if (r && r->digest == m->digest && !r->info->reverts_to && is_served_by(m->request, r->info)) return r->info;
     }
     return NULL;
 }
@@ -385,6 +397,8 @@ static void make_release(struct command *c, struct admission *m, const struct ap
         command_note(c, arena_strf(c->a, "--force %s these unchanged services: %s.",
                                    m->is_plan ? "would restart" : "restarts", m->restarted.p)
                             .p);
+    if (m->not_pulled.p) command_note(c, m->not_pulled.p);
+    release_note_lock(c, app->key, false);
     if (m->is_plan) {
         release_add_stops(c->s, r, m->request, c->a);
         r->addresses = request_addresses(c->s, m->request, &r->n_addresses, c->a);
@@ -404,7 +418,7 @@ static void decide(struct command *c, struct batched_read *read)
     struct api_stored_application *app = application_load(c->s, m->request->application);
     if (!application_is_settled(c, app->key)) return;
 
-    const struct api_release *repeated = find_repeated(c->s, app, m->digest);
+    const struct api_release *repeated = find_repeated(c->s, app, m);
     if (repeated) {
         release_respond_as(c, repeated, API_RELEASE_ORIGIN_UNDER_WAY);
         return;
@@ -443,6 +457,7 @@ static void admit(struct command *c, const struct api_release_request *given, bo
     if (given) *request = *given;
     struct str text = request->file_text;
     request->file_text = (struct str){ 0 };
+    if (!request->force) request->call_id = (struct str){ 0 };
 
     if (!form_ok(c, request) || !command_ready(c) || !long_command_room(c)) return;
     if (!application_is_settled(c, request->application)) return;

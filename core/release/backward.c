@@ -29,6 +29,10 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
         return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
                       "has returned to the version that it had; --keep-data-jobs leaves it there");
 
+    if (image_must_return(s, j))
+        return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
+                      "has its earlier version, but its tag names a newer image");
+
     bool has_bad_run = job_runs_other_version(s, j->key);
     return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
 }
@@ -36,6 +40,15 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
 static struct str rollback_message(struct sched *s, const struct execution *x)
 {
     return arena_strf(&s->step.scratch, "Rollback of release %d", x->release->number);
+}
+
+/* Whether the job runs a newer image under the name that this config has, so that only its id leads to the old one. */
+static bool tag_has_moved(struct sched *s, const struct api_release_job *j, const struct api_task_config *previous)
+{
+    const struct api_task_config *present = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
+    if (!image_can_return(s, j) || !previous->container || !previous->container->docker) return false;
+    return present && present->container && present->container->docker &&
+           str_eq(present->container->docker->image, previous->container->docker->image);
 }
 
 /* Deploys a stored version. With `instances` of 0, the job keeps its size. Returns false if that is rejected. */
@@ -54,6 +67,8 @@ static bool redeploy(struct sched *s, struct execution *x, struct api_release_jo
                                  .even_if_blocked = request && request->even_if_blocked,
                                  .stays_at_zero = true };
     what.job.instance_count = instances;
+    if (tag_has_moved(s, j, v->job->task_config))
+        what.job.task_config = image_pin(v->job->task_config, j->previous_image_id, c.a);
     deployment_of_version(&c, what);
     if (c.response->response_code != API_RESPONSE_CODE_OK) return false;
 
@@ -83,7 +98,7 @@ static bool resume_or_give_up(struct sched *s, struct execution *x, struct api_r
     if (!may_resume(s, x, j)) return give_up(s, x, j);
     const char *busy = job_why_busy(s, j->key);
     if (busy) return execution_wait(s, x, j->key, str_c(busy));
-    if (!execution_take_turn(s, x)) return false;
+    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
 
     if (!redeploy(s, x, j, store_job_version(s->store, j->key, j->version), 0)) return give_up(s, x, j);
     THRIFT_SET(j, is_resuming, true);
@@ -117,10 +132,31 @@ static enum api_job_update_status wanted_outcome(const struct sched *s, const st
     return API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
 }
 
+static bool restore(struct sched *s, struct execution *x, struct api_release_job *j);
+
+/* Deploys the previous version a second time. */
+static bool retry(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    const char *busy = job_why_busy(s, j->key);
+    if (busy) return execution_wait(s, x, j->key, str_c(busy));
+    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
+
+    order_note_retry(x, j);
+    return restore(s, x, j);
+}
+
 static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
+
+    /* The previous config may have come up with the release's image, or have failed for lack of an earlier job. */
+    bool has_ended = d && !update_in(status, UPDATES_ACTIVE) && status != API_JOB_UPDATE_STATUS_ABORTED;
+    if (has_ended && execution_is_turned_back(x) && !order_was_retried(x, j) && image_can_return(s, j))
+        return retry(s, x, j);
+    enum second_chance chance =
+        has_ended && status != wanted_outcome(s, j) ? order_second_chance(s, x, j, d) : CHANCE_NONE;
+    if (chance != CHANCE_NONE) return chance == CHANCE_NOW && retry(s, x, j);
 
     /* An update does not always wait for the instances that it restores, but the jobs after one with data must. */
     if (status == wanted_outcome(s, j))
@@ -164,7 +200,14 @@ static bool stop_restart(struct sched *s, struct execution *x, struct api_releas
     const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
     if (running && str_eq(running->id, j->restart_id))
         (void)restart_abort(s, j->key, STR("because its release has ended"));
-    return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
+    if (!image_can_return(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
+
+    /* The restart has changed its image, so from here on it is rolled back like a job that was updated. */
+    j->action = API_RELEASE_ACTION_UPDATE;
+    j->state = API_RELEASE_JOB_STATE_DONE;
+    x->is_changed = true;
+    operation_tick_within(&x->op, 1);
+    return false;
 }
 
 /* Stops a job that the release has started. */
@@ -253,7 +296,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     if (remark) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
 
     const char *busy = job_why_busy(s, j->key);
-    if (!busy) return restore(s, x, j);
+    if (!busy) return execution_has_lock(s, x) && restore(s, x, j);
     execution_return_turn(s);
     return execution_wait(s, x, j->key, str_c(busy));
 }

@@ -106,7 +106,9 @@ static struct api_release_request revert_request(struct command *c, const struct
     const struct api_release_request *original = request_find(c->s, app->key, target);
     struct api_release_request request = *original;
     request.message = args->message;
-    request.prune = request.adopt = request.full_watch = request.force = false;
+    request.prune = request.adopt = request.force = false;
+    request.call_id = (struct str){ 0 };
+    THRIFT_SET(&request, full_watch, args->full_watch);
     request.jobs = ARENA_ARRAY(c->a, struct api_deploy_request, original->n_jobs + app->n_job_names);
     request.n_jobs = 0;
 
@@ -203,6 +205,7 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
         release_add_job(r, job->key, job->cron_schedule.p ? API_RELEASE_ACTION_SCHEDULE : API_RELEASE_ACTION_UPDATE);
         r->jobs[r->n_jobs - 1].version =
             original ? original->version : version_beside_release(c->s, app, r->reverts_to, job->key);
+        if (original) r->jobs[r->n_jobs - 1].image_id = original->image_id;
     }
     return draft;
 }
@@ -252,6 +255,7 @@ void cmd_revert_application(struct command *c)
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
     struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
     review_data_jobs(c, draft->info, &request, preview);
+    release_note_lock(c, app->key, true);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
         preview->release = release_show(c->s, draft->info, true, c->a);
         THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);

@@ -5,6 +5,7 @@
 #include "core/base/uuid.h"
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
+#include "core/placement/volumes/transfer_tasks.h"
 #include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/store/update_status.h"
@@ -16,7 +17,8 @@
 
 enum {
     DETAILS_BYTES = 2048,
-    IDLE_MS = 10 * 1000, /* for which a release must be blocked or paused before it counts as only waiting */
+    ABSENCE_MS = 20 * 1000, /* after which an instance with data that has no agent is taken to need a person */
+    IDLE_MS = 10 * 1000,    /* for which a release must be blocked or paused before it counts as only waiting */
 };
 
 struct releases {
@@ -29,23 +31,30 @@ static struct execution *execution_of(struct operation *op)
     return (struct execution *)op;
 }
 
+struct execution *execution_next(const struct sched *s, const struct execution *x)
+{
+    struct operation *op = x ? x->op.next : s->operations->active;
+    while (op && !op->record.application) op = op->next;
+    return op ? execution_of(op) : NULL;
+}
+
 struct execution *execution_find(const struct sched *s, const struct api_job_key *application)
 {
-    for (struct operation *op = s->operations->active; op; op = op->next)
-        if (op->record.application && job_key_eq(op->record.application, application)) return execution_of(op);
-    return NULL;
+    struct execution *x = execution_next(s, NULL);
+    while (x && !job_key_eq(x->op.record.application, application)) x = execution_next(s, x);
+    return x;
+}
+
+bool execution_has_begun(const struct execution *x)
+{
+    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
+        if (j->started_ms && j->state != API_RELEASE_JOB_STATE_KEPT) return true;
+    return false;
 }
 
 static bool only_waits(const struct sched *s, const struct execution *x)
 {
     return x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
-}
-
-bool release_is_at_work_for(struct sched *s, const struct api_job_key *job)
-{
-    const struct api_application_member *member = member_find(s, job);
-    const struct execution *x = member ? execution_find(s, member->application) : NULL;
-    return x && !only_waits(s, x);
 }
 
 uint32_t executions_count(const struct sched *s)
@@ -84,6 +93,14 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
     buf_reset(&x->op.message);
 }
 
+/* Whether an instance with data waits for an agent that is down or drained, or for a restore. */
+static bool data_is_absent(struct sched *s, const struct job *j)
+{
+    const struct task *t = j ? store_job_previous(j, NULL) : NULL;
+    if (!t || !status_in(t->status, ST(PENDING) | ST(PARTITIONED))) return false;
+    return task_age_ms(s, t) >= ABSENCE_MS && job_is_data_service(s, &j->key);
+}
+
 static void count_wait(struct sched *s, struct execution *x, const struct api_job_key *job)
 {
     const struct job *j = store_job(s->store, job);
@@ -97,7 +114,10 @@ static void count_wait(struct sched *s, struct execution *x, const struct api_jo
     /* An update may be watching one instance while another lacks room. */
     bool may_be_watching = d && !update_is_stuck(s, j) && !gate_holdup(s, j->text) &&
                            update_idle_ms(s, d) < d->update->instructions->settings->min_wait_in_instance_running_ms;
-    x->waits.blocked += !may_be_watching && job_is_blocked(s, job);
+    if (!may_be_watching && job_is_blocked(s, job))
+        x->waits.blocked++;
+    else if (data_is_absent(s, j))
+        x->waits.paused++;
 }
 
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why)
@@ -105,6 +125,17 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
     count_wait(s, x, job);
     if (!why.n) why = STR("Its update is in progress.");
     return operation_wait(&x->op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
+}
+
+bool execution_watch(struct sched *s, struct execution *x, const struct api_release_job *j,
+                     const struct api_job_status_result *status, int64_t watch_ms)
+{
+    if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
+    if (status->steady_ms >= watch_ms) return true;
+
+    operation_tick_within(&x->op, watch_ms - status->steady_ms);
+    return execution_wait(s, x, j->key,
+                          arena_strf(&s->step.scratch, "It must stay available for %g s.", (double)watch_ms / 1000));
 }
 
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job)
@@ -186,6 +217,7 @@ static void conclude(struct sched *s, struct execution *x)
     r->finished_ms = s->wall_ms;
     if (!r->failure) {
         r->state = API_RELEASE_STATE_SUCCEEDED;
+        images_record(s, x);
         app->current = r->number;
         app->failed = 0;
         app->is_mixed = false;
@@ -311,6 +343,11 @@ static bool review_waits(struct sched *s, struct execution *x)
 
     /* A paused update waits for its own user, and not for another file. */
     const struct api_release *queued = only_waits(s, x) && !waits.paused ? find_queued(s, x) : NULL;
+    if (only_waits(s, x)) lock_drop(s, &x->op.claim);
+
+    /* A job that was blocked may go on by itself. */
+    if (!only_waits(s, x) && x->op.claim.state == LOCK_ABSENT) (void)execution_has_lock(s, x);
+
     if (queued) give_way(s, x, queued->number);
     return false;
 }
@@ -358,6 +395,10 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
         struct api_job_key key = application_job(app, i);
         if (job_runs_batch(s, &key)) return execution_wait(s, x, &key, STR("Its earlier run has not ended."));
 
+        /* A migration need only work with the release before it. */
+        if (job_has_lingering_task(s, &key))
+            return execution_wait(s, x, &key, STR("A task of an earlier release is still completing its work."));
+
         /* Fail if a run was lost after this release was requested: it may still be running, and the release's author
          * cannot have known. */
         if (!was_lost_since(store_job(s->store, &key), r->created_ms)) continue;
@@ -368,20 +409,21 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
     return true;
 }
 
+static bool check_images(struct sched *s, struct operation *op)
+{
+    return images_check(s, execution_of(op));
+}
+
 static bool deploy_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_DEPLOYMENTS);
 }
 
-/* Checks each deployed service again, because an early one may have failed while the later jobs were deployed. */
 static bool confirm_services(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    if (x->release->reverts_to) return true;
-    for (; x->n_confirmed < x->release->n_jobs && !execution_is_turned_back(x); x->n_confirmed++)
-        if (!forward_confirm(s, x, &x->release->jobs[x->n_confirmed])) return false;
-    return true;
+    return execution_is_turned_back(x) || last_check_advance(s, x);
 }
 
 static bool stop_other_jobs(struct sched *s, struct operation *op)
@@ -393,7 +435,15 @@ static bool stop_other_jobs(struct sched *s, struct operation *op)
 static bool roll_back(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
+    x->n_confirmed = 0;
     return !execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
+}
+
+/* A queued release does not wait for this check, since it is the cure for whatever the check could find. */
+static bool confirm_rollback(struct sched *s, struct operation *op)
+{
+    struct execution *x = execution_of(op);
+    return !execution_is_turned_back(x) || find_queued(s, x) || last_check_advance(s, x);
 }
 
 static bool finish(struct sched *s, struct operation *op)
@@ -406,18 +456,14 @@ static bool finish(struct sched *s, struct operation *op)
 /* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
  * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
-    { .run = await_earlier_runs },
-    { .run = deploy_jobs },
-    { .run = confirm_services },
-    { .run = stop_other_jobs },
-    { .run = roll_back },
-    { .run = finish },
-    { .run = NULL },
+    { .run = await_earlier_runs }, { .run = check_images },    { .run = deploy_jobs },
+    { .run = confirm_services },   { .run = stop_other_jobs }, { .run = roll_back },
+    { .run = confirm_rollback },   { .run = finish },          { .run = NULL },
 };
 
 /* ---------------- the operation ---------------- */
 
-/* Tells drains, transfers and preemption which batch job to wait for: core/operation/migrations.h. */
+/* Tells drains and preemption which batch job to wait for: core/operation/migrations.h. */
 static void publish_migration(struct execution *x)
 {
     x->op.migration = NULL;
@@ -432,23 +478,49 @@ static void report(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     publish_migration(x);
+    execution_review_lock(s, x);
     if (x->is_changed) release_save(s, x->stored);
     x->is_changed = false;
 }
 
 static void on_end(struct sched *s, struct operation *op)
 {
+    images_end_probe(s, execution_of(op));
+    lock_drop(s, &op->claim);
     execution_begin_next(s, op->record.application);
+}
+
+/* Its only tasks are probes, and images_on_status() hears of all their updates. */
+static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
+{
+    (void)u;
+    operation_wake(s, op);
+}
+
+static bool pulls_for(struct sched *s, const struct operation *op, const struct task *t)
+{
+    return images_pull_for(s, (const struct execution *)op, t);
+}
+
+static struct str describe(const struct operation *op, struct arena *a)
+{
+    return arena_strf(a, "the check of an image of %s", job_key_text(op->record.application, a).p);
 }
 
 static void free_execution(struct operation *op)
 {
+    probe_release(op, &execution_of(op)->images.probe);
     free(op);
 }
 
-static const struct operation_kind release_kind = {
-    .report = report, .on_end = on_end, .free = free_execution, .has_own_history = true
-};
+static const struct operation_kind release_kind = { .report = report,
+                                                    .on_end = on_end,
+                                                    .on_exit = on_task_exit,
+                                                    .on_room = copy_on_task_gone,
+                                                    .pulls_for = pulls_for,
+                                                    .describe = describe,
+                                                    .free = free_execution,
+                                                    .has_own_history = true };
 
 /* Allocates an execution. `stored` is NULL for an inherited operation that will only be ended or removed. */
 static struct execution *new_execution(const struct api_operation *record, const struct api_stored_release *stored)
@@ -524,6 +596,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;
     release_save(s, x->stored);
+    execution_claim_lock(s, x);
     log_state(s, r);
 }
 
@@ -550,13 +623,14 @@ static const struct api_stored_release *release_of_operation(struct sched *s, co
 static void inherit_operations(struct sched *s)
 {
     for (const struct api_operation *record = NULL; (record = store_next_operation(s->store, record));) {
-        if (record->transfer || record->n_tasks || !job_key_valid(record->application)) continue;
+        if (record->transfer || record->destroyed || !job_key_valid(record->application)) continue;
         struct execution *x = new_execution(record, release_of_operation(s, record));
         if (!x->release && operation_is_active(&x->op)) x->op.record.state = API_OPERATION_STATE_FAILED;
         operation_inherit(s, &x->op);
         if (!x->release) continue;
 
         repeat_lost_creations(s, x);
+        execution_claim_lock(s, x);
         (void)operation_continue(s, &x->op, steps);
     }
 }
@@ -577,6 +651,8 @@ static void end_interrupted_release(struct sched *s, const struct api_job_key *k
 
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
+    for (uint32_t i = 0; ev->type == EV_STATUS && i < s->step.update->statuses_taken; i++)
+        if (*ev->status.v[i].image_id || s->operations->active) images_on_status(s, &ev->status.v[i]);
     if (ev->type != EV_LEADING) return;
     inherit_operations(s);
 

@@ -14,12 +14,9 @@
 
 #include <assert.h>
 
-/* The client uses the same times for a file without an application. */
-enum {
-    STARTUP_MS = 5000,       /* for which a new service is watched before the next job begins */
-    STEADY_MS = 30 * 1000,   /* the longest time for which a service must stay available at the end */
-    PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
-};
+/* For which a new service is watched before the next job begins. The client uses the same time for a file without an
+ * application. */
+enum { STARTUP_MS = 5000 };
 
 static const struct api_release_request *request_of(struct sched *s, const struct execution *x)
 {
@@ -36,7 +33,7 @@ static void note_failure(struct sched *s, struct execution *x, const struct api_
     execution_fail(x, failure);
 }
 
-/* succeed() and fail() record the job's outcome. They return true, as forward_advance() does for a job that it has
+/* succeed() and forward_fail() record the job's outcome. They return true, as forward_advance() does for a job that it has
  * finished. */
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
@@ -46,8 +43,8 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
     return true;
 }
 
-static bool fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
-                 struct str details)
+bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                  struct str details)
 {
     note_failure(s, x, j, reason, details);
 
@@ -143,7 +140,7 @@ static void submit(struct command *c, const struct execution *x, const struct ap
     deployment_apply(c, request, (struct change_terms){ 0 });
 }
 
-static void note_previous(struct sched *s, struct api_release_job *j)
+static void note_previous(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
     j->newest_version = r->newest_release;
@@ -151,6 +148,7 @@ static void note_previous(struct sched *s, struct api_release_job *j)
     if (!job_is_live(s, j->key)) return;
     j->previous_version = r->release;
     j->previous_instances = r->instances;
+    j->previous_image_id = arena_str(&x->op.arena, job_image_id(s, j->key));
 }
 
 static void note_version(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -186,19 +184,19 @@ static bool complete(struct sched *s, struct execution *x, struct api_release_jo
 static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
-    if (!wanted) return fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
+    if (!wanted) return forward_fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
 
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = x->stored->deploys_whole_role;
     bool was_updating = was_interrupted(s, x, j);
-    note_previous(s, j);
+    if (!order_was_retried(x, j)) note_previous(s, x, j);
     if (x->release->reverts_to)
         submit_revert(&c, x, j, wanted);
     else
         submit(&c, x, wanted);
     struct str error = deployment_error(c.response, c.a);
     if (error.p && order_postpone(x, j, wanted->description->task_config)) return false;
-    if (error.p) return fail(s, x, j, "It was rejected.", error);
+    if (error.p) return forward_fail(s, x, j, "It was rejected.", error);
 
     const struct api_apply_job_result *applied = c.response->result->apply_job_result;
     j->action = release_action_of(wanted->description, applied->action, applied->in_place);
@@ -232,13 +230,13 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
 
     struct command c = release_command(s, x->release->user);
     (void)version_ensure(s, j->key);
-    note_previous(s, j);
+    note_previous(s, x, j);
     job_retire(&c, j->key, version_message(x->release, c.a));
 
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
     struct str error = deployment_error(c.response, c.a);
     if (error.p && j->action == API_RELEASE_ACTION_STOP) return keep(s, x, j, "could not be stopped");
-    if (error.p) return fail(s, x, j, "It could not be stopped.", error);
+    if (error.p) return forward_fail(s, x, j, "It could not be stopped.", error);
 
     j->action = API_RELEASE_ACTION_STOP;
     j->version = 0;
@@ -285,13 +283,14 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     bool stops = j->action == API_RELEASE_ACTION_STOP;
     if (member_of_other(s, r->application, j->key)) {
         if (r->reverts_to || stops) return keep(s, x, j, "stays as it is, because another application has adopted it");
-        if (!request_of(s, x)->adopt) return fail(s, x, j, "Another application has taken it.", (struct str){ 0 });
+        if (!request_of(s, x)->adopt)
+            return forward_fail(s, x, j, "Another application has taken it.", (struct str){ 0 });
     }
 
     /* A release does not overwrite a later deployment, such as one under a leader that knows no releases. */
     if (!r->reverts_to && job_was_redeployed(s, j)) {
         if (stops) return keep(s, x, j, REMARK_CHANGED);
-        return fail(s, x, j, "Another command has deployed it since the release began.", (struct str){ 0 });
+        return forward_fail(s, x, j, "Another command has deployed it since the release began.", (struct str){ 0 });
     }
 
     if (r->reverts_to && job_keeps_data(s, r->application, j->key))
@@ -303,6 +302,9 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
         execution_return_turn(s);
         return execution_wait(s, x, j->key, str_c(busy));
     }
+
+    if (!execution_has_lock(s, x)) return false;
+    if ((j->action != API_RELEASE_ACTION_NONE || request_of(s, x)->force) && !execution_may_stop(s, x, j)) return false;
 
     const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
     return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);
@@ -325,16 +327,21 @@ static bool complete(struct sched *s, struct execution *x, struct api_release_jo
     const struct job *job = store_job(s->store, j->key);
     if (!wanted || !job_is_restarted_by_force(s, wanted->description) || !has_task_from_before(job, j->started_ms))
         return succeed(s, x, j);
+
+    /* A user's restart of a job with data is waiting for this release, and the one below does its work. */
+    if (restart_running(job) && job_has_data(s, j->key))
+        (void)restart_abort(s, j->key, STR("because a release restarts the job"));
     if (restart_running(job)) return execution_wait(s, x, j->key, STR("Another restart of the job has not ended."));
 
     struct command c = release_command(s, x->release->user);
     struct api_restart_settings settings = { .has_even_if_blocked = true, .even_if_blocked = wanted->even_if_blocked };
     restart_start(&c, &(struct api_restart_job_args){ .job = j->key, .settings = &settings });
     struct str error = deployment_error(c.response, c.a);
-    if (error.p) return fail(s, x, j, "Its restart was rejected.", error);
+    if (error.p) return forward_fail(s, x, j, "Its restart was rejected.", error);
 
     j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
     x->is_changed = true;
+    execution_review_lock(s, x);
     return false;
 }
 
@@ -347,7 +354,7 @@ static bool follow_restart(struct sched *s, struct execution *x, struct api_rele
         if (r->state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
         if (r->state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, status->restart_summary);
     }
-    return fail(s, x, j, "Its restart has not succeeded.", status->restart_summary);
+    return forward_fail(s, x, j, "Its restart has not succeeded.", status->restart_summary);
 }
 
 /* ---------------- following ---------------- */
@@ -361,21 +368,38 @@ static struct str why_update_failed(const struct api_job_update_details *d)
     return (struct str){ 0 };
 }
 
+/* Deploys the job of a revert a second time. */
+static bool retry(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    if (long_command_of(s, j->key) || !long_commands_have_room(s))
+        return execution_wait(s, x, j->key, STR("Another request is in progress."));
+    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
+
+    order_note_retry(x, j);
+    forward_interrupt(s, x, j);
+    return deploy(s, x, j);
+}
+
 static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
-    if (!d) return fail(s, x, j, "Its update is no longer stored.", (struct str){ 0 });
+    if (!d) return forward_fail(s, x, j, "Its update is no longer stored.", (struct str){ 0 });
 
     enum api_job_update_status status = d->update->summary->state->status;
     if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return complete(s, x, j);
-    if (status == API_JOB_UPDATE_STATUS_ABORTED) return fail(s, x, j, "Its update was aborted.", why_update_failed(d));
+    if (status == API_JOB_UPDATE_STATUS_ABORTED)
+        return forward_fail(s, x, j, "Its update was aborted.", why_update_failed(d));
 
     if (update_in(status, UPDATES_ACTIVE) && !update_turned_back(d))
         return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
 
+    enum second_chance chance = order_second_chance(s, x, j, d);
+    if (chance == CHANCE_LATER) return false;
+    if (chance == CHANCE_NOW) return retry(s, x, j);
+
     /* Fail as soon as the update turns back, so that the other jobs roll back at the same time. */
     if (!x->release->reverts_to || !job_has_data(s, j->key))
-        return fail(s, x, j, "Its update has failed.", why_update_failed(d));
+        return forward_fail(s, x, j, "Its update has failed.", why_update_failed(d));
 
     /* A revert goes on with the other jobs, but only after this one has returned to the version that ran. */
     note_failure(s, x, j, "Its update has failed.", why_update_failed(d));
@@ -385,7 +409,8 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
 static bool await_instances(struct sched *s, struct execution *x, struct api_release_job *j,
                             const struct api_job_status_result *status)
 {
-    if (status->overdue.p) return fail(s, x, j, "It has made no progress within its deadline.", status->summary);
+    if (status->overdue.p)
+        return forward_fail(s, x, j, "It has made no progress within its deadline.", status->summary);
     return execution_wait(s, x, j->key, status->summary);
 }
 
@@ -421,7 +446,7 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
         if (status->runs[i].version == j->version) run = status->runs[i];
 
     if (run.state == API_JOB_STATE_RUNNING && has_waited_too_long(s, x, j))
-        return fail(s, x, j, "It could not start within its time_limit.", status->summary);
+        return forward_fail(s, x, j, "It could not start within its time_limit.", status->summary);
     if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
     if (run.state == API_JOB_STATE_SUCCEEDED) return succeed(s, x, j);
 
@@ -432,29 +457,18 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
     return true;
 }
 
-/* Returns whether all instances have been available for so long. */
-static bool watch(struct sched *s, struct execution *x, const struct api_release_job *j,
-                  const struct api_job_status_result *status, int64_t watch_ms)
-{
-    if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
-    if (status->steady_ms >= watch_ms) return true;
-
-    operation_tick_within(&x->op, watch_ms - status->steady_ms);
-    return execution_wait(s, x, j->key,
-                          arena_strf(&s->step.scratch, "It must stay available for %g s.", (double)watch_ms / 1000));
-}
-
 static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (!job_is_live(s, j->key)) return fail(s, x, j, "Another command has stopped it.", (struct str){ 0 });
+    if (!job_is_live(s, j->key)) return forward_fail(s, x, j, "Another command has stopped it.", (struct str){ 0 });
 
     const struct api_job_status_result *status = job_status_of(s, j);
-    if (status->state == API_JOB_STATE_FAILING) return fail(s, x, j, "It has not stayed available.", status->summary);
+    if (status->state == API_JOB_STATE_FAILING)
+        return forward_fail(s, x, j, "It has not stayed available.", status->summary);
     if (status->state != API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
 
     int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;
     if (watch_ms > STARTUP_MS && !request_of(s, x)->full_watch) watch_ms = STARTUP_MS;
-    return watch(s, x, j, status, watch_ms) && complete(s, x, j);
+    return execution_watch(s, x, j, status, watch_ms) && complete(s, x, j);
 }
 
 static bool follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -465,7 +479,7 @@ static bool follow_stop(struct sched *s, struct execution *x, struct api_release
     /* The job was stopped in order to change its kind. */
     const char *busy = job_why_busy(s, j->key);
     if (busy) return execution_wait(s, x, j->key, str_c(busy));
-    return execution_take_turn(s, x) && deploy(s, x, j);
+    return execution_take_turn(s, x) && execution_has_lock(s, x) && deploy(s, x, j);
 }
 
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -476,7 +490,7 @@ static bool follow(struct sched *s, struct execution *x, struct api_release_job 
 
     if (!j->version) {
         if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being created."));
-        if (!job_was_redeployed(s, j)) return fail(s, x, j, "It could not be stored.", (struct str){ 0 });
+        if (!job_was_redeployed(s, j)) return forward_fail(s, x, j, "It could not be stored.", (struct str){ 0 });
         note_version(s, x, j);
     }
     return j->action == API_RELEASE_ACTION_RUN ? follow_run(s, x, j) : follow_service(s, x, j);
@@ -488,51 +502,6 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
     if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS) return true;
 
     /* Judge nothing while Mesos is disconnected: a task that has crashed would seem to be available. */
-    if (!s->connected) return operation_wait(&x->op, "The scheduler is not connected to Mesos.");
+    if (!s->connected) return operation_wait(&x->op, NOT_CONNECTED);
     return follow(s, x, j);
-}
-
-/* ---------------- the last check ---------------- */
-
-static bool keeps_crashing(const struct api_job_status_result *status)
-{
-    return status->reason_code == API_JOB_REASON_CRASH_LOOP || status->reason_code == API_JOB_REASON_THROTTLED;
-}
-
-static bool tolerates_failures(struct sched *s, const struct api_release_job *j,
-                               const struct api_job_status_result *status)
-{
-    const struct api_stored_job_version *v = store_job_version(s->store, j->key, j->version);
-    return v && v->settings && status->failing < status->active && status->failing <= v->settings->max_failed_instances;
-}
-
-bool forward_confirm(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    if (j->action != API_RELEASE_ACTION_CREATE && j->action != API_RELEASE_ACTION_UPDATE) return true;
-    if (!execution_take_turn(s, x)) return false;
-
-    /* Skip a job that another command has stopped or deployed since. */
-    if (!job_is_live(s, j->key) || job_was_redeployed(s, j)) return true;
-
-    const struct api_job_status_result *status = job_status_of(s, j);
-    const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
-    int64_t waited_ms = s->mono_ms - x->op.progress_ms;
-    bool is_late = waited_ms >= PATIENCE_MS;
-    if (status->failing) {
-        if (tolerates_failures(s, j, status)) return true;
-
-        /* Fail only if the service crashes again during this check. Until now it may have lacked a later job of the
-         * file. */
-        bool has_crashed_again = crash && crash->timestamp_ms > s->wall_ms - waited_ms;
-        if (is_late || (has_crashed_again && keeps_crashing(status)))
-            return fail(s, x, j, "It has not stayed available.", status->summary);
-        return execution_wait(s, x, j->key, status->summary);
-    }
-    if (is_late) return true;
-    if (crash) return watch(s, x, j, status, STEADY_MS);
-
-    /* Watch only a new service, since an update has watched its instances itself. Skip a long watch, such as the
-     * default, which is meant for updates. */
-    if (j->action == API_RELEASE_ACTION_UPDATE || status->watch_ms > STEADY_MS) return true;
-    return watch(s, x, j, status, status->watch_ms);
 }

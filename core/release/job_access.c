@@ -1,6 +1,7 @@
 /* How a release examines a job, and steers its update. */
 #include "core/release/release_impl.h"
 
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/launch/plan.h"
 #include "core/record/record.h"
@@ -74,11 +75,30 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
     return "was stopped before it had started";
 }
 
+bool task_has_health_check(struct sched *s, const struct api_task_config *task)
+{
+    return launch_command(launch_plan_make(task, &s->step.scratch))->health_check != NULL;
+}
+
+/* It asks about the earlier versions too, since the update may return to those. */
+static bool update_has_health_checks(struct sched *s, const struct api_job_update_details *d)
+{
+    const struct api_job_update_instructions *in = d->update->instructions;
+    for (uint32_t i = 0; i < in->n_initial_state; i++)
+        if (!task_has_health_check(s, in->initial_state[i].task)) return false;
+    return !in->desired_state || task_has_health_check(s, in->desired_state->task);
+}
+
 static enum api_release_watch choose_watch(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     /* Each instance with data has files of its own, which the version may reject. */
     const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
     if (job_has_data(s, j->key) || (request && request->full_watch)) return API_RELEASE_WATCH_EACH_TASK;
+
+    /* Without a health check, the watch is the only statement of how long a start takes. */
+    const struct api_job_update_details *d = job_update_of(s, j);
+    if (!d || !update_has_health_checks(s, d)) return API_RELEASE_WATCH_EACH_TASK;
+
     return execution_goes_back(x) ? API_RELEASE_WATCH_NO_TASK : API_RELEASE_WATCH_FIRST_TASK;
 }
 
@@ -109,6 +129,16 @@ bool job_keeps_data(struct sched *s, const struct api_job_key *application, cons
         if (r->info->state == API_RELEASE_STATE_SUCCEEDED) return false;
         if (j->action != API_RELEASE_ACTION_NONE) return true;
     }
+    return false;
+}
+
+bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !j->n_extra || j->active_update) return false;
+    struct task_list extras = surge_extras(s, j);
+    for (uint32_t i = 0; i < extras.n; i++)
+        if (extras.v[i]->status == API_SCHEDULE_STATUS_KILLING && task_killing_update(extras.v[i]).p) return true;
     return false;
 }
 

@@ -7,10 +7,9 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/update/engine.h"
-#include "core/volumes/copies.h"
 
 enum {
-    RETURN_MS = 2 * 60 * 1000, /* for which later jobs wait for a job with data that something else has stopped */
+    RETURN_MS = 2 * 60 * 1000, /* for which later jobs wait for a job with data that has gone down */
     START_MS = 30 * 1000,      /* for which a job with data waits for a task of a later job that is on its way */
 };
 
@@ -49,6 +48,7 @@ static enum progress progress_of(const struct plan *p, const struct api_release_
 
     /* A rollback has work with each service and cron job that the release has changed. */
     bool was_changed = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
+    if (j->state == API_RELEASE_JOB_STATE_DONE && j->restart_id.p && image_can_return(p->s, j)) return NOT_BEGUN;
     return j->state == API_RELEASE_JOB_STATE_DONE && was_changed ? NOT_BEGUN : FINISHED;
 }
 
@@ -143,7 +143,7 @@ static const struct api_job_configuration *data_job_wanted(const struct plan *p,
     return wanted->description;
 }
 
-/* Whether a restart, a drain or a backup has just taken an instance of the job down. */
+/* Whether an instance of the job has just gone down, as with its agent. The lock covers those that were stopped. */
 static bool is_about_to_return(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
@@ -152,7 +152,7 @@ static bool is_about_to_return(struct sched *s, const struct api_job_key *key)
 
     const struct task *newest = store_job_previous(j, NULL);
     if (!newest || job_running_healthy(j) == j->n_tasks - j->n_terminal) return false;
-    return task_age_ms(s, newest) < RETURN_MS || transfer_held_until_ms(s, key, ANY_INSTANCE) >= s->mono_ms;
+    return task_age_ms(s, newest) < RETURN_MS;
 }
 
 static bool any_later_job_is(const struct plan *p, uint32_t at, enum progress progress)
@@ -273,6 +273,53 @@ static bool leavers_are_needed(const struct plan *p)
         if (p->deployed[at]->state == API_RELEASE_JOB_STATE_FAILED && !job_has_data(p->s, p->deployed[at]->key))
             return true;
     return false;
+}
+
+/* ---------------- a second chance ---------------- */
+
+bool order_was_retried(const struct execution *x, const struct api_release_job *j)
+{
+    return x->was_retried && x->was_retried[j - x->release->jobs];
+}
+
+void order_note_retry(struct execution *x, const struct api_release_job *j)
+{
+    if (!x->was_retried) x->was_retried = ARENA_ARRAY(&x->op.arena, bool, x->release->n_jobs);
+    x->was_retried[j - x->release->jobs] = true;
+}
+
+/* Whether the service is available, and has been deployed or has started since then. */
+static bool has_returned_since(struct sched *s, const struct api_release_job *j, int64_t since_ms)
+{
+    const struct job *job = store_job(s->store, j->key);
+    if (!job || !job_running_healthy(job)) return false;
+    if (j->action != API_RELEASE_ACTION_NONE && j->finished_ms > since_ms) return true;
+    return task_last_event_ms(store_job_previous(job, NULL)) > since_ms;
+}
+
+enum second_chance order_second_chance(struct sched *s, struct execution *x, const struct api_release_job *j,
+                                       const struct api_job_update_details *d)
+{
+    if (!execution_goes_back(x) || order_was_retried(x, j)) return CHANCE_NONE;
+    if (job_has_data(s, j->key) || !job_is_live(s, j->key)) return CHANCE_NONE;
+
+    struct plan p = make_plan(s, x);
+    enum second_chance chance = CHANCE_NONE;
+    for (uint32_t at = 0; at < p.n_deployed && p.deployed[at] != j; at++) {
+        const struct api_release_job *earlier = p.deployed[at];
+        if (!job_is_live(s, earlier->key) || store_cron_job(s->store, earlier->key)) continue;
+
+        /* One that is blocked may be waiting for this job's room. */
+        bool is_coming = progress_of(&p, earlier) == UNDER_WAY || is_about_to_return(s, earlier->key);
+        if (is_coming && !job_is_blocked(s, earlier->key)) {
+            struct str why = arena_strf(&s->step.scratch, "It has failed, and is tried again after %.*s.",
+                                        STR_ARG(earlier->key->name));
+            (void)execution_wait(s, x, j->key, why);
+            return CHANCE_LATER;
+        }
+        if (has_returned_since(s, earlier, d->update->summary->state->created_timestamp_ms)) chance = CHANCE_NOW;
+    }
+    return chance;
 }
 
 /* ---------------- the whole ---------------- */

@@ -19,9 +19,6 @@ void cmd_get_task_releases(struct command *c);
 /* release_views.c */
 void cmd_get_release(struct command *c);
 
-/* Whether the job's application has a release in progress that does more than wait for room or for a user. */
-bool release_is_at_work_for(struct sched *s, const struct api_job_key *job);
-
 /* Returns false, with a transient error in the response, while an application of the environment is being destroyed. */
 bool environment_is_settled(struct command *c, struct str role, struct str environment);
 

@@ -5,6 +5,7 @@
 #include "core/base/limits.h"
 #include "core/operation/operation.h"
 #include "core/placement/fit/fit.h"
+#include "core/placement/queue/secrets.h"
 #include "core/release/release.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
@@ -44,6 +45,8 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
 /* Ends the queued release, if any. The caller saves the application. */
 void release_drop_queued(struct sched *s, struct api_stored_application *app, int32_t replaced_by);
 void release_save(struct sched *s, struct api_stored_release *r);
+void request_save(struct sched *s, const struct api_job_key *application, int32_t number,
+                  const struct api_release_request *request);
 
 /* Makes the job a member of the application, and of no other. `started_by` is the release that starts the job, or 0 if
  * it was running. */
@@ -74,13 +77,69 @@ static inline bool job_is_batch(const struct api_job_configuration *job)
     return !job->task_config->is_service && !job->cron_schedule.p;
 }
 
+/* ---------------- probe.c ---------------- */
+
+enum probe_state {
+    PROBE_IDLE,
+    PROBE_READING, /* the login of the registry */
+    PROBE_PLACING,
+    PROBE_RUNNING,
+    /* The outcomes. */
+    PROBE_UNANSWERED, /* no agent had room for it, or it has failed for another reason than its image */
+    PROBE_FOUND,
+    PROBE_MISSING, /* the agent lacks the image, or could not pull it */
+};
+
+/* Zeroed, it is idle. */
+struct probe {
+    enum probe_state state;
+    struct str image_id;     /* with PROBE_FOUND */
+    struct str failure;      /* with PROBE_MISSING */
+    const struct task *task; /* a counted reference; NULL: it has not been launched */
+
+    struct sched *sched;
+    struct config *config;
+    int64_t began_ms; /* its wait for room, and later its task; on the monotonic clock */
+    struct secret_request request;
+    struct secret_list secrets; /* from their read until the launch */
+    struct arena arena, secrets_arena;
+};
+
+/* `job` is the config whose login it uses. */
+void probe_begin(struct sched *s, struct probe *p, const struct api_task_config *job, struct str image, bool pulls);
+/* Launches its task for the operation, if that is due. Returns whether it has an outcome. */
+bool probe_advance(struct sched *s, struct operation *op, struct probe *p);
+void probe_on_status(struct probe *p, const struct status_update *u);
+/* Makes it idle. */
+void probe_release(struct operation *op, struct probe *p);
+
 /* ---------------- execution.c ---------------- */
+
+#define NOT_CONNECTED "The scheduler is not connected to Mesos."
+
+/* The outcome of a probe. */
+struct image_answer {
+    struct str image;
+    bool pulls, is_one_server;
+    enum probe_state state;
+    struct str id, failure;
+    const struct image_answer *next;
+};
+
+/* The state of images_check(). */
+struct image_check {
+    uint32_t n_checked; /* jobs */
+    struct probe probe;
+    const struct image_answer *answers;
+    bool launches_must_pull; /* no probe has pulled the images of a forced release on all agents */
+};
 
 /* What the jobs of a release have waited for in one run of its steps. */
 struct waits {
     uint32_t all;
     uint32_t blocked; /* job_is_blocked() */
-    uint32_t paused;  /* updates that need a user, such as canaries */
+    uint32_t paused;  /* for a person: canaries, or a job with data whose agent is down or drained */
+    bool to_stop_data;
 };
 
 /* The active release of an application. */
@@ -91,12 +150,17 @@ struct execution {
     bool is_changed;                   /* the copy must be stored in this step */
     uint32_t n_confirmed;              /* jobs that have passed the last check */
     bool *is_postponed;                /* for each job: order_postpone(). NULL: none is */
+    bool *was_retried;                 /* for each job: order_second_chance(). NULL: none was */
+    struct image_check images;
+    struct str delayed_job; /* the subject of its problem PROBLEM_LOCK_WAIT; unset: there is none */
     struct waits waits;
     int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
 };
 
 /* NULL: the application has no active release. */
 struct execution *execution_find(const struct sched *s, const struct api_job_key *application);
+/* Walks through the active releases. NULL is the start and the end. */
+struct execution *execution_next(const struct sched *s, const struct execution *x);
 uint32_t executions_count(const struct sched *s);
 /* Begins the queued release, unless one is active. */
 void execution_begin_next(struct sched *s, const struct api_job_key *application);
@@ -120,6 +184,11 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
                     const char *remark);
 /* Says what the job waits for. Returns false. */
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
+/* Returns whether all instances of the job have been available for so long. */
+bool execution_watch(struct sched *s, struct execution *x, const struct api_release_job *j,
+                     const struct api_job_status_result *status, int64_t watch_ms);
+/* Whether it has come to any job. */
+bool execution_has_begun(const struct execution *x);
 /* Returns false while the tasks of a stopped job terminate. */
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
@@ -134,6 +203,45 @@ static inline bool execution_goes_back(const struct execution *x)
     return execution_is_turned_back(x) || x->release->reverts_to;
 }
 
+/* ---------------- turns.c ---------------- */
+
+/* Gives a release that has become active, also under a new leader, its claim to the lock. */
+void execution_claim_lock(struct sched *s, struct execution *x);
+/* Takes the lock of the environment, which each change of a job needs. If that fails, it says what it waits for. */
+bool execution_has_lock(struct sched *s, struct execution *x);
+/* For a job that is about to be changed. A service with data waits until the services that may need it have started. */
+bool execution_may_stop(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* Brings the claim and the problem of a long wait up to date, after a run of the steps. */
+void execution_review_lock(struct sched *s, struct execution *x);
+/* Adds a note to the response if a release, or with `goes_back` a revert, would have to wait for the lock. */
+void release_note_lock(struct command *c, const struct api_job_key *application, bool goes_back);
+
+/* ---------------- images.c ---------------- */
+
+/* The step that pulls the images of a forced release, and finds those of a revert. It may end the release. */
+bool images_check(struct sched *s, struct execution *x);
+void images_end_probe(struct sched *s, struct execution *x);
+/* An operation_kind.pulls_for. */
+bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
+/* Stores the image that a task of an application reports, and follows the probes. */
+void images_on_status(struct sched *s, const struct status_update *u);
+/* Notes the image of each job in a release that has succeeded. */
+void images_record(struct sched *s, struct execution *x);
+/* The id of the image that the job's present version runs; unset: unknown. */
+struct str job_image_id(struct sched *s, const struct api_job_key *key);
+/* Whether a service that is rolled back runs another image than before the release, and whether a pin can end that. */
+bool image_must_return(struct sched *s, const struct api_release_job *j);
+bool image_can_return(struct sched *s, const struct api_release_job *j);
+/* A copy of a Docker task with this id in place of the name of its image. */
+struct api_task_config *image_pin(const struct api_task_config *task, struct str id, struct arena *a);
+/* A sentence if the task has an image that `force` should pull, and cannot; otherwise NULL. */
+const char *image_why_not_pulled(struct sched *s, const struct api_task_config *task);
+
+/* ---------------- last_check.c ---------------- */
+
+/* Checks the services that the release has deployed in its present direction. Returns whether that is over. */
+bool last_check_advance(struct sched *s, struct execution *x);
+
 /* ---------------- order.c ---------------- */
 
 enum order_scope {
@@ -145,6 +253,14 @@ enum order_scope {
 bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
 /* For a job whose deployment was rejected. Returns true if it gets another attempt, after all other jobs. */
 bool order_postpone(struct execution *x, const struct api_release_job *j, const struct api_task_config *task);
+
+enum second_chance { CHANCE_NONE, CHANCE_LATER, CHANCE_NOW };
+/* For a service whose update `d` has failed on the way back: it is tried once more if an earlier job of the file was
+ * unavailable meanwhile, and only when that job is back. */
+enum second_chance order_second_chance(struct sched *s, struct execution *x, const struct api_release_job *j,
+                                       const struct api_job_update_details *d);
+bool order_was_retried(const struct execution *x, const struct api_release_job *j);
+void order_note_retry(struct execution *x, const struct api_release_job *j);
 
 /* ---------------- room.c ---------------- */
 
@@ -173,8 +289,9 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
-/* Checks a deployed service once more, at the end of the release. Returns whether that check is over. */
-bool forward_confirm(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Records the job's failure, which turns a release back. Returns true. */
+bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                  struct str details);
 enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
                                           bool is_in_place);
 /* Gives the request the job's present number of instances, for keepInstances. */
@@ -209,6 +326,9 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
 /* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
 void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
                       const struct api_response *applied);
+bool task_has_health_check(struct sched *s, const struct api_task_config *task);
+/* Whether a task of the job has handed its instance over (core/update/handover.c), and has not terminated. */
+bool job_has_lingering_task(struct sched *s, const struct api_job_key *key);
 bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);

@@ -138,6 +138,9 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
     restart_choose_surge(c, store_job(c->s->store, args->job), &r);
 
     if (!restart_may_begin(c, args->job, &r)) return;
+    struct str release = gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first));
+    if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
+
     if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
                        settings->batch_size)) {
         warn_of_obstacles(c, &r, job_active_tasks(c->s, args->job, args->instances, args->n_instances));

@@ -1,5 +1,6 @@
 /* Whether a restart has an extra instance (core/gate/surge.h). If there is no room, quota or time for one, the
- * restart goes on without it, and says why. An extra that fails ends the restart. */
+ * restart goes on without it, and says why. An extra that fails ends the restart. The only instance of a site goes
+ * without it only for lack of room or quota. */
 #include "core/restart/restart.h"
 
 #include "core/gate/surge.h"
@@ -7,6 +8,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/kills.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/task_routes.h"
 
 #include <assert.h>
 
@@ -95,10 +97,17 @@ struct str restart_extra_failure(struct sched *s, const struct api_job_restart *
     return (struct str){ 0 };
 }
 
+bool restart_protects_site(const struct sched *s, const struct api_job_restart *r, const struct task *t)
+{
+    if (r->settings->even_if_blocked || !task_has_routes(t->config->api)) return false;
+    return task_is_available(s, t) && job_running_healthy(store_job_of(t)) == 1;
+}
+
 const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t)
 {
     assert(r->uses_surge);
     const char *obstacle = NULL;
+    bool may_run_out_of_time = !restart_protects_site(s, r, t);
     struct task_list extras = surge_extras(s, store_job_of(t));
     for (uint32_t i = 0; i < extras.n; i++) {
         const struct task *extra = extras.v[i];
@@ -107,13 +116,14 @@ const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart
         if (task_is_available(s, extra)) return NULL;
 
         bool is_late = extra->status == API_SCHEDULE_STATUS_PENDING && task_age_ms(s, extra) > PLACEMENT_MS;
-        if (is_late || fit_is_crowded_out(s, extra)) obstacle = "no extra instance fits";
+        if ((is_late && may_run_out_of_time) || fit_is_crowded_out(s, extra)) obstacle = "no extra instance fits";
         if (has_failed(s, extra)) obstacle = "the extra instance has failed";
     }
     /* An extra that has crashed once may be forgiven for its agent, but the restart does not go on without it. */
     for (uint32_t i = 0; i < extras.n && !r->settings->even_if_blocked; i++)
         if (extras.v[i]->failure_count && !obstacle) return NULL;
 
-    if (!obstacle && lacks_time(s, r, t)) return "an extra instance could make the restart outlast its timeout";
+    if (!obstacle && may_run_out_of_time && lacks_time(s, r, t))
+        return "an extra instance could make the restart outlast its timeout";
     return obstacle;
 }

@@ -130,6 +130,11 @@ int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const s
     const struct api_stored_job_version *v = store_job_version(s->store, &j->key, j->record->release);
     int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
     int64_t waited_ms = s->wall_ms - r->changed_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
+
+    /* A wait for the lock does not count either. */
+    const struct pacer *p = (const struct pacer *)map_find(&s->restarts->pacers, j->text);
+    if (p && p->locked_ms && s->mono_ms - p->locked_ms < waited_ms) waited_ms = s->mono_ms - p->locked_ms;
+
     return (ms ? ms : PATIENCE_MS) - (waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
@@ -303,6 +308,7 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (!replacement_waits(wish)) return GATE_ALLOWS;
 
     enum gate_verdict v = wish->verdict;
+    if (v == GATE_WAITS_FOR_LOCK) p->locked_ms = s->mono_ms;
     if (v == GATE_WAITS_FOR_SURGE_QUOTA) return drop_surge(r, "the role has no quota for an extra instance");
     if (v == GATE_WAITS_FOR_LAUNCH) {
         r->state = API_RESTART_STATE_ABORTED;
@@ -317,7 +323,8 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (left_ms >= 0) return v;
 
     if (w.surge.n && fail_with_extra(s, r, t, true)) return v;
-    if (w.surge.n && (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT))
+    bool awaits_extra = w.surge.n && (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT);
+    if (awaits_extra && !restart_protects_site(s, r, t))
         return drop_surge(r, "no extra instance was available in time");
     r->state = API_RESTART_STATE_ABORTED;
     r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(wish));

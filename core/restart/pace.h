@@ -8,6 +8,7 @@
 struct pacer {
     struct map_link by_text; /* first member */
     struct sched_timer timer;
+    int64_t locked_ms; /* when it last waited for the lock, on the monotonic clock; 0: never */
     bool has_looked;
     struct api_job_key *key;
     struct arena arena;

@@ -32,6 +32,8 @@ struct surge_terms restart_surge_terms(const struct api_job_restart *r, const st
 /* How the task's extra has failed, as a sentence without its period, if that must end the restart. Otherwise unset.
  * With `is_late`, it is a failure not to be available yet. */
 struct str restart_extra_failure(struct sched *s, const struct api_job_restart *r, const struct task *t, bool is_late);
+/* Whether the task is the only one that serves its routes, so that it waits for an extra however slow that is. */
+bool restart_protects_site(const struct sched *s, const struct api_job_restart *r, const struct task *t);
 /* Why the task, which is the next one, should not wait for an extra; NULL: it should. */
 const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t);
 

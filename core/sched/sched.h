@@ -91,6 +91,8 @@ enum task_health { HEALTH_UNKNOWN, HEALTH_GOOD, HEALTH_BAD }; /* result of the t
 /* How the message of a TASK_LOST ends if Mesos had taken the offer back before the launch. */
 #define OFFER_GONE "is no longer valid"
 
+enum { IMAGE_ID_SIZE = 72 }; /* "sha256:", 64 digits, and a NUL */
+
 struct status_update {
     struct str task_id;
     struct str agent_id;    /* unset: unknown */
@@ -99,7 +101,8 @@ struct status_update {
     int reason;             /* mesos.TaskStatus.Reason or -1 */
     struct str reason_name; /* "REASON_RECONCILIATION"; unset with reason -1 */
     struct str message;
-    bool has_uuid; /* must be acknowledged */
+    char image_id[IMAGE_ID_SIZE]; /* of the task's Docker container; empty: the update does not tell it */
+    bool has_uuid;                /* must be acknowledged */
     uint8_t uuid[16];
     enum task_health health;
     int64_t timestamp_ms; /* -1 = unset */
@@ -229,6 +232,8 @@ struct launch_task {
     uint32_t n_executor_resources;
     struct secret_list secrets; /* with their values */
     const struct carve *volume; /* the persistent volume, whole; NULL: none */
+    bool pulls;                 /* its image, whatever its config says */
+    bool is_released;           /* its job belongs to an application, so a revert may need its image again */
 };
 
 struct volume_operation {

@@ -160,6 +160,7 @@ struct sched {
     struct updates *updates;
     struct update_history *update_history;
     struct restarts *restarts;
+    struct handovers *handovers;
     struct ailing_jobs *ailing_jobs;
     struct roster *roster;
     struct absent_hosts *absent_hosts;

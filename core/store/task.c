@@ -39,6 +39,13 @@ struct str task_killing_update(const struct task *t)
     return stop->update_id;
 }
 
+struct str task_image_id(const struct task *t)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) return task_event_facts(&t->events[i])->image_id;
+    return (struct str){ 0 };
+}
+
 static size_t own_size(struct str s)
 {
     return s.p ? (size_t)s.n + 1 : 0;
@@ -92,6 +99,7 @@ static void put_facts(struct intern_pool *strings, struct task *t, const struct 
         struct api_task_event_facts *facts = memcpy(at, from, sizeof(*facts));
         at += sizeof(*facts);
         if (note_is_health(facts->note)) t->unhealthy = facts->note == API_TASK_EVENT_NOTE_UNHEALTHY;
+        facts->image_id = intern(strings, facts->image_id);
         if (!from->stop) continue;
 
         struct api_planned_stop *stop = facts->stop = memcpy(at, from->stop, sizeof(*stop));
@@ -107,6 +115,7 @@ static void put_facts(struct intern_pool *strings, struct task *t, const struct 
 static void release_event(const struct task_event *e)
 {
     intern_unref(e->scheduler);
+    intern_unref(task_event_facts(e)->image_id);
     const struct api_planned_stop *stop = task_event_facts(e)->stop;
     if (!stop) return;
     intern_unref(stop->update_id);

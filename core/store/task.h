@@ -59,6 +59,8 @@ static inline bool task_was_stopped_for(const struct task *t, enum api_stop_caus
 }
 /* The id of the job update that killed the task; unset if none did, or if a user has killed the task since. */
 struct str task_killing_update(const struct task *t);
+/* The id of the Docker image that it runs; unset: that has not been stored. */
+struct str task_image_id(const struct task *t);
 /* Whether it was launched with SCRIPT_SECRETS_FILE, and whether with any archive of secrets. */
 bool task_downloads_variables(const struct task *t);
 bool task_downloads_secrets(const struct task *t);

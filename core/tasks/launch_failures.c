@@ -172,6 +172,12 @@ bool launch_failed_to_fetch(const struct task *t)
     return t->n_events && contains(t->events[t->n_events - 1].message, FETCH_FAILED);
 }
 
+bool launch_failed_to_pull(const struct status_update *u)
+{
+    /* The first words are those of mesos-local. Mesos quotes the command line of `docker pull`. */
+    return u->state == MESOS_FAILED && (contains(u->message, "Failed to pull image") || contains(u->message, " pull "));
+}
+
 bool launch_lacked_space(const struct task *t)
 {
     if (!t->n_events || task_has_run(t)) return false;

@@ -115,7 +115,7 @@ static void drop_oldest_partition(struct api_scheduled_task *d)
 /* A copy with its presence flags, in the memory of the step; NULL if it says nothing. */
 static struct api_task_event_facts *draft_facts(struct sched *s, struct api_task_event_facts facts)
 {
-    if (!facts.note && !facts.is_extra && !facts.stop) return NULL;
+    if (!facts.note && !facts.is_extra && !facts.stop && !facts.image_id.p) return NULL;
     facts.has_note = facts.note != 0;
     facts.has_wait_ms = facts.wait_ms != 0;
     facts.has_is_extra = facts.is_extra;
@@ -217,6 +217,33 @@ void task_make_regular(struct sched *s, const struct task *t)
     d->task_events[0].message = STR("Began as an extra instance.");
     d->task_events[0].facts = NULL;
     save(s, d);
+}
+
+void task_make_extra(struct sched *s, const struct task *t, int32_t instance)
+{
+    assert(t->status == API_SCHEDULE_STATUS_KILLING && !t->is_extra);
+    assert(!store_job_instance(store_job_of(t), instance));
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    d->assigned_task->instance_id = instance;
+    d->task_events[0].message =
+        arena_strf(&s->step.scratch, MESSAGE_EXTRA " It was instance %d, and is completing its work.", t->instance_id);
+    d->task_events[0].facts = draft_facts(s, (struct api_task_event_facts){ .is_extra = true });
+    task_changed(s, save(s, d), (int)t->status, false);
+}
+
+void task_set_image_id(struct sched *s, const struct task *t, struct str id)
+{
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    for (uint32_t i = 0; i < t->n_events; i++) {
+        if (t->events[i].status != API_SCHEDULE_STATUS_ASSIGNED) continue;
+        struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
+        facts.image_id = id;
+        d->task_events[i].facts = draft_facts(s, facts);
+        save(s, d);
+        return;
+    }
 }
 
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config)

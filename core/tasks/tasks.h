@@ -43,6 +43,10 @@ void tasks_insert(struct sched *s, struct config *config, const int32_t *instanc
 void task_insert_extra(struct sched *s, struct config *config, int32_t instance);
 /* Turns an extra into a regular instance. Its state does not change, so no feature hears of it. */
 void task_make_regular(struct sched *s, const struct task *t);
+/* The reverse, for a task that an update is killing: it gets this free number, and leaves its own to its successor. */
+void task_make_extra(struct sched *s, const struct task *t, int32_t instance);
+/* Stores task_image_id(), without an event. */
+void task_set_image_id(struct sched *s, const struct task *t, struct str id);
 /* Gives an active task a config that differs only in what it cannot see. It gets no event. */
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config);
 /* For a large job (creation.c): a new instance that will be stored later, PENDING since created_ms. In a, except for

@@ -142,7 +142,7 @@ static bool admit_copy(struct admission *q, const struct api_task_config *task)
 /* ---------------- the kinds ---------------- */
 
 /* An older leader stores data.backup without checking it. */
-static bool can_dump(const struct api_task_config *task, struct arena *a)
+bool transfer_can_dump(const struct api_task_config *task, struct arena *a)
 {
     if (!task_dump_method(task, a)) return false;
     const struct launch_plan *plan = launch_plan_make(task, a);
@@ -153,7 +153,8 @@ static bool admit_dump(struct admission *q, const struct task *t)
 {
     if (t->status != API_SCHEDULE_STATUS_RUNNING)
         return POSTPONE(q, "A dump needs a running instance, but it is %s.", status_name(t->status));
-    if (!can_dump(t->config->api, q->a)) return POSTPONE(q, "The instance does not have \"data.backup.dump\" yet.");
+    if (!transfer_can_dump(t->config->api, q->a))
+        return POSTPONE(q, "The instance does not have \"data.backup.dump\" yet.");
 
     THRIFT_SET(&q->order->api, dump, true);
     q->order->spares_instance = true;
@@ -182,7 +183,7 @@ static bool admit_import(struct admission *q)
         return REJECT(q, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
                       job_key_text(r->job, q->a).p);
 
-    q->order->can_load = (!r->task || r->new_job) && can_dump(task, q->a);
+    q->order->can_load = (!r->task || r->new_job) && transfer_can_dump(task, q->a);
     q->order->new_job = r->new_job;
     q->order->deploy = r->deploy;
     return may_stop(q) && admit_copy(q, task);
@@ -280,6 +281,8 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
     *ret = (struct transfer_order){ .api = { .job = thrift_clone(&api_job_key_desc, r->job, q.a), .user = r->user },
                                     .is_live = r->access == ACCESS_LIVE,
                                     .may_stop = r->access == ACCESS_STOP,
+                                    .follows_job = !r->task,
+                                    .insists_since_ms = r->insists_since_ms,
                                     .on_end = r->on_end };
     THRIFT_SET(&ret->api, instance, r->instance);
     THRIFT_SET(&ret->api, kind, r->kind);

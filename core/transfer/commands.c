@@ -1,6 +1,5 @@
 /* The calls that begin or abort a transfer. */
 #include "core/jobs/checks.h"
-#include "core/operation/migrations.h"
 #include "core/thrift/job_key.h"
 #include "core/transfer/transfer_impl.h"
 
@@ -95,12 +94,11 @@ static void add_warnings(struct command *c, const struct api_volume_transfer *ap
         command_warn(c, arena_strf(c->a, "the job has no instance %d yet", api->instance));
 }
 
-static void warn_of_migration(struct command *c, const struct transfer_order *order)
+static void warn_of_release(struct command *c, const struct transfer_order *order)
 {
-    const struct api_volume_transfer *api = &order->api;
-    const struct task *writer = api->shared ? NULL : transfer_writer(c->s, api->job, api->instance);
-    if (writer && !order->spares_instance && migration_needs(c->s, writer))
-        command_warn(c, STR("a release is running a migration; the transfer waits up to 10 minutes for its end"));
+    struct str release = transfer_lock_forecast(c->s, order);
+    if (release.p)
+        command_warn(c, arena_strf(c->a, "the %s waits for the end of %s", transfer_noun(&order->api), release.p));
 }
 
 static void reject(struct command *c, const struct api_job_key *job, struct transfer_refusal refusal)
@@ -124,11 +122,11 @@ const struct api_volume_transfer *transfer_start_for(struct command *c, const st
         reject(c, r->job, refusal);
     } else if (c->ev->command.options.dry_run) {
         add_warnings(c, &order.api);
-        warn_of_migration(c, &order);
+        warn_of_release(c, &order);
         preview(c, &order);
     } else {
         add_warnings(c, &order.api);
-        warn_of_migration(c, &order);
+        warn_of_release(c, &order);
         t = transfer_begin(c->s, &order);
         respond_with(c, t);
     }

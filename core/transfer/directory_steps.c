@@ -113,6 +113,8 @@ bool directory_stop_users(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     if (t->spares_instance) return true;
+    if (!transfer_may_stop(s, t)) return false;
+    transfer_hold_lock(s, t);
     t->listed.blocks_launch = true;
     return visit_users(s, op, stop_user) && !t->directory.n_users;
 }

@@ -152,34 +152,22 @@ bool dump_launch_loader(struct sched *s, struct operation *op)
     const char *obstacle = copy_launch_loader(s, op, target_of(s, op), w->loader, w->secrets);
     if (obstacle) return operation_wait(op, obstacle);
 
+    op->fetching_task = w->loader;
     download_open(s, w->loader->id);
     w->secrets = (struct secret_list){ 0 };
     arena_release(&w->arena);
     return true;
 }
 
-static struct transfer *find_starting_load(const struct sched *s, struct str task_id)
-{
-    if (!str_has_prefix(task_id, LOADER_TASK_PREFIX)) return NULL;
-    for (struct operation *op = s->operations->active; op; op = op->next) {
-        const struct load_work *w = op->record.transfer ? &transfer_of(op)->load : NULL;
-        if (w && w->loader && !w->is_running && str_eq(w->loader->id, task_id)) return transfer_of(op);
-    }
-    return NULL;
-}
-
-const struct task *transfer_starting_loader(const struct sched *s, struct str task_id)
-{
-    const struct transfer *t = find_starting_load(s, task_id);
-    return t ? t->load.loader : NULL;
-}
-
 void dump_on_status(struct sched *s, const struct status_update *u)
 {
-    struct transfer *t = u->state == MESOS_RUNNING ? find_starting_load(s, u->task_id) : NULL;
-    if (!t) return;
-    t->load.is_running = true;
-    operation_wake(s, &t->listed.op);
+    if (u->state != MESOS_RUNNING || !str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) return;
+    for (struct operation *op = s->operations->active; op; op = op->next) {
+        if (!op->record.transfer || !op->fetching_task || !str_eq(op->fetching_task->id, u->task_id)) continue;
+        op->fetching_task = NULL;
+        transfer_of(op)->load.is_running = true;
+        operation_wake(s, op);
+    }
 }
 
 bool dump_await_loader(struct sched *s, struct operation *op)

@@ -23,6 +23,7 @@
 enum {
     SILENCE_MS = 20 * 1000, /* each side makes a request every few seconds */
     RETURN_MS = 20 * 1000,  /* enough for an agent's process to restart */
+    LET_GO_MS = 10 * 1000,
     OFFER_MS = 30 * 1000,
     START_MS = 2 * 60 * 1000,
     STALL_MS = 10 * 60 * 1000,
@@ -125,6 +126,7 @@ static const char *find_obstacle_to_dump(const struct sched *s, const struct tra
     if (api->kind == API_TRANSFER_KIND_IMPORT && t->content == CONTENT_DUMP && !t->can_load)
         return "the copy is a dump, which only a deployed job with \"data.backup.dump\" can load";
     if (!api->dump) return NULL;
+    if (t->listed.op.claim.must_give_way) return "it has given way to a release or a deployment, and will be repeated";
 
     /* An older aurora-volume ignores the script, and packs the files of the running database. */
     if (t->content == CONTENT_FILES) return "a dump needs aurora-volume 0.8.0 or later on the volume's agent";
@@ -243,13 +245,14 @@ static bool await_receiver(struct sched *s, struct operation *op)
 static void review_stop(struct sched *s, struct replacement *r)
 {
     struct operation *op = r->wish.arg;
-    r->wish.turn = find_obstacle(s, op) ? WISH_DELAYED : WISH_NOW;
+    r->wish.turn = find_obstacle(s, op) || !transfer_may_stop(s, transfer_of(op)) ? WISH_DELAYED : WISH_NOW;
 }
 
 static void note_stop(struct sched *s, struct replacement *r)
 {
     struct operation *op = r->wish.arg;
     op->record.transfer->has_stopped = true;
+    transfer_hold_lock(s, transfer_of(op));
     op->progress_ms = s->mono_ms + kill_grace_ms(s, r->wish.task);
     operation_save(s, op);
 }
@@ -261,8 +264,17 @@ static bool stop_instance(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
     if (t->spares_instance) return true;
-    t->listed.blocks_launch = true;
     const struct task *writer = transfer_writer(s, api->job, api->instance);
+
+    /* A revert has gone ahead, or a release while this stop was waiting for the job's limits. */
+    if (!transfer_may_stop(s, t)) {
+        gate_withdraw(s, gate_waiting(s, writer, PARTY_TRANSFER));
+        t->listed.blocks_launch = false;
+        return false;
+    }
+
+    t->listed.blocks_launch = true;
+    if (!writer || status_in(writer->status, TASKS_STOPPING)) transfer_hold_lock(s, t);
     if (!writer) return true;
     if (status_in(writer->status, TASKS_STOPPING)) return operation_wait(op, "the instance is stopping");
 
@@ -278,10 +290,14 @@ static bool stop_instance(struct sched *s, struct operation *op)
                           .arg = op };
         r = gate_replace(s, &w);
     }
-    if (replacement_waits(r)) return operation_wait(op, arena_strf(a, "the instance %s", gate_why(r)).p);
+    if (!replacement_waits(r)) {
+        note_stop(s, r);
+        return operation_wait(op, "the instance is stopping");
+    }
 
-    note_stop(s, r);
-    return operation_wait(op, "the instance is stopping");
+    /* A stop that the job's limits or its coordinator hold up lets the releases go first. */
+    if (s->mono_ms - op->progress_ms > LET_GO_MS) lock_drop(s, &op->claim);
+    return operation_wait(op, gate_why(r) ? arena_strf(a, "the instance %s", gate_why(r)).p : "it waits for its turn");
 }
 
 static bool await_delivery(struct sched *s, struct operation *op)
@@ -351,9 +367,10 @@ static bool choose_steps(struct sched *s, struct operation *op);
 /* The instance is stopped as late as possible. */
 /* clang-format off */
 #define STEP(run, phase, limit_ms) { run, API_TRANSFER_PHASE_##phase, limit_ms }
-static const struct operation_step steps[][10] = {
+static const struct operation_step steps[][11] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(await_receiver, PREPARING, SILENCE_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(stop_instance, STOPPING, STALL_MS),
         STEP(launch_sender, COPYING, OFFER_MS),
         STEP(await_sender, COPYING, START_MS),
@@ -362,6 +379,7 @@ static const struct operation_step steps[][10] = {
     },
     [API_TRANSFER_KIND_IMPORT] = {
         STEP(await_sender, PREPARING, SILENCE_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(choose_steps, PREPARING, STALL_MS),
         STEP(create_volume, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
@@ -372,6 +390,7 @@ static const struct operation_step steps[][10] = {
         STEP(switch_volume, STOPPING, 0),
     },
     [API_TRANSFER_KIND_MOVE] = {
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(create_volume, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
         STEP(stop_instance, STOPPING, STALL_MS),
@@ -388,10 +407,11 @@ static const struct operation_step steps[][10] = {
     },
 };
 
-static const struct operation_step directory_steps[][11] = {
+static const struct operation_step directory_steps[][12] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(directory_check_users, PREPARING, STALL_MS),
         STEP(await_receiver, PREPARING, SILENCE_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(directory_prepare, PREPARING, START_MS),
         STEP(directory_stop_users, STOPPING, STALL_MS),
         STEP(directory_launch_side, COPYING, OFFER_MS),
@@ -402,6 +422,7 @@ static const struct operation_step directory_steps[][11] = {
     [API_TRANSFER_KIND_IMPORT] = {
         STEP(directory_check_users, PREPARING, STALL_MS),
         STEP(await_sender, PREPARING, SILENCE_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(directory_prepare, PREPARING, START_MS),
         STEP(directory_launch_side, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
@@ -413,6 +434,7 @@ static const struct operation_step directory_steps[][11] = {
     },
     [API_TRANSFER_KIND_USE] = {
         STEP(directory_check_users, PREPARING, STALL_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(directory_prepare, PREPARING, START_MS),
         STEP(directory_stop_users, STOPPING, STALL_MS),
         STEP(directory_switch, STOPPING, OFFER_MS),
@@ -423,6 +445,7 @@ static const struct operation_step directory_steps[][11] = {
 static const struct operation_step dump_steps[][15] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(await_receiver, PREPARING, SILENCE_MS),
+        STEP(transfer_await_lock, PREPARING, 0),
         STEP(dump_launch_sender, COPYING, OFFER_MS),
         STEP(await_sender, COPYING, START_MS),
         STEP(await_delivery, COPYING, VERIFY_MS),
@@ -525,6 +548,7 @@ static void on_end(struct sched *s, struct operation *op)
     const struct api_volume_transfer *api = &t->listed.api;
     gate_withdraw(s, gate_waiting(s, transfer_writer(s, api->job, api->instance), PARTY_TRANSFER));
     if (t->load.loader) (void)download_of_secrets_take(s, t->load.loader->id);
+    t->has_given_way = op->claim.must_give_way && op->record.state == API_OPERATION_STATE_FAILED;
     dump_release(&t->load);
     config_unref(t->wish.config);
     t->wish.config = NULL;
@@ -637,8 +661,15 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
         op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);
     op->step = api->shared ? directory_steps[api->kind] : steps[api->kind];
     if (api->dump) op->step = dump_steps[api->kind];
+    transfer_claim_lock(s, t, order);
     operation_begin(s, op);
     return api;
+}
+
+bool transfer_has_given_way(const struct sched *s, struct str id)
+{
+    struct operation *op = operation_find(s, id);
+    return transfer_of_operation(op) && transfer_of(op)->has_given_way;
 }
 
 void transfer_abort(struct sched *s, struct str id, const char *why)

@@ -46,9 +46,6 @@ static inline bool transfer_side_is_client(const struct api_volume_transfer *t, 
 /* The config with which the instance will start next, if that has `data`; else NULL. */
 const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
 
-/* The task with this id in which a dump will be loaded, for as long as it may fetch its files; else NULL. */
-const struct task *transfer_starting_loader(const struct sched *s, struct str task_id);
-
 /* ---- beginning and ending one ---- */
 
 /* What becomes of the tasks that use the data. */
@@ -74,6 +71,7 @@ struct transfer_request {
     bool is_offsite; /* the leader reports for the client's side */
     /* Called once, in the step of the outcome, and only under this leader. It must not begin or end an operation. */
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
+    int64_t insists_since_ms;           /* of a backup that releases have put off for long; 0: it is none */
     struct str volume_id;               /* the spare that is exported or used */
     bool accepts_incomplete;            /* of a switch */
     struct str host;                    /* the target of a move */
@@ -92,6 +90,8 @@ bool transfer_is_possible(struct sched *s, const struct transfer_request *r, str
 /* Copies the request. The first step runs later. NULL: it was refused. */
 const struct api_volume_transfer *transfer_start(struct sched *s, const struct transfer_request *r,
                                                  struct transfer_refusal *ret);
+/* Whether it is a dump that has been aborted for a release, and so must be repeated. */
+bool transfer_has_given_way(const struct sched *s, struct str id);
 /* Fails it, unless it has ended. `why` completes "The transfer has failed: ". */
 void transfer_abort(struct sched *s, struct str id, const char *why);
 

@@ -16,6 +16,8 @@ struct transfer_order {
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
     bool may_stop;
+    bool follows_job; /* wish.config is the job's own, and not one from the request */
+    int64_t insists_since_ms;
     bool can_load; /* wish.config may run, and has data.backup.dump */
     const struct api_job_configuration *new_job;
     transfer_deployer *deploy;
@@ -65,6 +67,7 @@ struct transfer {
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
     bool is_live, spares_instance, may_stop, can_load, is_delivered;
     bool receiver_has_failed;
+    bool needs_lock, follows_job, has_given_way;
 };
 
 static inline struct transfer *transfer_of(struct operation *op)
@@ -78,6 +81,22 @@ static inline struct transfer *transfer_of(struct operation *op)
 /* The order is in the step's scratch memory. In any case the caller must release its wish.config. */
 bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
                     struct transfer_refusal *ret_refusal);
+
+/* Whether a task with this config can write a dump, and load one. */
+bool transfer_can_dump(const struct api_task_config *task, struct arena *a);
+
+/* ---- turns.c ---- */
+
+/* The release for which the transfer would wait, in the step's scratch memory; unset: none. */
+struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order);
+/* Gives a new transfer its place in the queue of the lock, if it needs that. */
+void transfer_claim_lock(struct sched *s, struct transfer *t, const struct transfer_order *order);
+/* The step in which it waits for the releases that came first. */
+bool transfer_await_lock(struct sched *s, struct operation *op);
+/* Whether it may stop its tasks now. If not, the operation's message says why. */
+bool transfer_may_stop(struct sched *s, struct transfer *t);
+/* It has stopped a task, or keeps one from starting. */
+void transfer_hold_lock(struct sched *s, struct transfer *t);
 
 /* ---- directory_steps.c ---- */
 

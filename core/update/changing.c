@@ -162,6 +162,7 @@ static void note_wait(struct sched *s, struct instance *i)
     if (r->wish.turn != WISH_NOW) return;
     set_gate(i, r->verdict);
     if (r->verdict == GATE_WAITS_FOR_POLICY) progress_await_uptime(s, i);
+    if (r->verdict == GATE_WAITS_FOR_LOCK) progress_await_lock(i);
     progress_await_recovery(s, i, r->wish.task);
 }
 

@@ -51,6 +51,12 @@ void progress_await_uptime(struct sched *s, struct instance *i)
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->wish->policy_delay_ms;
 }
 
+/* The holder of the lock has time limits of its own. */
+void progress_await_lock(struct instance *i)
+{
+    i->wait_ends_ms = INT64_MAX;
+}
+
 /* Only the first failure counts, or an instance whose health keeps changing would put the deadline off for ever. */
 void progress_await_recovery(struct sched *s, struct instance *i, const struct task *t)
 {

@@ -5,6 +5,7 @@
 #include "core/sched/command.h"
 
 extern const struct sched_feature update_feature, update_history_feature;
+extern const struct sched_feature handover_feature;
 
 /* Stores an update and begins it. It must be complete and in storage form, apart from summary.state. No other update of
  * the job may be active. The first event gets its status and its time here. */

@@ -248,6 +248,8 @@ void progress_made(struct sched *s, struct updater *u);
 /* The instance begins a wait that its job asks for: while t shuts down, or for the SLA policy's duration. */
 void progress_await_shutdown(struct sched *s, struct instance *i, const struct task *t);
 void progress_await_uptime(struct sched *s, struct instance *i);
+/* The same for as long as the lock of the environment keeps it from its stop. */
+void progress_await_lock(struct instance *i);
 /* The same until t, if it may recover, has done so or has lost its protection. */
 void progress_await_recovery(struct sched *s, struct instance *i, const struct task *t);
 /* The instance's wait, if it had one, is over. */

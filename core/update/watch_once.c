@@ -1,5 +1,5 @@
-/* A release watches a version once. After one task has passed the whole watch, the others need only show that they
- * start. The release says so in the job's record (ReleaseWatch in storage.thrift). */
+/* A release watches a version once. After one task has passed the whole watch, the others need only pass their
+ * health check. The release says so in the job's record (ReleaseWatch in storage.thrift). */
 #include "core/gate/surge.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"

@@ -127,7 +127,7 @@ groups:
         annotations:
           summary: "An edge cannot connect to {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }}. See `aurora status`."
       - alert: AuroraJobBlocked
-        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"successor_blocked|update_stuck"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"successor_blocked|update_stuck|lock_wait"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

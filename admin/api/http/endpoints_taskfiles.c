@@ -5,8 +5,8 @@
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/operation/operation.h"
 #include "core/tasks/downloads.h"
-#include "core/transfer/transfer.h"
 #include "mesos/task_files.h"
 
 #include <stdlib.h>
@@ -102,7 +102,7 @@ void page_taskfiles(struct page *p)
     struct task_downloads *all = downloads_of(p);
     struct str token = p->rest, id = next_part(&token);
     const struct task *t = store_task(store, id);
-    if (!t) t = transfer_starting_loader(p->view->sched, id);
+    if (!t) t = operations_fetching_task(p->view->sched, id);
     enum task_archive which;
     if (!t || !task_files_of_token(store_files_key(store), t, token, &which)) {
         refuse(p, 404, "Not Found\n");

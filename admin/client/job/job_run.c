@@ -14,6 +14,8 @@
 #include "core/thrift/job_options.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 static struct {
     struct job_key key;
@@ -459,7 +461,15 @@ static void warn_of_shortages(const struct job_set *set)
     }
 }
 
-/* The call may be retried, because an equal request finds the release that it has made. */
+static struct str new_call_id(void)
+{
+    unsigned long long id;
+    if (getentropy(&id, sizeof(id)) != 0) abort();
+    return arena_strf(&client.arena, "%016llx", id);
+}
+
+/* The call may be retried, because an equal request finds the release that it has made. A forced one has an id, so that
+ * it does not find that of another pipeline. */
 static enum status run_release(struct job_set *set)
 {
     enum status st = job_set_plan(set, true);
@@ -469,6 +479,7 @@ static enum status run_release(struct job_set *set)
 
     const struct api_release_result *started;
     struct api_start_release_args args = { set->release };
+    if (o.force) set->release->call_id = new_call_id();
     st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_IF_KNOWN, &started);
     if (st == STATUS_REFUSED) return fail(st, "No job was deployed.");
     if (!st && o.force && started->origin == API_RELEASE_ORIGIN_UNCHANGED)

@@ -293,9 +293,10 @@ static enum status confirm_data_jobs(struct cluster *c, struct api_revert_applic
 static enum status call_revert(struct cluster *c, const struct api_revert_application_args *args,
                                const struct api_release_result **ret)
 {
-    if (!args->keep_data_jobs) return release_call(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, ret);
+    if (!args->keep_data_jobs && !args->full_watch)
+        return release_call(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, ret);
 
-    /* A scheduler before 0.8 must reject the call, and not ignore the argument. */
+    /* An older scheduler must reject the call, and not ignore the argument. */
     struct api_response *r;
     enum status st = rpc_ask_strictly(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, &r);
     return st ? st : take_release(r, ret);
@@ -307,6 +308,7 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     struct api_revert_application_args args = { .application = &key, .message = str_c(options.message) };
     if (options.number) THRIFT_SET(&args, number, options.number);
     if (options.keep_data_jobs) THRIFT_SET(&args, keep_data_jobs, true);
+    if (rollout_has_full_watch()) THRIFT_SET(&args, full_watch, true);
     if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
 
     struct cluster *c;

@@ -33,7 +33,7 @@ const struct option rollout_options[] = {
 };
 
 const struct option full_watch_options[] = {
-    FLAG("full-watch", 0, &full_watch, "a new service must stay up for its whole update.watch, as in an update"),
+    FLAG("full-watch", 0, &full_watch, "every instance must stay up for its whole update.watch"),
     OPTIONS_END,
 };
 

@@ -8,12 +8,14 @@
  * count the tasks that were placed a moment ago, so the tasks of one attempt cannot exceed them together. */
 #include "core/base/stats.h"
 #include "core/launch/variables.h"
+#include "core/operation/operation.h"
 #include "core/placement/assign/assignment.h"
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/fit/bookings.h"
 #include "core/placement/fit/fixed_ports.h"
 #include "core/placement/fit/planned.h"
 #include "core/placement/volumes/storage_checks.h"
+#include "core/store/feature_records.h"
 #include "core/tasks/tasks.h"
 #include "core/placement/fit/retained.h"
 
@@ -345,6 +347,12 @@ static void fetch_next_tasks(const struct sched *s, const struct pending_task *n
     __builtin_prefetch(next->next->next);
 }
 
+static bool is_released(const struct sched *s, const struct task *t)
+{
+    if (!config_plan(t->config)->in_docker) return false;
+    return store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text) != NULL;
+}
+
 void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
 {
     fetch_next_tasks(s, g->unbooked->next);
@@ -382,6 +390,8 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
               &(struct launch_task){ .task = now,
                                      .tier = r->tier,
                                      .volume = volume,
+                                     .pulls = operations_pull_for(s, now),
+                                     .is_released = is_released(s, now),
                                      .secrets = secret_list_copy(g->secrets.list, &o->arena),
                                      .task_resources = task.v,
                                      .n_task_resources = task.n,

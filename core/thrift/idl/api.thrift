@@ -415,6 +415,8 @@ struct TaskEventFacts {
   4: optional PlannedStop stop
   /** With PENALTY: the previous task failed on a full disk. The wait is short, and later penalties begin again. */
   15: optional bool followsFullDisk
+  /** With ASSIGNED, in a job of an application: the id of the Docker image that the agent has started. */
+  16: optional string imageId
 }
 
 struct TaskEvent {
@@ -1694,6 +1696,9 @@ struct ReleaseRequest {
   9: optional bool fullWatch
   /** Make a release even if nothing has changed, and restart the unchanged services. */
   30: optional bool force
+  /** With `force`: any text that is the same only in the retries of one call. Without it, a call that finds an equal
+   * release in progress makes another one, because a tag or a secret may have changed since that one began. */
+  31: optional string callId
   /** The file that `jobs` come from, with its placeholders. It is only kept for getRelease, and only up to 64 KiB. */
   60: optional string fileText
 }
@@ -1759,6 +1764,9 @@ struct ReleaseJob {
   30: optional string restartId
   /** Its earlier version has not started on its data, so the update takes it to the release's version again. */
   31: optional bool isResuming
+  /** The id of the Docker image that the job ran when the release succeeded, and when it came to the job. */
+  32: optional string imageId
+  33: optional string previousImageId
 }
 
 struct ReleaseFailure {
@@ -2654,7 +2662,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Rolls the release in progress back, and drops the queued one. With a number, it applies only to that release. */
   Response abortRelease(1: JobKey application, 2: i32 number, 3: string message)
   /** Makes a release that restores the services and cron jobs of an earlier one. It goes ahead of all others. */
-  Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs)
+  Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs, 6: bool fullWatch)
   /** Begins to stop and forget all its jobs. `withData` also needs deleteVolume and deleteSecret for the environment. */
   Response destroyApplication(1: JobKey application, 2: bool withData, 3: bool ifExists)
   /** Sets the number of instances of a service or a cron job. No instance is restarted. */

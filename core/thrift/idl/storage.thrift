@@ -221,6 +221,9 @@ struct StoredOffsiteItem {
   14: optional i64 verifyAttemptMs
   /** The end of the first successful run that no copy has followed. */
   15: optional i64 uncopiedRunMs
+  /** Since when releases have put the backup off, and how many of its dumps they have aborted. */
+  16: optional i64 putOffMs
+  17: optional i32 aborts
 }
 
 /** See core/certificates/README.md. */

@@ -2,6 +2,7 @@
  *
  * A file is written as "migrate=2 web=2x3 worker=2!": each job with its version, and perhaps its instances. With "!"
  * its tasks fail, with "~" they fail after ten seconds, and with "?" a batch job never ends. */
+#include "core/operation/lock.h"
 #include "core/release/release.h"
 #include "core/base/limits.h"
 #include "core/destruction/destruction.h"
@@ -672,9 +673,9 @@ CASE(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file)
     struct api_job_key web = { STR("role"), STR("prod"), STR("web") };
     run("web=1 other=1x79");
     start("web=2 migrate=2 other=1x79");
-    assert_true(release_is_at_work_for(m->rig.s, &web));
+    assert_non_null(lock_forecast(m->rig.s, LOCK_DUMP, &web).p);
     small_run(m, MINUTE);
-    assert_false(release_is_at_work_for(m->rig.s, &web));
+    assert_null(lock_forecast(m->rig.s, LOCK_DUMP, &web).p);
     assert_int_equal(run("other=1x78 migrate=3 web=3")->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(release(2)->replaced_by, 3);
     assert_null(problem());

@@ -1,0 +1,108 @@
+/* The last check of a release, a revert or a rollback. A service that has passed early may have failed while the later
+ * jobs were deployed. */
+#include "core/release/release_impl.h"
+
+#include "core/record/record.h"
+
+/* The client uses the same times for a file without an application. */
+enum {
+    STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
+    PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
+};
+
+static bool is_checked(struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    if (!job_is_live(s, j->key) || store_cron_job(s->store, j->key)) return false;
+    if (execution_is_turned_back(x))
+        return j->state == API_RELEASE_JOB_STATE_ROLLED_BACK && j->action != API_RELEASE_ACTION_NONE;
+
+    /* Skip a job that another command has deployed since. */
+    if (j->state != API_RELEASE_JOB_STATE_DONE || job_was_redeployed(s, j)) return false;
+
+    /* A revert promises that its release works again, so it checks even the services that it has not changed. */
+    if (j->action == API_RELEASE_ACTION_NONE) return x->release->reverts_to || j->restart_id.p;
+    return j->action == API_RELEASE_ACTION_CREATE || j->action == API_RELEASE_ACTION_UPDATE;
+}
+
+static bool keeps_crashing(const struct api_job_status_result *status)
+{
+    return status->reason_code == API_JOB_REASON_CRASH_LOOP || status->reason_code == API_JOB_REASON_THROTTLED;
+}
+
+static bool tolerates_failures(struct sched *s, const struct api_release_job *j,
+                               const struct api_job_status_result *status)
+{
+    int32_t version = record_load(s, j->key, &s->step.scratch)->release;
+    const struct api_stored_job_version *v = store_job_version(s->store, j->key, version);
+    return v && v->settings && status->failing < status->active && status->failing <= v->settings->max_failed_instances;
+}
+
+/* For how long all instances must have been available. */
+static int64_t watch_ms_of(struct sched *s, const struct api_release_job *j, const struct api_job_status_result *status,
+                           bool has_crashed)
+{
+    /* An update and a restart have watched their instances. A rollback starts a job that the release has stopped. */
+    bool is_new = j->action == API_RELEASE_ACTION_CREATE || j->action == API_RELEASE_ACTION_STOP;
+    if (!is_new && !has_crashed) return 0;
+
+    /* Without a health check, the watch is the only statement of how long a start takes. */
+    const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
+    int64_t whole_ms = task && !task_has_health_check(s, task) ? status->watch_ms : 0;
+    if (has_crashed) return whole_ms > STEADY_MS ? whole_ms : STEADY_MS;
+
+    /* With one, skip a long watch, such as the default, which is meant for updates. */
+    return status->watch_ms > STEADY_MS ? whole_ms : status->watch_ms;
+}
+
+/* Returns true, since the check is over. */
+static bool fail(struct sched *s, struct execution *x, struct api_release_job *j,
+                 const struct api_job_status_result *status)
+{
+    if (!execution_is_turned_back(x)) return forward_fail(s, x, j, "It has not stayed available.", status->summary);
+    execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "has its earlier version, but has not stayed available");
+    return true;
+}
+
+/* Returns whether the job's check is over. */
+static bool check_service(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    if (!is_checked(s, x, j)) return true;
+    if (!execution_take_turn(s, x)) return false;
+
+    /* Judge nothing while Mesos is disconnected, or while the service may only be missing its database. */
+    bool may_judge = s->connected ? execution_has_lock(s, x) : operation_wait(&x->op, NOT_CONNECTED);
+    if (!may_judge) {
+        x->op.progress_ms = s->mono_ms;
+        return false;
+    }
+
+    const struct api_job_status_result *status = job_status_of(s, j);
+    const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
+    int64_t waited_ms = s->mono_ms - x->op.progress_ms, watch_ms = watch_ms_of(s, j, status, crash != NULL);
+    bool is_late = waited_ms >= PATIENCE_MS + (watch_ms > STEADY_MS ? watch_ms : 0);
+    if (status->failing) {
+        if (tolerates_failures(s, j, status)) return true;
+
+        /* Fail only if the service crashes again during this check. Until now it may have lacked a later job of the
+         * file. */
+        bool has_crashed_again = crash && crash->timestamp_ms > s->wall_ms - waited_ms;
+        if (is_late || (has_crashed_again && keeps_crashing(status))) return fail(s, x, j, status);
+        return execution_wait(s, x, j->key, status->summary);
+    }
+
+    /* A service without any instance does not work, whatever has taken them. */
+    bool is_down = status->active && !status->available;
+    if (is_late) return !is_down || fail(s, x, j, status);
+    if (!watch_ms && !is_down) return true;
+    return execution_watch(s, x, j, status, watch_ms);
+}
+
+bool last_check_advance(struct sched *s, struct execution *x)
+{
+    bool was_turned_back = execution_is_turned_back(x);
+    for (; x->n_confirmed < x->release->n_jobs; x->n_confirmed++) {
+        if (!check_service(s, x, &x->release->jobs[x->n_confirmed])) return false;
+        if (execution_is_turned_back(x) != was_turned_back) break;
+    }
+    return true;
+}
