@@ -23,12 +23,15 @@
  *   data       after each release, rollback and revert, the database runs
  *   together   and so do the services of the file that should, and no others
  *   versions   `job revert` would not choose the version of a release that has not succeeded
- *   zero       no revert starts a job that was scaled to 0 */
+ *   zero       no revert starts a job that was scaled to 0
+ *
+ * Each seed also plays a part of the table of pairs, whose rules are in lib/pairs.h. An argument selects one test. */
 #include "core/jobspec/jobspec.h"
 #include "core/status/problems.h"
 #include "core/store/job_versions.h"
 #include "core/store/task.h"
 #include "core/thrift/task_backup.h"
+#include "test/sim/lib/pairs.h"
 #include "test/sim/lib/scenario.h"
 #include "test/sim/lib/seeds.h"
 
@@ -264,7 +267,7 @@ static void disturb(struct run *r)
 {
     int choice = model_draw(r->m, 0, 5);
     if (choice) pass(r, model_draw(r->m, 0, 30 * SECOND));
-    r->is_disturbed |= choice < 4;
+    r->is_disturbed |= choice < 3;
     if (choice == 0)
         lose_migration(r);
     else if (choice == 1)
@@ -569,7 +572,6 @@ static void scale_worker(struct team *t)
 
 static void restart_or_drain(struct team *t)
 {
-    t->is_disturbed = true;
     if (model_draw(t->m, 0, 1)) {
         (void)model_call(t->m, "restartJob", "{" JOB "}", model_draw(t->m, 0, 1) ? DB : WEB);
         return;
@@ -915,7 +917,7 @@ static void a_move_waits_for_the_migration(void **state)
     assert_non_null(model_process(m, STR("web/prod/j2/0")));
 
     assert_true(model_call(m, "moveVolume", "{" JOB ",'instance':0}", DB));
-    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "running a migration"));
+    assert_non_null(strstr(rig_answer(&m->rig, m->rig.reply), "waits for the end of release 1"));
     (void)model_transfer(m, m->rig.reply->result->volumes_result->transfers->id);
     model_run(m, 2 * MINUTE);
     assert_true(model_serves(db));
@@ -951,9 +953,19 @@ static void an_application_is_released_as_one(void **state)
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 }
 
+static void any_two_operations_may_meet(void **state)
+{
+    (void)state;
+    struct pairs_totals t = { 0 };
+    uint64_t seeds = seeds_run(pairs_run_seed, &t);
+    print_message(
+        "%u seeds: %u pairs of a table with %u, %u of them overlapping; %u operations succeeded, and %u did not\n",
+        (unsigned)seeds, t.played, pairs_in_table(), t.overlapping, t.succeeded, t.failed);
+    assert_true(t.played < pairs_in_table() || (2 * t.overlapping > t.played && t.succeeded > 2 * t.failed));
+}
+
 int main(int argc, char **argv)
 {
-    (void)argc;
     seeds_init(argv[0]);
     model_trace_scheduler();
     const struct CMUnitTest tests[] = {
@@ -961,6 +973,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_revert_leaves_the_database_running_and_backed_up),
         cmocka_unit_test(a_move_waits_for_the_migration),
         cmocka_unit_test(an_application_is_released_as_one),
+        cmocka_unit_test(any_two_operations_may_meet),
     };
+    if (getenv("PAIR")) cmocka_set_test_filter("any_two_operations_may_meet");
+    if (argc > 1) cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,6 +158,7 @@ static void receive(struct model *m, const struct effect *e)
     if (e->type == EFFECT_ACK) model_acknowledge(m, e->ack.task_id);
     if (e->type == EFFECT_REVIVE) revive(m);
     if (e->type == EFFECT_COORDINATOR) ask_coordinator(m, e);
+    if (e->type == EFFECT_OFFSITE && m->hooks.offsite) m->hooks.offsite(m->observer, e->offsite);
     if (e->type != EFFECT_RECONCILE) return;
 
     if (!e->reconcile.n) model_ask_master(m, (struct str){ 0 });
@@ -244,6 +245,7 @@ static void replace_leader(struct model *m, const struct store *state, int64_t p
     m->has_crashed = m->is_connected = false;
     m->failover_ms = m->rig.now_ms;
     m->connect_ms = m->rig.now_ms + pause_ms;
+    if (m->hooks.lead) m->hooks.lead(m->observer);
     rig_step(&m->rig, &(struct sched_event){ .type = EV_LEADING });
 }
 

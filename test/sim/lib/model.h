@@ -60,7 +60,7 @@ enum behavior {
 
 struct model_process {
     struct str task_id;
-    struct str name; /* role/environment/job/instance; of the task of a transfer, "sender" or "receiver" */
+    struct str name; /* role/environment/job/instance; of the task of a transfer, "sender", "receiver" or "loader" */
     int job;         /* n for the job "j<n>", otherwise 0 */
     int instance, priority, agent;
     int cpus; /* whole ones */
@@ -94,6 +94,7 @@ struct model_transfer {
     struct model_process *tasks[TRANSFER_SIDES]; /* NULL: it is the client, or has not been launched */
     struct model_reservation *source, *target;   /* NULL: the side is the client, or has not begun */
     bool is_done[TRANSFER_SIDES];
+    bool is_dump;               /* whoever begins the import of a dump sets this */
     bool is_corrupt;            /* the receiver gets other bytes than were sent */
     bool has_succeeded;         /* by the word of the leader */
     int sent_mb, size_mb;       /* of the archive */
@@ -132,6 +133,9 @@ struct model_hooks {
     /* Returns whether the coordinator agrees that role/environment/job/instance stops. */
     bool (*coordinator)(void *observer, struct str instance);
     bool (*lacks_secret)(void *observer, struct str name);
+    /* A new scheduler is about to lead. */
+    void (*lead)(void *observer);
+    void (*offsite)(void *observer, const struct offsite_work *work);
 };
 
 /* A question of the leader, which the next tick answers. */

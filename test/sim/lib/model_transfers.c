@@ -21,6 +21,7 @@ struct model_transfer *model_transfer(struct model *m, struct str id)
         .id = arena_str(&m->arena, id),
         .instance = arena_strf(&m->arena, "%s/%d", job_key_text(api->job, &m->arena).p, api->instance),
         .kind = api->kind,
+        .is_dump = api->dump,
         .size_mb = model_draw(m, 1, 100),
         .began_ms = m->rig.now_ms,
         .ended_ms = NOT_YET,
@@ -42,6 +43,15 @@ void model_launch_side(struct model *m, int agent, const struct transfer_task *t
     p->transfer = t;
     t->tasks[task->side] = p;
     model_trace(m, "launch the %s of %s on a%d", p->name.p, t->instance.p, agent);
+
+    /* The receiver of a dump only feeds the loader, which has the volume. */
+    if (task->side == SIDE_RECEIVER && t->is_dump) {
+        EACH_RESERVATION(m, r)
+        {
+            if (r->state == DISK_IS_VOLUME && str_eq(r->id, t->id)) t->target = r;
+        }
+        return;
+    }
 
     if (task->side == SIDE_RECEIVER) {
         t->target = p->volume = created;
@@ -73,6 +83,7 @@ static void make_request(struct model *m, struct model_transfer *t, enum transfe
     struct transfer_report report = { .id = t->id,
                                       .side = side,
                                       .kind = REPORT_ALIVE,
+                                      .content = t->is_dump ? CONTENT_DUMP : CONTENT_UNKNOWN,
                                       .bytes = (int64_t)t->sent_mb << 20,
                                       .is_delivered = t->sent_mb == t->size_mb };
     if (side == SIDE_RECEIVER && t->target && t->sent_mb > t->target->size_mb) {
