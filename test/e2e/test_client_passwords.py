@@ -31,6 +31,13 @@ class PasswordsTest(unittest.TestCase):
         self.call(url, other, netrc="machine 127.0.0.1 login operator password barley\n")
         self.assertEqual(logins, [None, LOGIN, "Basic " + base64.b64encode(b"ann:own").decode(), LOGIN])
 
+    def test_a_password_arrives_whole(self) -> None:
+        url, logins = recording_server(self, 401)
+        for written, password in (("a#b", "a#b"), ("#a", "#a"), ("a#", "a#"), (r'"a #\"b\\"', 'a #"b\\'),
+                                  ('"a', '"a'), ('"a"b', '"a"b')):
+            self.call(url, line(url, written).replace("\n", " # a comment\n"))
+            self.assertEqual(logins.pop(), "Basic " + base64.b64encode(f"operator:{password}".encode()).decode())
+
     def test_a_redirect_needs_a_line_too(self):
         leader, logins = recording_server(self, 401)
         standby, _ = recording_server(self, 307, leader)

@@ -24,10 +24,32 @@ static const char *find_file(const char *name)
     return access(path, R_OK) == 0 ? path : NULL;
 }
 
+/* Removes a value in double quotes from the line, and returns it as curl reads it. NULL: the line starts with none. */
+static const char *quoted_value(struct str *line)
+{
+    if (!str_has_prefix(*line, "\"")) return NULL;
+
+    char *value = ARENA_ARRAY(&client.arena, char, line->n);
+    uint32_t at = 1, n = 0;
+    for (; at < line->n && line->p[at] != '"'; at++) {
+        if (line->p[at] == '\\' && at + 1 < line->n) at++;
+        value[n++] = line->p[at];
+    }
+    value[n] = '\0';
+
+    /* A quote that does not end the word is a part of it. */
+    if (at++ == line->n || (at < line->n && line->p[at] != ' ' && line->p[at] != '\t')) return NULL;
+    *line = (struct str){ line->p + at, line->n - at };
+    return value;
+}
+
 /* NULL at the end of the line. */
 static const char *next_word(struct str *line)
 {
     *line = str_trim(*line);
+    const char *quoted = quoted_value(line);
+    if (quoted) return quoted;
+
     struct str word = { line->p, 0 };
     while (word.n < line->n && word.p[word.n] != ' ' && word.p[word.n] != '\t') word.n++;
     if (!word.n) return NULL;
@@ -45,11 +67,11 @@ static const char **field_of(struct password *p, const char *keyword)
     return NULL;
 }
 
-/* NULL unless the line is one whole entry. */
+/* NULL unless the line is one whole entry. A comment starts only in place of a keyword. */
 static struct password *parse_line(struct str line)
 {
     struct password *p = ARENA_NEW(&client.arena, struct password);
-    for (const char *keyword = next_word(&line); keyword; keyword = next_word(&line)) {
+    for (const char *keyword = next_word(&line); keyword && keyword[0] != '#'; keyword = next_word(&line)) {
         const char **field = field_of(p, keyword);
         if (!field || *field) return NULL;
         *field = next_word(&line);
@@ -70,7 +92,7 @@ static enum status read_file(const char *name, enum other_lines others, struct p
     struct str text = { 0 };
     enum status st = input_file_read(path, &text);
     for (unsigned number = 1; !st && text.n; number++) {
-        struct str line = str_trim(input_file_line(&text));
+        struct str line = str_trim(str_cut(&text, '\n'));
         if (!line.n || line.p[0] == '#') continue;
 
         struct password *p = parse_line(line);
