@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from . import assignments
-from .assignments import COMPUTED
+from .assignments import COMPUTED, value_in
 from .machine import SEARCH_PATH, Failure, Machine
 from .paths import EDGE_SETTINGS, LOCAL_SETTINGS, OWN_FLAGS, OWN_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, difference
@@ -34,7 +34,7 @@ class Values(Mapping[str, str]):
         self.raw, self.place = raw, place
 
     def __getitem__(self, name: str) -> str:
-        if COMPUTED in self.raw[name]:
+        if COMPUTED in value_in(self.raw, name):
             raise Failure(f"{name} in {self.place} depends on a command or a condition, and aurora-setup does not run "
                           "that file. Write the value itself there.")
         return self.raw[name]
@@ -138,7 +138,7 @@ def entry_line(path: str, name: str, entry: Entry) -> str:
 
 def overlay(operators: Mapping[str, str], entries: Mapping[str, Entry]) -> dict[str, str]:
     return {**operators, **{name: entry.value for name, entry in entries.items()
-                            if {ANY, operators.get(name, "")} & set(entry.replaces)}}
+                            if {ANY, value_in(operators, name)} & set(entry.replaces)}}
 
 
 def operators_values(machine: Machine, path: str) -> dict[str, str]:
@@ -167,7 +167,7 @@ def update(machine: Machine, path: str, values: Mapping[str, str]) -> None:
     operators = operators_values(machine, path)
     entries = entries_in(path, load_if_present(machine, own_path(path)))
     for name, value in values.items():
-        old = operators.get(name, "")
+        old = value_in(operators, name)
         is_literal = COMPUTED not in old and "\n" not in old
         entries[name] = Entry(value, sorted({"", PACKAGED.get(name, ""), old}) if is_literal else [ANY])
     lines = [entry_line(path, name, entry) for name, entry in entries.items()]

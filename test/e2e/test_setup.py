@@ -383,6 +383,30 @@ class FilesTest(unittest.TestCase):
             expected = self.machine.sh(r""". "$1"; IFS=$'\n'; echo "${A[*]}." """, str(self.path))
             self.assertEqual(settings.read(self.machine, str(self.path))["A"] + ".", expected, text)
 
+    def test_an_unknown_statement_counts_as_computed(self) -> None:
+        self.own.write_text("A=included\n")
+        for text in (": ${A:=a}", 'B="${A=a}"', "eval A=a", "A=1; read A <<<a", "printf -v A a", "let A=1", "((A++))",
+                     ": $((A=2))", "for A in a; do :; done", "f() { A=a; }; A=1; f", "function f { A=a; }; A=1; f",
+                     f"false && . {self.own}", f"if [ -f /none ]; then . {self.own}; fi", "A=1; false && unset A",
+                     f"false && [ -f {self.own} ] && . {self.own}", "(A=1)", "A=1 | true", "A=1 &", "A[0]=a", "A=~/a",
+                     "A=1; return; A=2", "A=1; cat <<E\nA=2\nE", "declare -i A=1+1", "declare -u A; A=a", "A=$$",
+                     "readonly A=1; A=2", 'export "A=1"', "export B=1 A=$B", "A=({a,b})", "A=$HOME", "C=eval; $C A=a",
+                     "eval B=b; A=$B", "eval A=a; A+=b", "declare -n B=A; A=1; B=2"):
+            self.path.write_text(text)
+            with self.subTest(text), self.assertRaisesRegex(machine.Failure, "A in .* Write the value itself"):
+                settings.read(self.machine, str(self.path)).get("A")
+
+        for text in ("eval B=b; A=included", "set -a; A=included; ulimit -n 99; mkdir -p /tmp; : ${B:=b}",
+                     f"if [ -f {self.own} ]\nthen\n  . {self.own}\nfi", "(true); A=included",
+                     "A=included; case $B in a) C=1 ;; *) C=2 ;; esac"):
+            self.path.write_text(text)
+            self.assertEqual(settings.read(self.machine, str(self.path))["A"], "included", text)
+
+        self.own.unlink()
+        self.path.write_text("eval CLUSTER_NAME=old")
+        settings.update(self.machine, str(self.path), {"CLUSTER_NAME": "new"})
+        self.assertIn("-cluster_name=new", self.started_with())
+
     def test_no_file_is_run(self) -> None:
         for text in f"A=$(touch {self.own})", f"touch {self.own} && A=1", f"if touch {self.own}; then A=1; fi":
             self.path.write_text(f"{text}\nB=1")
