@@ -21,6 +21,20 @@ TRAEFIK = {"image": "traefik:v3", "ports": ["80:80", "443:443"], "command": ["--
            "volumes": ["/var/run/docker.sock:/var/run/docker.sock:ro", "acme:/acme"]}
 CADDY = {"image": "caddy:2", "ports": ["80:80", "443:443", "443:443/udp"], "volumes": ["./conf:/etc/caddy/Caddyfile"]}
 NGINX = {"image": "nginx", "ports": ["80:80"], "volumes": ["./conf:/etc/nginx/conf.d/default.conf:ro"]}
+NGINX_PROXY = {"image": "nginxproxy/nginx-proxy", "ports": ["80:80"]}
+ENTRY_POINTS = [f"--entryPoints.{name}.address=:{port}" for name, port in (("web", 80), ("tls", 443), ("lan", 8088))]
+
+
+def traefik(*options: str, **fields: object) -> dict[str, object]:
+    return TRAEFIK | {"command": [*ENTRY_POINTS, *options]} | fields
+
+
+def nginx_site(extra: str = "", listen: str = "80", host: str = HOST) -> str:
+    return f"server {{ listen {listen}; server_name {host}; {extra} location / {{ proxy_pass http://web:8000; }} }}\n"
+
+
+def caddy_site(extra: str = "", address: str = HOST) -> str:
+    return f"{address} {{\n{extra}\nreverse_proxy web:8000\n}}\n"
 
 
 def labelled(*more, rule=f"Host(`{HOST}`)"):
@@ -129,7 +143,7 @@ class Application(TaskClientTest):
             self.assertEqual(self.load(web=web), dict.fromkeys(hosts.split(), "web:8000"))
 
         shared = {"environment": {"VIRTUAL_HOST": HOST}}
-        routes = self.load(worker=shared, site=shared | {"expose": [3000]}, proxy={"image": "nginxproxy/nginx-proxy"},
+        routes = self.load(worker=shared, site=shared | {"expose": [3000]}, proxy=NGINX_PROXY,
                            acme={"image": "nginxproxy/acme-companion"})
         self.assertEqual((routes, list(self.jobs)), ({HOST: "site:3000"}, ["worker", "site"]))
 
@@ -147,6 +161,125 @@ class Application(TaskClientTest):
             self.assertEqual((self.load(**services), self.load("--host", HOST, **services)), ({}, {}), services)
             self.assertRegex(self.notes, r"\ABefore you run the file:\n.*web has no route")
             self.assertEqual(self.load(f"--host=web={HOST}", **services), {HOST: "web:8000"})
+
+    def assert_withheld(self, setting: str, conf: str = "", **services: object) -> None:
+        """The first notes name the setting, and an option with which the host does get a route."""
+        with self.subTest(setting):
+            services = {"web": {}} | services
+            self.assertEqual(self.load(f"--host={HOST}", conf=conf, **services), {})
+            self.assertEqual(self.load(conf=conf, **services), {})
+            actions = self.notes.partition("Check these")[0]
+            option, = re.findall(rf"no route for {HOST}.*{re.escape(setting)}.* add --host (\S+)\n", actions)
+            self.assertEqual(list(self.load(f"--host={option}", conf=conf, **services)), [HOST])
+            self.assertRegex(self.notes, f"lacks .*{re.escape(setting)}")
+
+    @in_ci
+    def test_unknown_settings_of_traefik_withhold_the_route(self) -> None:
+        for setting, label in (("tls.options", "routers.web.tls.options=a"), ("new", "routers.web.new=1"),
+                               ("entry point lan", "routers.web.entrypoints=web,lan")):
+            self.assert_withheld(setting, web=labelled(label), proxy=traefik())
+            self.assert_withheld(setting, web=labelled(label))
+
+        for setting, proxy in (
+            ("traefik.enable", traefik("--providers.docker.exposedByDefault", "false")),
+            ("tls.options", traefik("--entrypoints.tls.http.tls.options=a")),
+            ("providers.file", traefik("--providers.file.directory=/rules")),
+            ("redirect", traefik("--entrypoints.web.http.redirections.entrypoint.to=lan")),
+            ("TRAEFIK_NEW", TRAEFIK | {"environment": {"TRAEFIK_NEW": "1"}}),
+            ("traefik.yml", traefik(volumes=["./conf:/traefik.yml"])),
+            ("single address", traefik(ports=["80:80", "100.64.0.1:443:443"])),
+            ("public port", traefik(ports=[], network_mode="service:web")),
+            ("private entry points", TRAEFIK | {"command": "--entrypoints.web.address=10.8.0.1:80"}),
+        ):
+            self.assert_withheld(setting, web=labelled(), proxy=proxy)
+
+        block = [f"routers.no.rule=Host(`{HOST}`) && PathPrefix(`/admin`)", "routers.no.service=noop@internal"]
+        self.assert_withheld("routers.no.rule", web=labelled(*block))
+        self.assert_withheld("routers.no.rule", web=labelled(),
+                             proxy=traefik(labels=[f"traefik.http.{label}" for label in block]))
+        self.assert_withheld("exact path", web=labelled(rule=f"Host(`{HOST}`) && Path(`/`)"))
+        self.assert_withheld("middleware m", web=labelled("routers.web.middlewares=m",
+                                                          "middlewares.m.headers.allowedhosts=a"))
+
+    def test_unknown_settings_of_other_proxies_withhold_the_route(self) -> None:
+        for setting, conf in (("client_auth", caddy_site("tls {\nclient_auth {\nmode require\n}\n}")),
+                              ("tls internal", caddy_site("tls internal")), ("bind", caddy_site("bind 10.8.0.1")),
+                              ("client_ip", caddy_site("@far not client_ip private_ranges\nabort @far")),
+                              ("remote_ip", "(lan) {\n@a {\nremote_ip ::1\n}\n}\n" + caddy_site("import lan")),
+                              ("import", caddy_site("import /etc/rules")),
+                              ("default_bind", "{\ndefault_bind ::1\n}\n" + caddy_site()),
+                              ("port 8443", caddy_site(address=f"{HOST}:8443"))):
+            self.assert_withheld(setting, conf, proxy=CADDY | {"ports": ["80:80", "443:443", "127.0.0.1:8443:8443"]})
+
+        for setting, conf in (("ssl_verify_client", nginx_site("ssl_verify_client on;")),
+                              ("ssl_verify_client", "ssl_verify_client on;" + nginx_site()),
+                              ("allow", nginx_site("allow 10.0.0.0/8; deny all;")),
+                              ("if", nginx_site("if ($remote_addr !~ ^10) { return 403; }")),
+                              ("geo", "geo $far { default 1; }" + nginx_site()),
+                              ("include", nginx_site("include /rules;")), ("port 81", nginx_site(listen="81")),
+                              ("listen", nginx_site(listen="10.8.0.1:80"))):
+            self.assert_withheld(setting, conf, proxy=NGINX)
+
+        labels = {"caddy": HOST, "caddy.reverse_proxy": "{{upstreams 8000}}"}
+        self.assert_withheld("client_auth", web={"labels": labels | {"caddy.tls.client_auth.mode": "require"}})
+        self.assert_withheld("basic_auth", web={"labels": labels},
+                             other={"labels": {"caddy": HOST, "caddy.basic_auth.a": "b"}})
+
+        web = {"environment": {"VIRTUAL_HOST": HOST, "VIRTUAL_PORT": 8000}}
+        self.assert_withheld("ssl_verify", web=web | {"labels": ["com.github.nginx-proxy.nginx-proxy.ssl_verify=on"]})
+        for setting, path in (("htpasswd", "htpasswd/a"), ("vhost.d", "vhost.d/a"), ("ca.crt", "certs/ca.crt")):
+            self.assert_withheld(setting, "satisfy any;", web=web,
+                                 proxy=NGINX_PROXY | {"volumes": [f"./conf:/etc/nginx/{path}"]})
+
+    def test_public_sites_keep_their_routes(self) -> None:
+        web = labelled("routers.web.entrypoints=web,tls", "routers.web.tls=true", "routers.web.tls.certresolver=a")
+        web["labels"].append("traefik.enable=true")
+        own = ["enable=true", "http.routers.all.rule=HostRegexp(`.+`)", "http.routers.all.middlewares=up",
+               "http.routers.all.service=noop@internal", "http.middlewares.up.redirectscheme.scheme=https",
+               "http.routers.api.rule=Host(`t.org`)", "http.routers.api.service=api@internal"]
+        proxy = traefik("--providers.docker.exposedbydefault=false", "--certificatesresolvers.a.acme.storage=/a",
+                        "--entrypoints.web.http.redirections.entrypoint.to=tls", labels=[f"traefik.{x}" for x in own])
+        self.assertEqual(self.load(web=web, proxy=proxy, sql=labelled("routers.web.tls.options=a", rule="Host(`b.org`)")),
+                         {HOST: "web:8000"})
+        self.assertIn("t.org", self.notes)
+
+        for proxy, conf in ((CADDY, caddy_site("tls internal", "b.org") + caddy_site()),
+                            (NGINX, nginx_site(listen="81", host="b.org") + nginx_site(listen="[::]:80"))):
+            self.assertEqual(self.load(conf=conf, proxy=proxy, web={}), {HOST: "web:8000"})
+        self.assertEqual(self.load(f"--host={HOST}", conf=nginx_site(host="_"), web={},
+                                   proxy=NGINX | {"ports": ["127.0.0.1:8080:80"]}), {HOST: "web:8000"})
+
+    def test_accepting_one_setting_keeps_the_login(self) -> None:
+        web = labelled("routers.web.middlewares=m", "middlewares.m.basicauth.users=a:b", "routers.web.tls.options=a")
+        self.assertEqual(self.load(proxy=TRAEFIK, web=web), {})
+        self.assertEqual(self.load(f"--host=web={HOST}", proxy=TRAEFIK, web=web), {HOST: "proxy:8001"})
+
+    def test_no_way_around_a_proxy_or_a_private_address(self) -> None:
+        services = {"proxy": {"image": "nginx", "ports": ["443:443"], "depends_on": ["web"]}, "web": {"expose": [80]}}
+        self.assertEqual(self.load(f"--host={HOST}", **services), {})
+        self.assertIn("kept out by the proxy proxy", self.notes)
+
+        self.load(git={"ports": ["100.64.0.1:2222:22"]})
+        self.assertEqual(self.fixed_ports(), [])
+        self.assertIn("port 2222 is no longer published", self.notes)
+
+    def test_no_host_is_dropped_silently(self) -> None:
+        for host in "bücher.example", "intranet", "a_b.org":
+            for conf, services in (("", {"web": labelled(rule=f"Host(`{HOST}`) || Host(`{host}`)")}),
+                                   ("", {"web": {"environment": {"VIRTUAL_HOST": f"{HOST},{host}"}}}),
+                                   (caddy_site(address=f"{HOST}, {host}"), {"proxy": CADDY, "web": {}}),
+                                   (nginx_site(host=f"{HOST} {host}"), {"proxy": NGINX, "web": {}})):
+                self.assertEqual(list(self.load(conf=conf, **services)), [HOST])
+                self.assertRegex(self.notes, f"(?s)\\ABefore you run.*no route for {host}")
+
+        self.load("--host=web=b.org", web=labelled(rule="Host(`a.org`) || Host(`b.org`)"))
+        self.assertIn("no route for a.org", self.notes)
+        self.load(conf=nginx_site() + "server { server_name b.org; return 301 https://$host$request_uri; }",
+                  proxy=NGINX, web={})
+        self.assertIn("route for b.org", self.notes)
+        for service in {"migrate": labelled()}, {"s3": {"image": "minio/minio", "environment": {"VIRTUAL_HOST": HOST}}}:
+            self.load(**service)
+            self.assertIn(f"no route for {HOST}", self.notes)
 
     def test_traefik_stays_for_its_middlewares(self):
         web = labelled("routers.web.middlewares=m@docker", "middlewares.m.basicauth.users=a:$$sesame,b:c")
@@ -277,6 +410,47 @@ class Application(TaskClientTest):
                           ({"environment": ["TYPE=postgres", "URL=postgres://postgres:123@db/postgres"]}, "db")):
             self.load(db=db, web=web)
             self.assertEqual((list(self.jobs), "Before you run" in self.notes), ([name, "web"], False))
+
+    @in_ci
+    def test_a_note_names_the_variable_with_a_lost_name(self) -> None:
+        db = {"image": "a", "container_name": "box", "networks": {"back": {"aliases": ["sql"]}}}
+        for name in "box", "sql", "db.back", "db.shop_default", "box.shop_back", "shop-db-1", "shop_db_1":
+            compose = {"networks": {"back": {}}, "services": {
+                "web": {"image": "a", "environment": {"STORE": f"{name}:7000"}, "command": ["--to", name]},
+                "cron": {"image": "a", "environment": {"PEER": "db"}}, "db": db}}
+            (self.dir / "compose.yaml").write_text(json.dumps(compose))
+            jobs = {job["job"]: job for job in json.loads(self.run_import("--json"))["jobs"]}
+            for place in "STORE", '"args"':
+                self.assertIn(f'in {place} of web, replace the host name "{name}" with "db"', self.notes)
+            self.assertEqual(jobs["shop/prod/db"]["ports"], {"tcp7000": {"container": 7000}})
+
+        self.load(db=DB, web={"environment": {"DB_HOST": "db.example.com", "URL": "http://mydb-1"}})
+        self.assertNotIn("Before you run", self.notes)
+
+    def test_a_job_keeps_a_name_that_an_image_may_call(self) -> None:
+        db = DB | {"container_name": "box"}
+        self.load(db=db, web={"environment": ["DB_HOST=box"]}, worker={"depends_on": ["db"]})
+        self.assertIn("db", self.jobs)
+        self.assertIn("in DB_HOST of web", self.notes)
+
+        self.load(db=db | {"healthcheck": {"test": "pg_isready -h box"}}, web={"environment": ["DB_HOST=db"]})
+        self.assertIn("in the health check of db", self.notes)
+
+    def test_host_names_of_containers(self) -> None:
+        self.load(a={"hostname": "a"}, b={"image": "rabbitmq:4"}, c={"image": "rabbitmq:4", "hostname": "node"})
+        self.assertEqual([job["docker"]["parameters"] for job in self.jobs.values()],
+                         [["hostname=a"], ["hostname=b"], ["hostname=node"]])
+        self.assertEqual(self.jobs["b"]["data"]["mount"], "/var/lib/rabbitmq")
+
+    def test_restart_policy(self) -> None:
+        def policy(condition: str, **fields: object) -> dict[str, object]:
+            return {"deploy": {"restart_policy": {"condition": condition}}, **fields}
+
+        self.load(web=policy("none", ports=[80]), site=policy("none", restart="always"), worker=policy("on-failure"),
+                  init=policy("any"), db=DB)
+        self.assertEqual([(name, job.get("service", True)) for name, job in self.jobs.items()],
+                         [("db", True), ("site", False), ("web", True), ("worker", True), ("init", True)])
+        self.assertNotIn("restart_policy", self.notes)
 
     def test_a_file_for_previews(self):
         routes = self.load("--application=shop/{{env}}/site", "--host={{Host}}",

@@ -64,7 +64,8 @@ void mention_split_addresses(struct service *s)
     for (const struct map_link *l = values.first; l; l = l->next) {
         const struct named_value *host = (const struct named_value *)l, *port = find_port(&values, l->key);
         if (port)
-            service_mention(s, arena_strf(&client.arena, "%.*s:%.*s", STR_ARG(host->value), STR_ARG(port->value)));
+            service_mention(s, arena_strf(&client.arena, "%.*s:%.*s", STR_ARG(host->value), STR_ARG(port->value)),
+                            NULL);
     }
     while (values.first) map_remove(&values, values.first);
 }
@@ -102,7 +103,7 @@ void note_local_addresses(struct project *p, const struct service *s)
     const struct item *mode = shared_network(p, s);
     struct str loopback = mentioned_host(s, "127.0.0.1 localhost [::1]");
     if (mode && loopback.p)
-        note_add(
+        note_action(
             p, mode,
             "%.*s no longer reaches other services, since jobs may run on different agents; call a job by its name",
             STR_ARG(loopback));

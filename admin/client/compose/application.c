@@ -3,54 +3,6 @@
 
 #include "core/jobspec/bindings.h"
 
-#include <ctype.h>
-
-/* ---------------- names ---------------- */
-
-/* Whether the text has the name where only a host can stand. "postgres" is also a user and a type of database. */
-static bool is_address_with(const struct item *mention, struct str host)
-{
-    struct str rest = mention->text;
-    for (const char *at; (at = find_host(rest, host));) {
-        bool is_in_url = at > mention->text.p && strchr("/@", at[-1]);
-        rest = text_after(rest, (size_t)(at - rest.p) + host.n);
-
-        /* Skip the user in "user:password@host". */
-        struct str ahead = rest, authority = str_cut(&ahead, '/');
-        if (is_in_url && memchr(authority.p, '@', authority.n)) continue;
-
-        if (rest.n > 1 && rest.p[0] == ':' && isdigit((unsigned char)rest.p[1])) return true;
-        if (is_in_url || name_ends_in(mention->name, "HOST HOSTS HOSTNAME SERVER ADDR ADDRESS")) return true;
-    }
-    return false;
-}
-
-/* The first service other than `s` that connects to this host, or NULL. */
-static const struct service *find_caller(const struct project *p, const struct service *s, struct str host)
-{
-    for (const struct service *other = p->services; other; other = other->next)
-        EACH_ITEM (mention, other->mentions)
-            if (other != s && is_address_with(mention, host)) return other;
-    return NULL;
-}
-
-/* A job has one name. It takes the container's name or an alias if the others call it only by that. */
-static void adopt_alias(struct project *p, struct service *s)
-{
-    bool is_settled = find_caller(p, s, s->host);
-    for (const struct item *alias = s->names->first->next; alias; alias = alias->next) {
-        const struct service *caller = find_caller(p, s, alias->name);
-
-        /* The alias of a link is often the default host of an image, which the file does not repeat. */
-        if (!caller && alias->kind != ITEM_TEXT) continue;
-        if (!is_settled && service_rename(p, s, alias->name))
-            is_settled = true;
-        else
-            note_action(p, caller ? caller->from : s->from,
-                        "replace the host name \"%s\" with \"%s\": a job has one name", alias->name.p, s->job_name.p);
-    }
-}
-
 /* ---------------- migrations ---------------- */
 
 /* In "migrate && serve", only the last command counts. */
@@ -68,13 +20,14 @@ static bool ends_with_migration(const struct service *s)
 }
 
 /* Many files let a migration run beside the services, and never say that it ends. */
-static bool seems_to_be_migration(const struct service *s)
+static bool seems_to_be_migration(const struct project *p, const struct service *s)
 {
-    const struct item *restart = item_find(s->from, STR("restart"));
-    if (restart && is_listed(restart->text, "always unless-stopped")) return false;
+    const struct item *restart = restart_policy(p, s);
+    if (restart && is_listed(restart->text, "always unless-stopped any")) return false;
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->job, STR("health")))) return false;
     if (item_find(s->job, STR("instances"))->kind != ITEM_NULL) return false;
-    return has_word(s->job_name, "migrate migration migrations migrator init setup seeder createbuckets") ||
+    return has_word(s->job_name,
+                    "migrate migration migrations migrator init setup seeder createbuckets create configurator") ||
            ends_with_migration(s);
 }
 
@@ -82,19 +35,15 @@ void application_prepare(struct project *p)
 {
     for (p->current = p->services; p->current; p->current = p->current->next) {
         struct service *s = p->current;
-        adopt_alias(p, s);
-        if (!s->is_batch && seems_to_be_migration(s)) {
-            s->is_batch = true;
-            note_add(p, s->from, "each release waits for the end of %s; if it has none, remove \"service: false\"",
-                     s->job_name.p);
-        }
-        if (!s->is_batch) read_virtual_hosts(p, s);
+        if (s->is_batch || !seems_to_be_migration(p, s)) continue;
+        s->is_batch = true;
+        note_add(p, s->from, "each release waits for the end of %s; if it has none, remove \"service: false\"",
+                 s->job_name.p);
     }
 
-    EACH_ITEM (proxy, &p->left_out) {
-        const struct service *caller = find_caller(p, NULL, proxy->name);
-        if (caller)
-            note_action(p, caller->from, "replace the host name \"%s\", since that service is left out", proxy->name.p);
+    for (p->current = p->services; p->current; p->current = p->current->next) {
+        read_virtual_hosts(p, p->current);
+        check_single_run(p, p->current);
     }
 }
 

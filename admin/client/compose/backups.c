@@ -67,6 +67,7 @@ struct str database_volume_path(const struct service *s)
     if (str_has_prefix(tag, "library/")) (void)str_cut(&tag, '/');
     struct str name = str_cut(&tag, ':');
     if (is_listed(name, "mysql mariadb")) return STR(MYSQL_HOME);
+    if (str_eq(name, STR("rabbitmq"))) return STR("/var/lib/rabbitmq");
     if (!is_listed(name, "postgres postgis/postgis") ||
         item_find(item_find(s->from, STR("environment")), STR("PGDATA")))
         return (struct str){ 0 };

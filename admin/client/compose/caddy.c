@@ -1,8 +1,20 @@
 /* Reads the sites in a Caddyfile, and in the labels of caddy-docker-proxy. */
+#include "admin/client/compose/mounts.h"
 #include "admin/client/compose/sites.h"
 
 #define BLANKS " \t\r"
 #define TRUST_THE_EDGE "\tservers {\n\t\ttrusted_proxies static 0.0.0.0/0\n\t}\n"
+
+/* Directives, with their options and matchers, that work the same behind the edge. */
+static const char harmless_directives[] =
+    "reverse_proxy php_fastcgi handle handle_path handle_errors route root try_files rewrite uri redir respond error "
+    "abort request_header header_up header_down flush_interval trusted_proxies to lb_* health_* "
+    "path path_regexp method host file query";
+/* The same for those whose blocks have only data, such as accounts or headers. */
+static const char harmless_blocks[] = "encode log header basicauth basic_auth file_server request_body transport";
+static const char harmless_tls_options[] = "dns resolvers propagation_* protocols ciphers curves key_type";
+static const char harmless_global_options[] = "email acme_ca acme_dns admin debug log auto_https order grace_period "
+                                              "servers trusted_proxies* client_ip_headers protocols metrics";
 
 /* [SCHEME://][HOST][:PORT][/PATH] */
 struct address {
@@ -23,6 +35,12 @@ static struct address parse_address(struct str text)
     return a;
 }
 
+static uint16_t port_of(struct address a)
+{
+    if (a.port) return a.port;
+    return a.is_https ? 443 : 80;
+}
+
 /* ---------------- labels ---------------- */
 
 /* Of "/path {{upstreams http 8080}}". */
@@ -35,6 +53,18 @@ static void read_upstreams(struct str value, struct site *site)
     }
 }
 
+/* `option` is what follows the directive in the label's name. */
+static bool label_is_harmless(struct str directive, struct str option, struct str value)
+{
+    if (str_has_prefix(value, "@")) return false;
+    if (str_eq(directive, STR("tls")))
+        return option.n ? matches_any(str_cut(&option, '.'), harmless_tls_options) : !str_eq(value, STR("internal"));
+    if (str_eq(directive, STR("reverse_proxy")))
+        return !option.n || is_listed(option, "flush_interval trusted_proxies") ||
+               (matches_any(option, "*header_up*") && is_forwarding_header(next_word(&value, BLANKS)));
+    return is_listed(directive, "encode log header try_files request_body");
+}
+
 /* `block` is the label with the addresses, and `label` one below it. */
 static void read_label(struct project *p, struct service *s, const struct item *block, const struct item *label)
 {
@@ -43,18 +73,27 @@ static void read_label(struct project *p, struct service *s, const struct item *
     while (directive.n && strchr("0123456789_", directive.p[0])) directive = text_after(directive, 1);
     while (directive.n && strchr("0123456789_", directive.p[directive.n - 1])) directive.n--;
 
-    if (is_listed(directive, "header redir try_files request_body"))
+    const char *guard = NULL;
+    if (!label_is_harmless(directive, rest, label->text))
+        guard_add(&guard, "the label %s", label->name.p);
+    else if (is_listed(directive, "header try_files request_body"))
         note_untranslated(p, label, "%s: routes only forward; let the program do this", label->name.p);
-    else if (!is_listed(directive, "reverse_proxy encode log tls") || str_has_prefix(label->text, "@"))
-        s->guard = arena_strf(&client.arena, "the label %s", label->name.p).p;
-    if (!strstr(label->text.p, "upstreams") && (rest.n || !str_eq(directive, STR("reverse_proxy")))) return;
+    bool forwards = strstr(label->text.p, "upstreams") || (!rest.n && str_eq(directive, STR("reverse_proxy")));
 
     struct site site = { .at = block, .service = s, .port = 80 };
     read_upstreams(label->text, &site);
     struct str addresses = block->text.n ? block->text : STR(":80");
     for (struct str word; !p->status && (word = next_word(&addresses, BLANKS ",")).n;) {
-        site.host = parse_address(word).host;
-        site_add(p, &p->sites, site);
+        struct address a = parse_address(word);
+        site.host = a.host;
+        if (forwards) site_add(p, &p->sites, site);
+        if (!forwards && str_eq(directive, STR("redir")))
+            note_untranslated(p, label, "the redirect of %s: add a route with \"redirect\"", word.p);
+
+        /* Caddy merges the labels of all services that name a host. A snippet counts only where it is imported. */
+        if (guard && word.p[0] != '(') barrier_add(p, label, a.host, guard);
+        if (forwards && (a.path.n > 1 || (port_of(a) != 80 && port_of(a) != 443)))
+            guard_add(&s->guard, "the address %s", word.p);
     }
 }
 
@@ -66,6 +105,24 @@ void read_caddy_labels(struct project *p, struct service *s)
         EACH_ITEM (label, s->labels)
             if (str_has_prefix(label->name, prefix)) read_label(p, s, block, label);
     }
+}
+
+const char *caddy_proxy_guard(struct project *p, const struct service *s)
+{
+    const char *guard = NULL;
+    EACH_ITEM (label, s->labels) {
+        struct str option = label->name, block = str_cut(&option, '.');
+        if (!str_has_prefix(block, "caddy") || !option.n || matches_any(option, harmless_global_options)) continue;
+        guard_add(&guard, "the proxy's label %s", label->name.p);
+    }
+    EACH_ITEM (variable, item_find(s->from, STR("environment")))
+        if (str_has_prefix(variable->name, "CADDY_") && !str_eq(variable->name, STR("CADDY_INGRESS_NETWORKS")))
+            guard_add(&guard, "the proxy's %s", variable->name.p);
+    EACH_ITEM (field, s->from)
+        if (is_listed(field->name, "command entrypoint")) guard_add(&guard, "the proxy's %s", field->name.p);
+    EACH_ITEM (path, mounted_paths(p, s))
+        if (name_ends_in(path->name, "Caddyfile")) guard_add(&guard, "the proxy's %s", path->name.p);
+    return guard;
 }
 
 /* ---------------- a Caddyfile ---------------- */
@@ -82,6 +139,8 @@ struct caddyfile {
     struct str directive;  /* of the last line directly in the block */
     struct item addresses; /* of the present site */
     uint32_t n_sites;
+    int data_depth;       /* lines deeper than this are data of a harmless block; 0: none is open */
+    struct item snippets; /* a map */
 
     /* The same file for plain HTTP, in three parts. */
     struct buf global, before_site, from_site;
@@ -120,7 +179,7 @@ static void begin_site(struct caddyfile *c, struct str line)
 {
     c->addresses = (struct item){ .kind = ITEM_LIST };
     for (struct str word; (word = next_word(&line, BLANKS ",{")).n;) {
-        if (item_count(&c->out->hosts) + item_count(&c->addresses) > LIMIT_COMPOSE_ENTRIES) break;
+        if (item_count(&c->addresses) > LIMIT_COMPOSE_ENTRIES) break;
         struct address a = parse_address(word);
         if (a.path.n > 1) does_more(c, word);
         if (!a.is_https && !c->out->port) c->out->port = a.port ? a.port : 80;
@@ -128,7 +187,11 @@ static void begin_site(struct caddyfile *c, struct str line)
 
         buf_addf(&c->from_site, "%shttp://%s%s", c->addresses.first ? ", " : "", a.host.p, a.path.p);
         item_add_element(&c->addresses, ITEM_TEXT, a.host);
-        item_field(&c->out->hosts, a.host, ITEM_NULL);
+
+        if (port_is_public(c->out->published, port_of(a)))
+            proxy_add_host(c->out, a.host, NULL);
+        else
+            proxy_add_private_host(c->out, a.host, port_of(a));
     }
     if (c->n_sites++ == 0) c->address_bytes = c->from_site.len;
 }
@@ -154,11 +217,49 @@ static void read_reverse_proxy(struct caddyfile *c, struct str words)
     }
 }
 
+/* The word of the line that is not known to be harmless; empty if there is none. */
+static struct str unknown_word(struct caddyfile *c, struct str word, struct str arguments)
+{
+    if (c->data_depth && c->depth > c->data_depth) return STR("");
+    c->data_depth = 0;
+
+    /* A named or negated matcher is as harmless as its condition. */
+    while (word.p[0] == '@' || str_eq(word, STR("not"))) word = next_word(&arguments, BLANKS "{");
+    if (!word.n || str_eq(word, STR("}"))) return STR("");
+
+    const char *harmless = harmless_directives;
+    if (c->block == BLOCK_GLOBAL) harmless = harmless_global_options;
+    if (str_eq(c->directive, STR("tls"))) harmless = harmless_tls_options;
+    if (is_listed(word, harmless_blocks) || is_listed(word, "dns acme_dns")) {
+        c->data_depth = c->depth;
+        return STR("");
+    }
+
+    /* A site with a certificate of Caddy's own CA is not meant for the public. */
+    struct str first = next_word(&arguments, BLANKS);
+    if (str_eq(word, STR("tls")) && c->depth == 1)
+        return str_eq(first, STR("internal")) ? STR("tls internal") : STR("");
+    if (str_eq(word, STR("import")) && item_find(&c->snippets, first)) return STR("");
+    return matches_any(word, harmless) ? STR("") : word;
+}
+
+static void check_directive(struct caddyfile *c, struct str word, struct str arguments)
+{
+    struct str unknown = unknown_word(c, word, arguments);
+    if (!unknown.n) return;
+
+    const char *guard = arena_strf(&client.arena, "Caddy's \"%s\"", unknown.p).p;
+    if (c->block != BLOCK_SITE)
+        guard_add(&c->out->guard, "%s", guard);
+    else
+        EACH_ITEM (host, &c->addresses) proxy_add_host(c->out, host->text, guard);
+}
+
 static void read_directive(struct caddyfile *c, struct str line)
 {
-    c->out->checks_addresses |= strstr(line.p, "remote_ip ") != NULL;
     struct str word = next_word(&line, BLANKS);
     if (c->depth == 1) c->directive = word;
+    check_directive(c, word, line);
     if (c->block != BLOCK_SITE || str_eq(word, STR("}")) || is_listed(c->directive, "encode log tls")) return;
 
     if (!str_eq(c->directive, STR("reverse_proxy")))
@@ -178,6 +279,7 @@ static void read_line(struct caddyfile *c, struct str written)
     if (line.n && c->depth == 0) {
         /* The only site of a file needs no braces. */
         c->depth = 1;
+        c->data_depth = 0;
         c->directive = STR("");
         c->block = BLOCK_SITE;
         if (line.p[0] == '(') c->block = BLOCK_SNIPPET;
@@ -187,6 +289,8 @@ static void read_line(struct caddyfile *c, struct str written)
             buf_adds(&c->from_site, opens ? " {\n" : "\n");
         }
         if (c->block != BLOCK_SNIPPET) return;
+        if (item_count(&c->snippets) < LIMIT_COMPOSE_ENTRIES)
+            item_field(&c->snippets, next_word(&line, "()"), ITEM_NULL);
     } else if (line.n) {
         read_directive(c, line);
         c->depth += opens - closes;
@@ -201,7 +305,7 @@ static void read_line(struct caddyfile *c, struct str written)
 
 void read_caddyfile(struct project *p, const struct service *s, struct str text, struct proxy_settings *out)
 {
-    struct caddyfile c = { .p = p, .s = s, .out = out };
+    struct caddyfile c = { .p = p, .s = s, .out = out, .snippets.kind = ITEM_MAP };
     bool is_complete = true;
     while (text.n && !p->status) {
         struct str line = str_cut(&text, '\n');
@@ -209,6 +313,7 @@ void read_caddyfile(struct project *p, const struct service *s, struct str text,
 
         /* Sites in other files, and addresses on several lines, are not followed. */
         if (!c.depth && line.n && line.p[0] != '#' && (str_has_prefix(line, "import ") || name_ends_in(line, ","))) {
+            guard_add(&out->guard, "the line \"%.*s\" of the Caddyfile", STR_ARG(line));
             does_more(&c, next_word(&line, BLANKS));
             is_complete = false;
             continue;

@@ -76,7 +76,7 @@ static void add_words(struct project *p, struct service *s, const struct item *f
     EACH_ITEM (word, words) {
         /* These words name a program or its subcommand, even if a service has the same name. */
         bool is_program = p->application && is_listed(word->text, "worker celery beat sidekiq cron");
-        if (!is_program) service_mention(s, word->text);
+        if (!is_program) service_mention(s, word->text, arena_strf(&client.arena, "\"%s\"", field).p);
 
         struct placeholder found;
         if (placeholder_next(&(struct str){ word->text.p, word->text.n }, &found))

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <fnmatch.h>
 
 struct item *item_first(const struct item *parent)
 {
@@ -181,6 +182,20 @@ bool is_listed(struct str word, const char *list)
 {
     for (struct str rest = str_c(list); rest.n;)
         if (str_eq(str_cut(&rest, ' '), word)) return true;
+    return false;
+}
+
+bool matches_any(struct str word, const char *patterns)
+{
+    const char *text = arena_str(&client.arena, word).p;
+    for (struct str rest = str_c(patterns); rest.n;) {
+        char pattern[128];
+        struct str next = str_cut(&rest, ' ');
+        assert(next.n < sizeof(pattern));
+        memcpy(pattern, next.p, next.n);
+        pattern[next.n] = '\0';
+        if (fnmatch(pattern, text, 0) == 0) return true;
+    }
     return false;
 }
 

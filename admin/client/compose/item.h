@@ -69,7 +69,9 @@ struct str lower_case(struct str text);
 struct str with_sample_values(struct str text);
 /* Whether the word is in a list that is separated by spaces. */
 bool is_listed(struct str word, const char *list);
-/* The same for any part of a name such as "db-migrate". */
+/* Whether the word matches one of these shell patterns, which are separated by spaces. */
+bool matches_any(struct str word, const char *patterns);
+/* Whether a part of a name such as "db-migrate" is in a list. */
 bool has_word(struct str name, const char *list);
 
 #endif

@@ -177,7 +177,7 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
                              LIMIT_TASK_FILE_BYTES >> 10));
         return;
     }
-    service_mention(m->s, text);
+    service_mention(m->s, text, target.p);
 
     /* Everyone who may read a job can read its files. */
     if (is_secret_file(name, target, text) || (m->p->hides_passwords && password_line(text))) {
@@ -706,7 +706,7 @@ static void translate_config(struct mounter *m, struct grant grant)
     struct str text = is_template ? content->masked : text_of(p, content);
     item_set_text(entry, "text", text);
     if (is_template) item_set_boolean(entry, "template", true);
-    service_mention(m->s, text);
+    service_mention(m->s, text, grant.target.p);
 }
 
 void translate_mounts(struct project *p, struct service *s)
@@ -763,4 +763,17 @@ struct item *mounted_texts(struct project *p, const struct service *s, const cha
         if (content && content->text.p) item_set_text(texts, grant.target.p, content->text)->masked = content->masked;
     }
     return texts;
+}
+
+struct item *mounted_paths(struct project *p, const struct service *s)
+{
+    struct item *paths = item_new(ITEM_MAP);
+    EACH_ITEM (entry, expect(p, item_find(s->from, STR("volumes")), ITEM_LIST)) {
+        struct mount mount = read_mount(p, entry);
+        if (mount.target.n) item_field(paths, mount.target, mount.kind == MOUNT_PATH ? ITEM_TEXT : ITEM_NULL);
+    }
+    for (struct str fields = STR("configs secrets"), field; (field = next_word(&fields, " ")).n;)
+        EACH_ITEM (entry, expect(p, item_find(s->from, field), ITEM_LIST))
+            item_field(paths, grant_target(entry, field.p), ITEM_TEXT);
+    return paths;
 }

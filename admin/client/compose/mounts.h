@@ -41,6 +41,9 @@ void count_mounts(struct project *p, const struct service *s, uint32_t n);
 /* mounts.c: the small text files that the service mounts in this directory or below, by their paths there. */
 struct item *mounted_texts(struct project *p, const struct service *s, const char *directory);
 
+/* mounts.c: a map of the paths at which the service mounts anything. A file or directory of the host is ITEM_TEXT. */
+struct item *mounted_paths(struct project *p, const struct service *s);
+
 /* backups.c: the VOLUME of the official image of a database; unset for any other service. */
 struct str database_volume_path(const struct service *s);
 

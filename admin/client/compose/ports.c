@@ -140,8 +140,9 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
         return;
     }
     enum port_reach reach = REACH_NETWORK;
+    if (m.address.n && !is_listed(m.address, "0.0.0.0 :: [::]")) reach = REACH_ONE_ADDRESS;
     if (str_has_prefix(m.address, "127.") || is_listed(m.address, "::1 [::1]")) reach = REACH_MACHINE;
-    if (m.address.n && !is_listed(m.address, "0.0.0.0 :: [::]"))
+    if (reach != REACH_NETWORK)
         note_detail(list->p, entry, "Compose opened this port only on %.*s; it is now open on the agent's network",
                     STR_ARG(m.address));
 
@@ -151,6 +152,19 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
         uint16_t outside = host.first ? (uint16_t)(host.first + i) : 0;
         add_port(list, (struct port){ entry, outside, (uint16_t)(container.first + i), is_udp, .reach = reach });
     }
+}
+
+struct port_list *published_ports(struct project *p, struct service *s)
+{
+    struct port_list *list = ARENA_NEW(&client.arena, struct port_list);
+    list->p = p;
+    list->s = s;
+
+    /* Compose ignores `ports` on the host's network. */
+    if (item_is(item_find(s->from, STR("network_mode")), "host")) return list;
+    EACH_ITEM (entry, expect(p, item_take(s->from, "ports"), ITEM_LIST))
+        add_mapping(list, entry, read_mapping(p, entry));
+    return list;
 }
 
 /* ---------------- ports for the other services ---------------- */
@@ -373,13 +387,10 @@ void write_ports(struct project *p, struct service *s)
 
 void read_ports(struct project *p, struct service *s)
 {
-    struct port_list *list = s->ports = ARENA_NEW(&client.arena, struct port_list);
-    list->p = p;
-    list->s = s;
-
+    struct port_list *list = s->ports = published_ports(p, s);
     const struct item *mode = item_take(s->from, "network_mode");
     if (item_is(mode, "host")) {
-        /* A job without mapped ports is on the agent's network, and Compose ignores ports there too. */
+        /* A job without mapped ports is on the agent's network. */
         note_not_needed(p, item_find(s->from, STR("ports")));
         note_not_needed(p, item_find(s->from, STR("expose")));
         note_add(p, mode, "the job shares the agent's network; reserve its ports as \"ports: {NAME: {host: NUMBER}}\"");
@@ -389,8 +400,6 @@ void read_ports(struct project *p, struct service *s)
         note_untranslated(p, mode,
                           "network_mode: only \"sidecars\" share a network; other jobs use each other's names");
 
-    EACH_ITEM (entry, expect(p, item_take(s->from, "ports"), ITEM_LIST))
-        add_mapping(list, entry, read_mapping(p, entry));
     EACH_ITEM (entry, expect(p, item_take(s->from, "expose"), ITEM_LIST)) add_exposed(list, entry);
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(list, user);
@@ -398,8 +407,16 @@ void read_ports(struct project *p, struct service *s)
     if (p->application) add_stream_ports(list);
     if (p->application && (list->n || service_has_site(p, s))) return;
 
-    if (p->application && !list->unserved && !s->is_batch && !has_word(s->job_name, worker_names))
-        note_add(p, s->from, "the file names no port of this service; if others call it, add that to \"expose\"");
+    /* Others wait for a worker, but do not call it. */
+    if (p->application && has_word(s->job_name, worker_names) && !service_is_mentioned(p, s)) return;
+
+    if (p->application && !list->unserved && !s->is_batch) {
+        const char *text = "the file names no port of this service; if others call it, add that to \"expose\"";
+        if (has_word(s->job_name, "api backend gateway server websocket ws"))
+            note_action(p, s->from, "%s", text);
+        else
+            note_add(p, s->from, "%s", text);
+    }
     if (list->unserved && !s->is_batch)
         note_action(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
                     list->unserved->job_name.p);

@@ -6,7 +6,12 @@
 #include "core/base/limits.h"
 
 /* Who could connect under Compose. */
-enum port_reach { REACH_PROJECT, REACH_MACHINE, REACH_NETWORK };
+enum port_reach {
+    REACH_PROJECT,
+    REACH_MACHINE,
+    REACH_ONE_ADDRESS, /* of the machine, such as that of a VPN */
+    REACH_NETWORK,
+};
 
 struct port {
     const struct item *at;
@@ -28,6 +33,8 @@ struct port_list {
 
 /* ports.c: the port at the start of the text, or 0. */
 uint16_t leading_port(struct str text);
+/* ports.c: only those in the service's `ports`. */
+struct port_list *published_ports(struct project *p, struct service *s);
 /* ports.c: the usual port of the service's image, or 0. */
 uint16_t known_port(const struct project *p, const struct service *s);
 /* ports.c: the entry for this TCP port of the container, which is added if it is new. */

@@ -36,6 +36,7 @@ struct service {
     struct item *from; /* its name is that of the service */
     struct str job_name;
     struct str host;         /* by which the other services call it */
+    struct item *names;      /* a map of its host names, its own first */
     struct item *variables;  /* a map, with the values of passwords */
     struct port_list *ports; /* ports.h */
     struct item *job;
@@ -47,9 +48,8 @@ struct service {
     struct service *next; /* in the job file */
 
     /* In an application: */
-    struct item *names;    /* a map of its host names, its own first; the alias of a link is an ITEM_TEXT */
     struct item *labels;   /* see labels_of() */
-    const char *guard;     /* what its proxy did that a route would not, such as a login; NULL: nothing */
+    const char *guard;     /* the settings of its proxy that may keep visitors out; NULL: none */
     struct service *front; /* the Traefik that gets its routes, on front_port; NULL: none */
     uint16_t front_port;
     const struct item *caddyfile; /* the new text of the file that is mounted at its name; may be NULL */
@@ -112,6 +112,8 @@ struct project {
 
     /* In an application: */
     struct site *sites;      /* sites.h */
+    bool has_label_reader;   /* the proxy that the labels are for is in the project */
+    struct site *barriers;   /* hosts that a proxy guards, whichever service has them */
     struct item middlewares; /* Traefik's by name, each with its options */
     struct item left_out;    /* the services that become no job */
 };
@@ -148,8 +150,9 @@ void item_make_map(struct project *p, struct item *item);
 
 /* Sets p->services, each with its job. */
 void project_translate(struct project *p);
-/* Returns the new entry of s->mentions. That of a variable gets its name. */
-struct item *service_mention(struct service *s, struct str text);
+/* Returns the new entry of s->mentions. That of a variable gets its name. Its comment is the `place` where the user can
+ * change it, which is NULL for a text that the import has derived. */
+struct item *service_mention(struct service *s, struct str text, const char *place);
 bool service_mentions_host(const struct service *s, struct str host);
 /* By `depends_on` or `links`. */
 bool service_depends_on(const struct service *user, const struct service *used);
@@ -170,9 +173,17 @@ bool service_rename(struct project *p, struct service *s, struct str name);
 /* Whether another service mentions its name. */
 bool service_is_mentioned(const struct project *p, const struct service *s);
 
+/* ---- names.c ---- */
+
+void collect_names(struct project *p, struct service *s);
+/* Whether Docker resolved the name to this service. */
+bool service_has_name(const struct project *p, const struct service *s, struct str name);
+/* Renames jobs, and reports the names that lead nowhere, once the mentions are complete. */
+void settle_names(struct project *p);
+
 /* ---- application.c ---- */
 
-/* Settles names and migrations, once the mentions are complete and before the jobs are ordered. */
+/* Finds the steps of a release, once the mentions are complete and before the jobs are ordered. */
 void application_prepare(struct project *p);
 /* Adds ports, routes, checks and backups. */
 void application_finish(struct project *p);
@@ -212,6 +223,10 @@ bool service_listens(const struct project *p, const struct service *s);
 struct str grant_target(const struct item *entry, const char *field);
 /* commands.c: appends a part of a word, in quotes if a shell needs them. */
 void add_shell_text(struct buf *out, struct str text);
+/* settings.c: `restart`, or the condition in deploy.restart_policy, which wins. NULL: it has neither. */
+struct item *restart_policy(const struct project *p, const struct service *s);
+/* settings.c: makes it a batch job if it is never restarted and accepts no connections. */
+void check_single_run(struct project *p, struct service *s);
 /* settings.c: adds to docker.parameters. */
 void job_add_parameter(struct project *p, struct service *s, const struct item *at, const char *name, struct str value);
 /* settings.c: in seconds. An invalid one is an error. */

@@ -50,20 +50,28 @@ static bool is_made_from(const struct service *s, const char *images)
 
 /* ---------------- proxies that ask Docker ---------------- */
 
-/* What the proxy applies to all services, and may keep visitors out; or NULL. */
-static const char *common_guard(struct project *p, struct service *s)
+/* Guards every site if the proxy's own ports, or its image, may keep visitors out. */
+static void check_way_in(struct project *p, struct service *s, const char **guard)
 {
-    if (contains(item_find(s->from, STR("volumes")), "/etc/nginx/htpasswd")) return "the proxy's htpasswd";
-    EACH_ITEM (file, mounted_texts(p, s, "/etc/nginx/vhost.d"))
-        if (contains(file, "auth_") || contains(file, "deny ")) return "the proxy's vhost.d";
+    if (item_find(s->from, STR("build"))) guard_add(guard, "the settings in the image of %s", s->from->name.p);
 
-    const char *guard = "a middleware of Traefik's entry point";
-    if (contains(item_find(s->from, STR("command")), ".http.middlewares")) return guard;
-    if (contains(item_find(s->from, STR("environment")), "_HTTP_MIDDLEWARES")) return guard;
-    EACH_ITEM (file, mounted_texts(p, s, "/"))
-        if (name_ends_in(file->name, "traefik.yml traefik.yaml traefik.toml") && contains(file, "middlewares"))
-            return guard;
-    return NULL;
+    const struct port_list *published = published_ports(p, s);
+    bool has_public_port = port_is_public(published, 80);
+    for (const struct port *port = published->v; port < published->v + published->n; port++) {
+        has_public_port |= port_is_public(published, port->container);
+        bool is_usual = port->host == 80 || port->host == 443 || port->container == 80 || port->container == 443;
+        if (is_usual && port->reach != REACH_NETWORK)
+            guard_add(guard, "the single address of port %u of %s", port->host, s->from->name.p);
+    }
+
+    /* Visitors then come through a tunnel or a VPN. */
+    if (!has_public_port) guard_add(guard, "the lack of a public port of %s", s->from->name.p);
+}
+
+static void guard_all_hosts(struct project *p, struct service *proxy, const char *guard)
+{
+    check_way_in(p, proxy, &guard);
+    if (guard) barrier_add(p, proxy->from, STR(""), guard);
 }
 
 static void replace_label_reader(struct project *p, struct service *s)
@@ -74,12 +82,10 @@ static void replace_label_reader(struct project *p, struct service *s)
     if (has_own_routers && !has_labels) {
         note_action(p, s->from, "let %s serve plain HTTP on port 80, without a redirect: it stays behind the route",
                     s->from->name.p);
-        site_add(p, &p->sites, (struct site){ .at = s->from, .service = s, .port = 80 });
+        site_add(p, &p->sites, (struct site){ .at = s->from, .service = s, .port = 80, .is_from_file = true });
+        guard_add(&s->guard, "the routers in its files");
         return;
     }
-
-    const char *guard = common_guard(p, s);
-    for (struct service *other = p->services; guard && other; other = other->next) other->guard = guard;
 
     if (is_traefik && keep_traefik(p, s)) {
         note_add(p, s->from, "%s stays behind the route for its middlewares, with new settings", s->from->name.p);
@@ -131,6 +137,17 @@ static void read_caddy(struct project *p, struct service *s, struct proxy_settin
     settings->needs_certificate = contains(item_find(s->from, STR("ports")), "443");
 }
 
+/* A route straight to a service that only the proxy could reach would skip whatever the proxy does. */
+static void guard_upstreams(struct project *p, const struct service *proxy, const struct proxy_settings *settings)
+{
+    for (struct service *s = p->services; s; s = s->next) {
+        if (s == proxy || service_has_site(p, s) || item_first(item_find(s->from, STR("ports")))) continue;
+        bool is_upstream = service_depends_on(proxy, s);
+        for (const struct site *site = settings->sites; site; site = site->next) is_upstream |= site->service == s;
+        if (is_upstream) guard_add(&s->guard, "the proxy %s", proxy->from->name.p);
+    }
+}
+
 static void keep_behind_route(struct project *p, struct service *s, const struct proxy_settings *settings)
 {
     const char *name = s->from->name.p;
@@ -139,27 +156,69 @@ static void keep_behind_route(struct project *p, struct service *s, const struct
                     name);
     if (settings->sends_own_scheme)
         note_action(p, s->from, "let %s send $http_x_forwarded_proto in place of $scheme, which is now \"http\"", name);
-    if (settings->checks_addresses) s->guard = "a check of the client's address, which is now the edge's";
     if (settings->chooses_by_host && p->hosts.n)
         note_action(p, s->from, "check that the sites in the Caddyfile of %s have the names of --host", name);
-    if (service_has_site(p, s)) return;
 
-    struct site site = { .at = s->from, .service = s, .port = settings->port };
+    guard_upstreams(p, s, settings);
+
+    /* A request for any host may reach a site that names none. Behind another proxy, any host may arrive. */
+    bool is_behind_proxy = service_has_site(p, s);
+    if (settings->guard) guard_add(&s->guard, "%s", settings->guard);
+    EACH_ITEM (host, &settings->hosts)
+        if (host->text.p && (is_behind_proxy || host_problem(host->name))) guard_add(&s->guard, "%s", host->text.p);
+    if (is_behind_proxy) return;
+
+    struct site site = { .at = s->from, .service = s, .port = settings->port, .is_from_file = true };
     if (settings->sites && !settings->hosts.first) site_add(p, &p->sites, site);
     EACH_ITEM (host, &settings->hosts) {
+        /* An nginx that only serves files, for any host, is an ordinary web server. */
+        if (!host->name.n && !settings->sites && is_made_from(s, "nginx nginx-unprivileged")) continue;
         site.host = host->name;
+        site.guard = host->text.p;
         site_add(p, &p->sites, site);
     }
+}
+
+static void take_over_sites(struct project *p, const struct service *s, const struct proxy_settings *settings)
+{
+    for (const struct site *site = settings->sites; site; site = site->next) {
+        struct site *copy = site_add(p, &p->sites, *site);
+        copy->written_host = site->written_host;
+        copy->is_from_file = true;
+
+        /* A site without a host of its own gets the guards of all blocks without one. */
+        if (settings->guard) guard_add(&copy->guard, "%s", settings->guard);
+        EACH_ITEM (host, &settings->hosts)
+            if (host->text.p && (site->host.n ? str_eq(host->name, site->host) : host_problem(host->name) != NULL))
+                guard_add(&copy->guard, "%s", host->text.p);
+    }
+
+    p->current = NULL;
+    EACH_ITEM (host, &settings->hosts) {
+        const struct site *site = settings->sites;
+        while (site && !str_eq(site->written_host, host->name)) site = site->next;
+        if (!site && strchr(host->name.p, '.'))
+            note_action(p, s->from, "add a route for %s if it needs one: %s forwards it to no service", host->name.p,
+                        s->from->name.p);
+    }
+}
+
+static bool gets_visitors(const struct project *p, const struct service *s)
+{
+    if (item_first(item_find(s->from, STR("ports"))) || service_has_site(p, s)) return true;
+    return item_is(item_find(s->from, STR("network_mode")), "host");
 }
 
 static void replace_configured_proxy(struct project *p, struct service *s)
 {
     struct proxy_settings settings = { .at = s->from, .hosts.kind = ITEM_MAP };
+    if (!service_has_site(p, s)) settings.published = published_ports(p, s);
     if (is_made_from(s, "caddy"))
         read_caddy(p, s, &settings);
     else
         EACH_ITEM (file, mounted_texts(p, s, "/etc/nginx"))
-            if (!name_ends_in(file->name, ".pem .crt .key mime.types")) read_nginx_file(p, file->text, &settings);
+            if (!matches_any(file->name, "*.pem *.crt *.key *mime.types *passwd*"))
+                read_nginx_file(p, file->text, &settings);
 
     /* Without a host there will be no route, and the proxy's port remains the way in. */
     bool has_host = p->hosts.n > 0;
@@ -169,23 +228,70 @@ static void replace_configured_proxy(struct project *p, struct service *s)
         return;
     }
 
-    for (const struct site *site = settings.sites; site; site = site->next) site_add(p, &p->sites, *site);
+    take_over_sites(p, s, &settings);
     leave_out(p, s, EDGE_DOES_IT);
 }
 
 /* ---------------- all of them ---------------- */
 
-void replace_proxies(struct project *p)
+/* Returns whether the project has a proxy that reads labels or variables. */
+static bool read_labels(struct project *p)
 {
+    bool has_reader = false, has_generator = false;
     for (struct service *s = p->services; s; s = s->next) {
         s->labels = labels_of(p, s);
         collect_middlewares(p, s);
+        has_generator |= service_has_image(s, "docker-gen");
     }
+
+    const struct traefik *traefik = NULL;
+    for (struct service *s = p->services; s; s = s->next) {
+        p->current = s;
+        if (is_made_from(s, "traefik")) {
+            /* Only their constraints could tell which of two reads a label. */
+            if (traefik) barrier_add(p, s->from, STR(""), "the choice between two Traefiks");
+            traefik = read_traefik_options(p, s);
+            guard_all_hosts(p, s, traefik->guard);
+        } else if (is_made_from(s, "caddy-docker-proxy")) {
+            guard_all_hosts(p, s, caddy_proxy_guard(p, s));
+        } else if (is_made_from(s, "nginx-proxy") || (has_generator && is_made_from(s, "nginx"))) {
+            guard_all_hosts(p, s, nginx_proxy_guard(p, s));
+        } else {
+            continue;
+        }
+        has_reader = true;
+    }
+
     for (p->current = p->services; p->current; p->current = p->current->next) {
-        if (is_made_from(p->current, label_readers)) continue;
-        read_traefik_labels(p, p->current);
-        read_caddy_labels(p, p->current);
+        read_traefik_labels(p, p->current, traefik);
+        if (!is_made_from(p->current, label_readers)) read_caddy_labels(p, p->current);
     }
+    return has_reader;
+}
+
+/* Routers in Traefik's own labels redirect to HTTPS, or show its pages. Any other one takes requests from a service. */
+static void drop_own_sites(struct project *p, const struct service *traefik)
+{
+    for (struct site **link = &p->sites; *link;) {
+        const struct site *site = *link;
+        if (site->service != traefik) {
+            link = &(*link)->next;
+            continue;
+        }
+
+        const char *guard = arena_strf(&client.arena, "the label %s", site->at->name.p).p;
+        if (site->path.n != 1 || item_first(site->middlewares)) barrier_add(p, site->at, site->host, guard);
+        p->current = NULL;
+        if (site->host.n) note_add(p, traefik->from, "Traefik's own host %s gets no route", site->host.p);
+        *link = site->next;
+    }
+}
+
+void replace_proxies(struct project *p)
+{
+    p->has_label_reader = read_labels(p);
+    for (const struct service *s = p->services; s; s = s->next)
+        if (is_made_from(s, "traefik")) drop_own_sites(p, s);
 
     /* A service that is left out keeps its `next`. */
     bool has_proxy = false;
@@ -193,7 +299,7 @@ void replace_proxies(struct project *p)
         p->current = s;
         if (is_made_from(s, label_readers))
             replace_label_reader(p, s);
-        else if (is_made_from(s, "caddy nginx nginx-unprivileged") && item_first(item_find(s->from, STR("ports"))))
+        else if (is_made_from(s, "caddy nginx nginx-unprivileged") && gets_visitors(p, s))
             replace_configured_proxy(p, s);
         else
             continue;
@@ -206,6 +312,6 @@ void replace_proxies(struct project *p)
     }
 
     for (const struct site *site = p->sites; site; site = site->next)
-        if (item_first(site->middlewares) && !site->service->front && !site->service->guard)
-            site->service->guard = arena_strf(&client.arena, "the middleware %s", site->middlewares->first->text.p).p;
+        if (item_first(site->middlewares) && !site->service->front)
+            guard_add(&site->service->guard, "the middleware %s", site->middlewares->first->text.p);
 }

@@ -1,6 +1,6 @@
 /* What becomes of the ports that an application's services publish. A server has each fixed port only once, so only
  * those stay fixed that neither a route nor the job's address can replace. */
-#include "admin/client/compose/ports.h"
+#include "admin/client/compose/sites.h"
 
 /* The packaged settings offer this range, without the ports of the server's own programs. */
 enum { FIRST_OFFERED = 1024, LAST_OFFERED = 9999 };
@@ -47,16 +47,25 @@ const struct port *web_port(const struct service *s)
 static bool stays_fixed(struct project *p, const struct service *s, const struct port *port, bool has_routes)
 {
     if (port->is_routed) return false;
-    if (has_routes && is_among(port->container, tls_ports)) return false;
+    if (has_routes && is_among(port->container, tls_ports)) {
+        if (!s->caddyfile && !service_is_guarded(p, s))
+            note_action(p, port->at,
+                        "port %u is no longer published, since the edge serves HTTPS; let %s serve plain "
+                        "HTTP, without a redirect",
+                        port->host, s->from->name.p);
+        return false;
+    }
 
     if (has_routes && !service_is_backend(s) && http_likelihood(port) >= USUALLY_HTTP) {
-        if (!s->guard)
+        if (!service_is_guarded(p, s))
             note_add(p, port->at, "port %u is no longer published; for a route to it, add --host %s:%u=NAME",
                      port->host, s->from->name.p, port->container);
         return false;
     }
-    if (port->reach == REACH_MACHINE || service_is_backend(s)) {
-        if (port->reach == REACH_NETWORK)
+
+    /* A job's port is open on all addresses, so one that Compose opened on a single address stays private. */
+    if (port->reach != REACH_NETWORK || service_is_backend(s)) {
+        if (port->reach != REACH_MACHINE)
             note_add(p, port->at, "port %u is no longer published; if other machines need it, add \"host\" to it",
                      port->host);
         return false;

@@ -103,7 +103,9 @@ static void add_route(struct site **routes, struct site route)
         struct site *other = *routes;
         if (!str_eq(other->host, route.host) || !str_eq(other->path, route.path)) continue;
         route.next = other->next;
-        if (route.service->web_signs > other->service->web_signs) *other = route;
+        bool is_same = route.service == other->service;
+        if (route.service->web_signs > other->service->web_signs || (is_same && route.is_accepted)) *other = route;
+        if (is_same && route.guard && !other->is_accepted) guard_add(&other->guard, "%s", route.guard);
         return;
     }
     *routes = ARENA_NEW(&client.arena, struct site);
@@ -111,13 +113,44 @@ static void add_route(struct site **routes, struct site route)
     (*routes)->next = NULL;
 }
 
-/* The service's site with the shortest path, or NULL. */
-static const struct site *main_site(const struct project *p, const struct service *s)
+/* The service's site with the shortest path, or NULL. Those with this host come first. */
+static const struct site *main_site(const struct project *p, const struct service *s, struct str host)
 {
     const struct site *best = NULL;
-    for (const struct site *site = p->sites; site; site = site->next)
-        if (site->service == s && site->path.p && (!best || site->path.n < best->path.n)) best = site;
+    for (const struct site *site = p->sites; site; site = site->next) {
+        if (site->service != s || !site->path.p) continue;
+        bool is_named = str_eq(site->host, host), best_is_named = best && str_eq(best->host, host);
+        if (!best || is_named > best_is_named || (is_named == best_is_named && site->path.n < best->path.n))
+            best = site;
+    }
     return best;
+}
+
+static bool has_one_host(const struct project *p, const struct service *s)
+{
+    const struct site *first = NULL;
+    for (const struct site *site = p->sites; site; site = site->next) {
+        if (site->service != s || !site->written_host.n) continue;
+        if (first && !str_eq(site->written_host, first->written_host)) return false;
+        first = site;
+    }
+    return true;
+}
+
+static void add_barriers(const struct project *p, const char **guard, struct str host)
+{
+    for (const struct site *barrier = p->barriers; barrier; barrier = barrier->next)
+        if (!barrier->host.n || barrier->host.p[0] == '*' || str_eq(barrier->host, host))
+            guard_add(guard, "%s", barrier->guard);
+}
+
+/* Gives each site the guards of its service and its host too. */
+static void complete_guards(struct project *p)
+{
+    for (struct site *site = p->sites; site; site = site->next) {
+        if (site->service->guard) guard_add(&site->guard, "%s", site->service->guard);
+        if (!site->is_from_file) add_barriers(p, &site->guard, site->host);
+    }
 }
 
 /* NULL after an error. */
@@ -125,14 +158,8 @@ static struct service *service_of_option(struct project *p, const struct host_op
 {
     const struct item *services = item_find(p->root, STR("services"));
     if (option->service.n && !item_find(&p->left_out, option->service)) {
-        for (struct service *s = p->services; s; s = s->next) {
-            if (!str_eq(s->from->name, option->service) || s->is_batch) continue;
-
-            /* By naming the service, the user accepts that the route lacks what its proxy added. */
-            if (s->guard) note_add(p, s->from, "the route to %s lacks %s", s->from->name.p, s->guard);
-            s->guard = NULL;
-            return s;
-        }
+        for (struct service *s = p->services; s; s = s->next)
+            if (str_eq(s->from->name, option->service) && !s->is_batch) return s;
         project_error(p, services, "--host must name a service that keeps running (got \"%s\")", option->service.p);
         return NULL;
     }
@@ -156,19 +183,26 @@ static void add_routes_of_option(struct project *p, struct site **routes, const 
             project_error(p, s->from, "--host gives %s to both %s and %s; add a path to one", option->host.p,
                           route->service->from->name.p, s->from->name.p);
 
-    const struct site *home = main_site(p, s);
+    const struct site *home = main_site(p, s, option->host);
+    bool is_named = str_eq(option->service, s->from->name);
     if (!home || option->port || option->path.n > 1) {
-        uint16_t port = home && !option->port ? home->port : option->port;
-        add_route(routes, (struct site){ s->from, s, option->host, option->path, .port = port });
+        struct site route = { .at = s->from, .service = s, .host = option->host, .path = option->path };
+        route.port = home && !option->port ? home->port : option->port;
+        route.guard = home ? home->guard : s->guard;
+        if (!home) add_barriers(p, &route.guard, option->host);
+        route.is_accepted = is_named;
+        add_route(routes, route);
         return;
     }
 
     /* The name replaces the service's host, also for the services that have paths below it. */
-    for (const struct site *site = p->sites; site; site = site->next) {
+    for (struct site *site = p->sites; site; site = site->next) {
         if (!str_eq(site->host, home->host) || !site->path.p) continue;
         if (site->service != s && site->path.n <= home->path.n && (option->service.n || site->path.n == 1)) continue;
+        site->is_replaced = has_one_host(p, site->service);
         struct site route = *site;
         route.host = option->host;
+        route.is_accepted = is_named && site->service == s;
         add_route(routes, route);
     }
 }
@@ -187,21 +221,79 @@ static struct site *choose_routes(struct project *p)
 
 /* ---------------- notes ---------------- */
 
+static void note_missing_route(struct project *p, const struct site *site, const struct site *routes)
+{
+    const char *name = site->service->from->name.p, *host = site->written_host.p;
+    if (!site->path.p) {
+        note_action(p, site->at, "add a route to %s: the path of a route is a prefix, and no pattern", name);
+        return;
+    }
+    if (site->is_replaced) return;
+
+    const char *warning = "";
+    if (site->guard) warning = arena_strf(&client.arena, ", which publishes it without %s", site->guard).p;
+    if (site->written_host.n && !site->host.n) {
+        note_action(p, site->at, "%s has no route for %s: %s; add --host %s=NAME%s", name, host,
+                    host_problem(site->written_host), name, warning);
+        return;
+    }
+
+    /* A site for any host is served by any route to its service. */
+    for (const struct site *route = routes; route; route = route->next) {
+        if (site->host.n && str_eq(route->host, site->host) && str_eq(route->path, site->path)) return;
+        if (!site->host.n && route->service == site->service) return;
+    }
+    if (routes || site->guard)
+        note_add(p, site->at, "%s has no route%s%s; for one, add --host %s=NAME%s", name, host[0] ? " for " : "", host,
+                 name, warning);
+}
+
 static void note_missing_routes(struct project *p, const struct site *routes)
 {
     const struct service *rival, *web = find_web_service(p, &rival);
     if (!routes && web)
         note_action(p, web->from, "add --host NAME, so that %s gets a route and HTTPS", web->job_name.p);
+    for (const struct site *site = p->sites; site; site = site->next) note_missing_route(p, site, routes);
+}
 
-    for (const struct site *site = p->sites; site && routes; site = site->next) {
-        const struct site *route = routes;
-        while (route && route->service != site->service && !str_eq(route->host, site->host)) route = route->next;
-        const char *name = site->service->from->name.p;
-        if (!site->path.p)
-            note_action(p, site->at, "add a route to %s: the path of a route is a prefix, and no pattern", name);
-        else if (!route && !site->service->guard)
-            note_add(p, site->at, "%s has no route; for one, add --host %s=NAME", name, name);
+/* The value of the --host that gives exactly this route, for a shell. */
+static const char *option_for(const struct site *route)
+{
+    const char *port = "";
+    if (route->path.n > 1 && route->port) port = arena_strf(&client.arena, ":%u", route->port).p;
+
+    struct buf word = { 0 };
+    add_shell_text(&word, arena_strf(&client.arena, "%s%s=%s%s", route->service->from->name.p, port, route->host.p,
+                                     route->path.n > 1 ? route->path.p : ""));
+    return keep_text(&word).p;
+}
+
+/* Publishes nothing that the proxy may have kept visitors away from, unless the user has named the service. */
+static bool may_publish(struct project *p, const struct site *route)
+{
+    const struct service *s = p->current = route->service;
+    const char *name = s->from->name.p, *path = route->path.n > 1 ? route->path.p : "";
+    if (s->is_batch) {
+        note_action(p, s->from, "%s has no route for %s%s, because it runs only once", name, route->host.p, path);
+        return false;
     }
+    if (route->guard && !route->is_accepted) {
+        note_action(p, s->from,
+                    "%s has no route for %s%s, because visitors may have been kept out by %s; to publish it anyway, "
+                    "add --host %s",
+                    name, route->host.p, path, route->guard, option_for(route));
+        return false;
+    }
+
+    if (route->guard) note_add(p, s->from, "the route to %s lacks %s", name, route->guard);
+    if (route->is_exact_path && !s->front && route->path.n > 1)
+        note_add(p, route->at, "the route for %s%s also publishes all paths below it", route->host.p, path);
+    if (!p->hosts.n && !route->is_from_file && !p->has_label_reader)
+        note_add(p, s->from,
+                 "%s is now public; if its proxy, which is not in this file, kept visitors out, remove "
+                 "the route",
+                 route->host.p);
+    return true;
 }
 
 /* Published files have such addresses where the user must write the real one. */
@@ -216,7 +308,7 @@ static bool has_sample_address(const struct item *variable)
 /* Programs build their links and redirects from a variable with their public address. */
 static void note_old_address(struct project *p, const struct site *route)
 {
-    const struct site *old = main_site(p, route->service);
+    const struct site *old = main_site(p, route->service, route->host);
     EACH_ITEM (variable, route->service->variables) {
         if (!name_ends_in(variable->name, "URL DOMAIN DOMAINS HOST HOSTS HOSTNAME ORIGIN ORIGINS")) continue;
         if (is_listed(variable->name, "VIRTUAL_HOST LETSENCRYPT_HOST") || strstr(variable->text.p, route->host.p))
@@ -265,24 +357,19 @@ static void write_route(struct project *p, const struct site *route)
 void translate_routes(struct project *p)
 {
     for (struct service *s = p->services; s; s = s->next) s->web_signs = signs_of(p, s);
+    complete_guards(p);
     struct site *routes = choose_routes(p);
     bool has_hosts = routes != NULL;
     note_missing_routes(p, routes);
     if (routes) note_old_address(p, routes);
 
     for (struct site **link = &routes; *link;) {
-        const struct service *s = (*link)->service;
-        if (!s->guard && !s->is_batch) {
-            connect_route(p, *link);
-            link = &(*link)->next;
+        if (!may_publish(p, *link)) {
+            *link = (*link)->next;
             continue;
         }
-
-        /* Publish nothing that the proxy may have kept behind a login. */
-        if (s->guard)
-            note_action(p, s->from, "%s has no route, because that would lack %s; to accept this, add --host %s=%s",
-                        s->from->name.p, s->guard, s->from->name.p, (*link)->host.p);
-        *link = (*link)->next;
+        connect_route(p, *link);
+        link = &(*link)->next;
     }
 
     for (p->current = p->services; p->current; p->current = p->current->next) configure_traefik(p, p->current);

@@ -19,10 +19,12 @@ struct services {
 
 /* ---------------- what services say of each other ---------------- */
 
-struct item *service_mention(struct service *s, struct str text)
+struct item *service_mention(struct service *s, struct str text, const char *place)
 {
     assert(text.p);
-    return item_add_element(s->mentions, ITEM_TEXT, text);
+    struct item *mention = item_add_element(s->mentions, ITEM_TEXT, text);
+    mention->comment = place;
+    return mention;
 }
 
 static bool is_host_character(char c)
@@ -189,33 +191,6 @@ bool service_rename(struct project *p, struct service *s, struct str name)
     return true;
 }
 
-static void add_name(struct service *s, struct str name, enum item_kind kind)
-{
-    enum { MAX_NAMES = 16 };
-    if (name.n && item_count(s->names) < MAX_NAMES) item_field(s->names, name, kind);
-}
-
-static void collect_names(const struct project *p, struct service *s)
-{
-    s->names = item_new(ITEM_MAP);
-    item_field(s->names, s->from->name, ITEM_NULL);
-    EACH_ITEM (field, s->from)
-        if (is_listed(field->name, "container_name hostname")) add_name(s, field->text, ITEM_NULL);
-
-    EACH_ITEM (network, item_find(s->from, STR("networks"))) {
-        EACH_ITEM (alias, item_find(network, STR("aliases"))) add_name(s, alias->text, ITEM_NULL);
-        const struct item *address = item_find(network, STR("ipv4_address"));
-        if (address) add_name(s, address->text, ITEM_NULL);
-    }
-
-    for (const struct service *other = p->services; other; other = other->next) {
-        EACH_ITEM (link, item_find(other->from, STR("links"))) {
-            struct str alias = link->text;
-            if (alias.n && str_eq(str_cut(&alias, ':'), s->from->name)) add_name(s, alias, ITEM_TEXT);
-        }
-    }
-}
-
 /* ---------------- the order ---------------- */
 
 static bool is_enabled(struct project *p, struct item *service)
@@ -310,14 +285,13 @@ static void skip_unused(const struct item *definitions)
 void project_translate(struct project *p)
 {
     choose_services(p);
-    if (p->application && !p->status) {
-        for (struct service *s = p->services; s; s = s->next) collect_names(p, s);
-        replace_proxies(p);
-    }
+    for (struct service *s = p->services; s; s = s->next) collect_names(p, s);
+    if (p->application && !p->status) replace_proxies(p);
 
     read_mounts(p);
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
         translate_alone(p, p->current);
+    if (!p->status) settle_names(p);
     if (p->application && !p->status) application_prepare(p);
     if (!p->status) order_by_use(p);
 

@@ -155,11 +155,30 @@ static void translate_instances(struct project *p, struct service *s, const stru
 
 /* ---------------- the lifecycle ---------------- */
 
-/* Servers have `restart: "no"` too, and `job run` would wait for ever for the end of one. */
-static bool seems_to_run_once(const struct project *p, const struct service *s, const struct item *restart)
+struct item *restart_policy(const struct project *p, const struct service *s)
 {
-    if (!item_is(restart, "no") || item_is(item_find(s->job, STR("instances")), "per agent")) return false;
-    return !item_first(item_find(s->job, STR("health"))) && !service_listens(p, s);
+    /* Plain jobs must stay as version 0.7 imported them, which read only `restart`. */
+    struct item *restart = item_take(s->from, "restart");
+    if (!p->application) return restart;
+
+    const struct item *policy = item_take(item_find(s->from, STR("deploy")), "restart_policy");
+    const struct item *condition = item_find(policy, STR("condition"));
+    if (!condition || !is_listed(condition->text, "none no on-failure any always unless-stopped")) return restart;
+    return item_take(policy, "condition");
+}
+
+void check_single_run(struct project *p, struct service *s)
+{
+    const struct item *restart = restart_policy(p, s);
+    if (s->is_batch || (!item_is(restart, "no") && !item_is(restart, "none"))) return;
+
+    /* Servers have `restart: "no"` too, and `job run` would wait for ever for the end of one. */
+    if (item_is(item_find(s->job, STR("instances")), "per agent")) return;
+    if (item_first(item_find(s->job, STR("health"))) || service_listens(p, s)) return;
+
+    s->is_batch = true;
+    note_add(p, restart,
+             "the job runs once, and `job run` waits for its end; if it has none, remove \"service: false\"");
 }
 
 /* In a file that restarts other services, one without `restart`, port or check may be meant to run once. */
@@ -167,21 +186,17 @@ static bool may_run_once(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->job, STR("health"))) || service_listens(p, s)) return false;
     for (const struct service *other = p->services; other; other = other->next)
-        if (item_find(other->from, STR("restart"))) return true;
+        if (item_find(other->from, STR("restart")) || restart_policy(p, other)) return true;
     return false;
 }
 
 void translate_lifecycle(struct project *p, struct service *s)
 {
-    struct item *grace = item_take(s->from, "stop_grace_period"), *restart = item_take(s->from, "restart");
+    struct item *grace = item_take(s->from, "stop_grace_period"), *restart = restart_policy(p, s);
     job_set_duration(s->job, "stop", grace ? duration_of(p, grace) : DEFAULT_STOP_SECS);
 
     struct str rest = restart ? text_of(p, restart) : STR("always"), policy = str_cut(&rest, ':');
-    if (!s->is_batch && seems_to_run_once(p, s, restart)) {
-        s->is_batch = true;
-        note_add(p, restart,
-                 "the job runs once, and `job run` waits for its end; if it has none, remove \"service: false\"");
-    }
+    if (!p->application) check_single_run(p, s);
 
     int64_t retries;
     if (s->is_batch) {
@@ -194,7 +209,7 @@ void translate_lifecycle(struct project *p, struct service *s)
         return;
     }
 
-    bool is_doubtful = !is_listed(policy, "always unless-stopped") || (!restart && may_run_once(p, s));
+    bool is_doubtful = !is_listed(policy, "always unless-stopped any") || (!restart && may_run_once(p, s));
     if (is_doubtful && !(p->application && service_listens(p, s)))
         note_add(p, restart ? restart : s->from,
                  "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
@@ -305,8 +320,10 @@ static void add_words(struct project *p, struct service *s, const struct item *w
 
 static void translate_parameters(struct project *p, struct service *s)
 {
-    struct item *hostname = item_find(s->from, STR("hostname"));
-    if (item_is(hostname, s->from->name.p)) note_not_needed(p, hostname);
+    /* RabbitMQ stores its queues under its host name, which Docker would choose anew for each task. */
+    bool is_rabbitmq = service_has_image(s, "rabbitmq") || image_is_listed(dockerfile_argument(s, "FROM"), "rabbitmq");
+    if (p->application && is_rabbitmq && !item_find(s->from, STR("hostname")))
+        job_add_parameter(p, s, s->from, "hostname", s->job_name);
 
     /* The packaged settings reject "platform", and Docker pulls an image that has only this one without it. */
     struct item *platform = item_find(s->from, STR("platform"));

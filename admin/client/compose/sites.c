@@ -10,6 +10,13 @@ static const char *route_problem(struct str host, struct str path, enum api_rout
     return route_error(&route, (struct route_list){ 0 });
 }
 
+const char *host_problem(struct str host)
+{
+    const char *problem = route_problem(host, STR("/"), API_ROUTE_CERTIFICATE_NONE);
+    if (problem) return problem;
+    return strchr(host.p, '.') ? NULL : "it is no public name";
+}
+
 bool host_is_certifiable(struct str host)
 {
     if (name_ends_in(host, "_localhost .localhost")) return false;
@@ -26,9 +33,9 @@ static struct str route_path(struct str path)
 struct site *site_add(struct project *p, struct site **list, struct site site)
 {
     /* Names such as "localhost" and "_" stand for whatever host the user will choose. */
-    site.host = lower_case(site.host);
-    if (!strchr(site.host.p, '.') || route_problem(site.host, STR("/"), API_ROUTE_CERTIFICATE_NONE))
-        site.host = STR("");
+    site.host = site.written_host = lower_case(site.host);
+    if (is_listed(site.host, "localhost _ unset")) site.written_host = STR("");
+    if (host_problem(site.host)) site.host = STR("");
 
     site.path = route_path(site.path);
     if (route_problem(STR("host"), site.path, API_ROUTE_CERTIFICATE_NONE)) site.path = (struct str){ 0 };
@@ -46,6 +53,65 @@ struct site *site_add(struct project *p, struct site **list, struct site site)
     return copy;
 }
 
+void guard_add(const char **guard, const char *fmt, ...)
+{
+    enum { MAX_GUARD_BYTES = 400 };
+    struct buf text = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(&text, fmt, ap);
+    va_end(ap);
+
+    const char *setting = keep_text(&text).p;
+    if (*guard && strlen(*guard) > MAX_GUARD_BYTES) setting = "further settings";
+    if (!*guard)
+        *guard = setting;
+    else if (!strstr(*guard, setting))
+        *guard = arena_strf(&client.arena, "%s, %s", *guard, setting).p;
+}
+
+void barrier_add(struct project *p, const struct item *at, struct str host, const char *guard)
+{
+    site_add(p, &p->barriers, (struct site){ .at = at, .host = host, .guard = guard });
+}
+
+void proxy_add_host(struct proxy_settings *settings, struct str host, const char *guard)
+{
+    if (item_count(&settings->hosts) >= LIMIT_COMPOSE_ENTRIES) {
+        guard_add(&settings->guard, "the hosts beyond the first %d", LIMIT_COMPOSE_ENTRIES);
+        return;
+    }
+
+    struct item *entry = item_field(&settings->hosts, lower_case(host), ITEM_TEXT);
+    const char *all = entry->text.p;
+    if (guard) guard_add(&all, "%s", guard);
+    if (all) entry->text = str_c(all);
+}
+
+void proxy_add_private_host(struct proxy_settings *settings, struct str host, uint16_t port)
+{
+    /* A site for any host on the only port, on loopback, is made for a proxy in front. Only --host gives it a route. */
+    const struct port_list *published = settings->published;
+    bool awaits_proxy = published->n == 1 && published->v[0].reach == REACH_MACHINE &&
+                        published->v[0].container == port && host_problem(host);
+    proxy_add_host(settings, host, awaits_proxy ? NULL : arena_strf(&client.arena, "the private port %u", port).p);
+}
+
+bool port_is_public(const struct port_list *published, uint16_t container)
+{
+    if (!published) return true;
+
+    bool is_usual = container == 80 || container == 443;
+    if (item_is(item_find(published->s->from, STR("network_mode")), "host")) return is_usual;
+
+    /* Beside a proxy's main port, an unusual one is often closed by a firewall. */
+    for (const struct port *port = published->v; port < published->v + published->n; port++) {
+        if (port->container != container || port->is_udp || port->reach != REACH_NETWORK) continue;
+        if (is_usual || port->host == 80 || port->host == 443 || published->n == 1) return true;
+    }
+    return false;
+}
+
 bool site_set_upstream(const struct project *p, struct site *site, struct str address)
 {
     if (str_has_prefix(address, "http://")) address = text_after(address, strlen("http://"));
@@ -54,7 +120,7 @@ bool site_set_upstream(const struct project *p, struct site *site, struct str ad
     struct str name = str_cut(&address, ':');
     site->port = address.n ? leading_port(address) : 80;
     for (site->service = p->services; site->service; site->service = site->service->next)
-        if (item_find(site->service->names, name)) return site->port != 0;
+        if (service_has_name(p, site->service, name)) return site->port != 0;
     return false;
 }
 
@@ -62,6 +128,13 @@ bool service_has_site(const struct project *p, const struct service *s)
 {
     for (const struct site *site = p->sites; site; site = site->next)
         if (site->service == s || site->service->front == s) return true;
+    return false;
+}
+
+bool service_is_guarded(const struct project *p, const struct service *s)
+{
+    for (const struct site *site = p->sites; site; site = site->next)
+        if (site->service == s && site->guard) return true;
     return false;
 }
 

@@ -21,7 +21,7 @@ static bool can_be_front_of(const struct project *p, const struct service *s)
         if (!site->path.p || (site->at != first->at && !str_eq(site->host, first->host))) return false;
         has_middleware |= item_first(site->middlewares) != NULL;
     }
-    return has_middleware && !s->guard;
+    return has_middleware;
 }
 
 bool keep_traefik(struct project *p, struct service *traefik)

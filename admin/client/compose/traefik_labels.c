@@ -3,6 +3,23 @@
 
 enum { MAX_MIDDLEWARES = 64 }; /* of a router, with those of its chains, which may form a cycle */
 
+/* What follows "traefik." in the labels that keep no visitor out, or whose values are checked in this file. */
+static const char harmless_labels[] =
+    "enable docker.network swarm.network docker.lbswarm constraint-label tcp.* udp.* http.middlewares.* "
+    "http.routers.*.rule http.routers.*.entrypoints http.routers.*.middlewares http.routers.*.service "
+    "http.routers.*.priority http.routers.*.tls http.routers.*.tls.certresolver http.routers.*.tls.domains* "
+    "http.services.*.server.port http.services.*.server.scheme http.services.*.passhostheader "
+    "http.services.*.healthcheck.* http.services.*.sticky* "
+    "port *.port backend *frontend.rule *frontend.entrypoints *frontend.passhostheader *frontend.priority "
+    "*frontend.redirect.entrypoint *frontend.headers.ssl* *frontend.headers.sts*";
+
+/* Options of middlewares that only protect or inform the visitor's browser, or limit load. */
+static const char minor_options[] =
+    "ratelimit* inflightreq* errors.* circuitbreaker.* headers.customresponseheaders.* headers.accesscontrol* "
+    "headers.sts* headers.forcestsheader headers.ssl* headers.*policy headers.*frame* headers.contenttypenosniff "
+    "headers.browserxssfilter "
+    "headers.addvaryheader headers.hostsproxyheaders headers.customrequestheaders.x-forwarded-proto";
+
 struct item *labels_of(struct project *p, const struct service *s)
 {
     struct item *all = item_new(ITEM_MAP), *of_swarm = item_find(item_find(s->from, STR("deploy")), STR("labels"));
@@ -39,9 +56,10 @@ enum middleware_effect {
 /* `option` is what follows the middleware's name in one of its labels. */
 static enum middleware_effect effect_of_option(struct str option)
 {
+    if (matches_any(option, minor_options)) return EFFECT_MINOR;
+
     struct str type = str_cut(&option, '.');
     if (is_listed(type, "redirectscheme compress buffering retry chain")) return EFFECT_OF_EDGE;
-    if (is_listed(type, "headers ratelimit inflightreq errors redirectregex circuitbreaker")) return EFFECT_MINOR;
     if (is_listed(type, "stripprefix addprefix replacepath replacepathregex")) return EFFECT_NEEDED;
     if (is_listed(type, "basicauth digestauth") && !str_eq(option, STR("usersfile"))) return EFFECT_NEEDED;
     return EFFECT_GUARD;
@@ -64,10 +82,18 @@ static enum middleware_effect effect_of_name(struct str name)
 
 static void read_middlewares(struct project *p, struct site *router, const struct item *list, int *budget);
 
+/* Removes the provider from "name@provider". False if that is not the one that reads labels. */
+static bool is_in_labels(struct str *name)
+{
+    struct str provider = lower_case(*name);
+    *name = lower_case(str_cut(&provider, '@'));
+    return !provider.n || is_listed(provider, "docker swarm");
+}
+
 static void read_middleware(struct project *p, struct site *router, struct str name, int *budget)
 {
-    const struct item *options = item_find(&p->middlewares, name),
-                      *chain = item_find(options, STR("chain.middlewares"));
+    const struct item *options = is_in_labels(&name) ? item_find(&p->middlewares, name) : NULL;
+    const struct item *chain = item_find(options, STR("chain.middlewares"));
     if (chain) read_middlewares(p, router, chain, budget);
 
     enum middleware_effect effect = options ? EFFECT_OF_EDGE : effect_of_name(name);
@@ -77,7 +103,7 @@ static void read_middleware(struct project *p, struct site *router, struct str n
     if (effect == EFFECT_MINOR)
         note_untranslated(p, router->at, "the middleware %s: routes have none; let the program do its work", name.p);
     if (effect == EFFECT_NEEDED) item_add_element(router->middlewares, ITEM_TEXT, name);
-    if (effect == EFFECT_GUARD) router->service->guard = arena_strf(&client.arena, "the middleware %s", name.p).p;
+    if (effect == EFFECT_GUARD) guard_add(&router->service->guard, "the middleware %s", name.p);
 }
 
 static void read_middlewares(struct project *p, struct site *router, const struct item *list, int *budget)
@@ -88,7 +114,7 @@ static void read_middlewares(struct project *p, struct site *router, const struc
             project_error(p, list, "a router must have at most %d middlewares", MAX_MIDDLEWARES);
             return;
         }
-        read_middleware(p, router, lower_case(str_cut(&word, '@')), budget);
+        read_middleware(p, router, word, budget);
     }
 }
 
@@ -97,10 +123,13 @@ static void read_middlewares(struct project *p, struct site *router, const struc
 /* The hosts and paths of one alternative of a rule. */
 struct matchers {
     struct item hosts, paths; /* lists; the name of a path is its matcher */
+    bool has_inner_and;       /* "&&" in parentheses, which may tie a path to only one of the hosts */
 };
 
 static void add_sites(struct project *p, struct site router, struct matchers *m)
 {
+    if (m->has_inner_and && item_count(&m->hosts) > 1 && item_count(&m->paths) > 1)
+        guard_add(&router.service->guard, "the nested conditions of its rule");
     if (!m->hosts.first) item_add_element(&m->hosts, ITEM_TEXT, STR(""));
     if (!m->paths.first) item_add_element(&m->paths, ITEM_TEXT, STR("/"));
     EACH_ITEM (host, &m->hosts) {
@@ -108,6 +137,9 @@ static void add_sites(struct project *p, struct site router, struct matchers *m)
             router.host = host->text;
             router.path = path->text;
             router.is_exact_path = str_eq(path->name, STR("path"));
+
+            /* The path of a route is a prefix, so "/" would open the whole site. */
+            router.guard = router.is_exact_path && item_is(path, "/") ? "the exact path of its rule" : NULL;
             site_add(p, &p->sites, router);
         }
     }
@@ -121,7 +153,7 @@ static void add_matcher(struct service *s, struct matchers *m, struct str matche
     else if (is_listed(matcher, "path pathprefix pathregexp"))
         item_add_element(&m->paths, ITEM_TEXT, value)->name = matcher;
     else
-        s->guard = arena_strf(&client.arena, "the condition \"%s\" of its rule", matcher.p).p;
+        guard_add(&s->guard, "the condition \"%s\" of its rule", matcher.p);
 }
 
 /* Such as: Host(`a`) && (PathPrefix(`/b`) || Path(`/c`)) || Host(`d`, `e`) */
@@ -141,10 +173,11 @@ static void read_rule(struct project *p, struct site router)
         /* Both "A || B" and "(A && B) || (C && D)" end an alternative outside all parentheses. */
         if (!depth && str_has_prefix(rest, "||")) add_sites(p, router, &m);
         rest = text_after(rest, 1);
+        if (c == '&' && depth) m.has_inner_and = true;
         if (c == '(') depth++;
         if (c == ')' && --depth == negated_depth) negated_depth = -1;
         if (c == '!' && negated_depth < 0) {
-            router.service->guard = "the exception in its rule";
+            guard_add(&router.service->guard, "the exception in its rule");
             negated_depth = depth;
         }
         if (c != '`' && c != '"') continue;
@@ -157,17 +190,65 @@ static void read_rule(struct project *p, struct site router)
 
 /* ---------------- routers ---------------- */
 
-static void read_router(struct project *p, struct service *s, const struct item *rule)
+/* The service whose labels define this one of Traefik, or NULL. `own` comes first. */
+static struct service *find_target(const struct project *p, struct service *own, const char *prefix)
+{
+    const char *endings = ".server.port .server.scheme .passhostheader";
+    if (find_label(own, prefix, endings)) return own;
+    for (struct service *s = p->services; s; s = s->next)
+        if (find_label(s, prefix, endings)) return s;
+    return NULL;
+}
+
+/* A router that leads to no service, such as one to noop@internal, takes its requests from the other routers. */
+static void read_dead_end(struct project *p, const struct item *rule, const struct item *list)
+{
+    struct service none = { 0 };
+    struct site router = { .at = rule, .service = &none, .middlewares = item_new(ITEM_LIST) };
+    if (list) read_middlewares(p, &router, list, &(int){ MAX_MIDDLEWARES });
+    bool redirects_to_https = list && !none.guard && !router.middlewares->first && !strcasestr(rule->text.p, "path");
+    if (redirects_to_https) return;
+
+    struct site **end = &p->sites;
+    while (*end) end = &(*end)->next;
+    read_rule(p, router);
+    for (const struct site *site = *end; site; site = site->next)
+        barrier_add(p, rule, site->host, arena_strf(&client.arena, "the label %s", rule->name.p).p);
+    *end = NULL;
+}
+
+static void read_router(struct project *p, struct service *owner, const struct item *rule)
 {
     const char *prefix = arena_str(&client.arena, (struct str){ rule->name.p, rule->name.n - STR("rule").n }).p;
-    const struct item *target = find_label(s, prefix, ".service"), *list = find_label(s, prefix, ".middlewares");
-    if (target && name_ends_in(target->text, "@internal")) return;
+    const struct item *target = find_label(owner, prefix, ".service");
+    const struct item *list = find_label(owner, prefix, ".middlewares");
+    if (target && matches_any(target->text, "api@internal dashboard@internal ping@internal prometheus@internal")) {
+        p->current = NULL;
+        note_add(p, owner->from, "Traefik's own pages get no route: %s", rule->text.p);
+        p->current = owner;
+        return;
+    }
 
+    struct service *s = owner;
     const char *services = "traefik.http.services.";
     if (target) {
         struct str name = target->text;
-        services = arena_strf(&client.arena, "%s%s.", services, lower_case(str_cut(&name, '@')).p).p;
+        bool is_known = is_in_labels(&name);
+        services = arena_strf(&client.arena, "%s%s.", services, name.p).p;
+        s = is_known ? find_target(p, owner, services) : NULL;
+
+        /* Traefik names a service without labels after its container. */
+        if (!s && is_known && str_has_prefix(name, owner->from->name.p)) s = owner;
     }
+    if (!s) {
+        if (!name_ends_in(target->text, "@internal"))
+            note_action(p, rule, "add a route for %s: no labels define its service %s", rule->text.p, target->text.p);
+        read_dead_end(p, rule, list);
+        return;
+    }
+
+    /* The other labels of this router are the owner's. */
+    if (s != owner && owner->guard) guard_add(&s->guard, "%s", owner->guard);
     const struct item *port = find_label(s, services, ".server.port");
     const struct item *scheme = find_label(s, services, ".server.scheme");
     if (scheme && !item_is(scheme, "http"))
@@ -193,10 +274,24 @@ static void read_frontend(struct project *p, struct service *s, const struct ite
     add_sites(p, (struct site){ .at = rule, .service = s, .port = port ? leading_port(port->text) : 0 }, &m);
 }
 
-void read_traefik_labels(struct project *p, struct service *s)
+static void check_labels(struct service *s, const struct traefik *traefik)
+{
+    EACH_ITEM (label, s->labels) {
+        if (!str_has_prefix(label->name, "traefik.")) continue;
+        struct str name = text_after(label->name, strlen("traefik."));
+        if (!matches_any(name, harmless_labels)) guard_add(&s->guard, "the label %s", label->name.p);
+        if (matches_any(name, "http.routers.*.entrypoints *frontend.entrypoints"))
+            check_entry_points(traefik, s, label);
+    }
+}
+
+void read_traefik_labels(struct project *p, struct service *s, const struct traefik *traefik)
 {
     const struct item *enable = item_find(s->labels, STR("traefik.enable"));
     if (enable && !item_is_true(enable)) return;
+    if (!enable && traefik && traefik->requires_enable && find_label(s, "traefik.", ".rule .port"))
+        guard_add(&s->guard, "exposedbydefault=false without the label traefik.enable");
+    check_labels(s, traefik);
 
     EACH_ITEM (label, s->labels) {
         struct str name = label->name;
@@ -205,18 +300,18 @@ void read_traefik_labels(struct project *p, struct service *s)
         if (is_stream && name_ends_in(name, ".server.port"))
             note_untranslated(p, label, "routes carry only HTTP; publish port %u in \"ports\"",
                               leading_port(label->text));
+        else if (is_stream && name_ends_in(name, ".rule") && !find_label(s, "traefik.tcp.", ".server.port"))
+            note_untranslated(p, label, "routes carry only HTTP; for %s, publish a port in \"ports\"", label->text.p);
         else if (str_has_prefix(name, "traefik.http.routers.") && name_ends_in(name, ".rule"))
             read_router(p, s, label);
         else if (name_ends_in(name, ".frontend.rule"))
             read_frontend(p, s, label);
-        else if (strstr(name.p, ".frontend.auth.") || strstr(name.p, ".frontend.whitelist"))
-            s->guard = name.p;
     }
 
     /* Without a rule, Traefik derives a host from the container's name. */
     const struct item *port = find_label(s, "traefik.http.services.", ".server.port");
     if (!port || find_label(s, "traefik.http.routers.", ".rule")) return;
-    if (find_label(s, "traefik.http.routers.", ".middlewares")) s->guard = "a middleware";
+    if (find_label(s, "traefik.http.routers.", ".middlewares")) guard_add(&s->guard, "its middlewares");
     site_add(p, &p->sites, (struct site){ .at = port, .service = s, .port = leading_port(port->text) });
 }
 

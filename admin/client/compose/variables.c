@@ -13,7 +13,7 @@ static void mention_variable(struct service *s, struct env_variable variable)
     item_set_text(s->variables, variable.name.p, variable.value);
     if (name_ends_in(variable.name, "USER USERNAME PASSWORD _DB_NAME _DATABASE_NAME")) return;
     if (service_is_database(s) && name_ends_in(variable.name, "_DB _DATABASE")) return;
-    service_mention(s, variable.value)->name = variable.name;
+    service_mention(s, variable.value, arena_str(&client.arena, variable.name).p)->name = variable.name;
 }
 
 /* A later value replaces an earlier one, in whichever field that is. */
