@@ -394,6 +394,12 @@ class Application(TaskClientTest):
         self.load(web={"volumes": ["./files:/data:ro"]})
         self.assertNotIn("data", self.jobs["web"])
 
+    def test_settings_that_are_not_copied_come_first(self) -> None:
+        (self.dir / "settings").mkdir()
+        (self.dir / "settings/large.toml").write_text("a = 1\n" * 100_000)
+        self.load(web={"volumes": ["./settings:/etc/web"]})
+        self.assertRegex(self.notes, r"\ABefore you run the file:\n.*settings in ./settings are not copied")
+
     def test_previews_have_no_fixed_port(self):
         self.load("--application=shop/{{env}}/site", f"--host={HOST}", binds=("--bind=env=test",),
                   git={"ports": ["2222:22", "3000:3000"]})

@@ -47,6 +47,15 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
     /* A directory of the project that does not exist yet has nothing to copy. */
     if (p->application && str_has_prefix(m->source, ".") && access(m->storage.p, F_OK) != 0) return;
 
+    /* A program cannot start without its settings. */
+    if (p->application && str_has_prefix(m->source, ".") && str_has_prefix(m->target, "/etc/")) {
+        note_action(p, m->at,
+                    "the settings in %s are not copied, and %s starts empty; put them into the image or into "
+                    "\"files\", or use `aurora volume import`",
+                    m->source.p, m->target.p);
+        return;
+    }
+
     struct str source = m->source;
     if (m->device.p) source = arena_strf(&client.arena, "%s (%s)", m->source.p, m->device.p);
     note_loss(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
