@@ -15,7 +15,8 @@ IN_DOUBLE_QUOTES = re.compile(rf"""\\[$`"\\\n]|{SUBSTITUTION}|\$(?:\w+|[-$?!#@*\
 IN_WORD = re.compile(rf"\\.|{QUOTED}|{SUBSTITUTION}|\$(?:\w+|[-$?!#@*\[])|(?<![^:\n])~", re.S)
 ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)(\+?)=(.*)", re.S | re.ASCII)
 SEPARATORS = "\n", ";", "&", "|", "&&", "||", "(", ")"
-BLOCK_STARTS, BLOCK_ENDS = ("if", "case", "for", "while", "until", "{", "("), ("fi", "esac", "done", "}", ")")
+BLOCK_STARTS = "if", "case", "for", "while", "until", "{", "("
+BLOCK_ENDS = "fi", "esac", "done", "}", ")"
 DECLARATIONS = "export", "declare", "readonly", "typeset"
 
 # A program cannot set the shell's variables. Of Bash's own commands, only the first list is known not to.

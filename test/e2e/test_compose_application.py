@@ -220,6 +220,10 @@ class Application(TaskClientTest):
                               ("listen", nginx_site(listen="10.8.0.1:80"))):
             self.assert_withheld(setting, conf, proxy=NGINX)
 
+        self.assert_withheld("x.json", caddy_site(), proxy=CADDY | {"command": "caddy run --config x.json"})
+        self.assert_withheld("nginx.conf", nginx_site(),
+                             proxy=NGINX | {"volumes": [*NGINX["volumes"], "./missing.conf:/etc/nginx/nginx.conf"]})
+
         labels = {"caddy": HOST, "caddy.reverse_proxy": "{{upstreams 8000}}"}
         self.assert_withheld("client_auth", web={"labels": labels | {"caddy.tls.client_auth.mode": "require"}})
         self.assert_withheld("basic_auth", web={"labels": labels},
@@ -239,8 +243,8 @@ class Application(TaskClientTest):
                "http.routers.api.rule=Host(`t.org`)", "http.routers.api.service=api@internal"]
         proxy = traefik("--providers.docker.exposedbydefault=false", "--certificatesresolvers.a.acme.storage=/a",
                         "--entrypoints.web.http.redirections.entrypoint.to=tls", labels=[f"traefik.{x}" for x in own])
-        self.assertEqual(self.load(web=web, proxy=proxy, sql=labelled("routers.web.tls.options=a", rule="Host(`b.org`)")),
-                         {HOST: "web:8000"})
+        sql = labelled("routers.web.tls.options=a", rule="Host(`b.org`)")
+        self.assertEqual(self.load(web=web, proxy=proxy, sql=sql), {HOST: "web:8000"})
         self.assertIn("t.org", self.notes)
 
         for proxy, conf in ((CADDY, caddy_site("tls internal", "b.org") + caddy_site()),
@@ -258,6 +262,10 @@ class Application(TaskClientTest):
         services = {"proxy": {"image": "nginx", "ports": ["443:443"], "depends_on": ["web"]}, "web": {"expose": [80]}}
         self.assertEqual(self.load(f"--host={HOST}", **services), {})
         self.assertIn("kept out by the proxy proxy", self.notes)
+
+        admin = labelled("routers.web.tls.options=a", rule=f"Host(`{HOST}`) && PathPrefix(`/admin`)")
+        self.assertEqual(self.load(web=labelled(), admin=admin), {HOST: "web:8000"})
+        self.assertIn(f"its requests for {HOST} reach web", self.notes)
 
         self.load(git={"ports": ["100.64.0.1:2222:22"]})
         self.assertEqual(self.fixed_ports(), [])
@@ -419,7 +427,7 @@ class Application(TaskClientTest):
 
     @in_ci
     def test_a_note_names_the_variable_with_a_lost_name(self) -> None:
-        db = {"image": "a", "container_name": "box", "networks": {"back": {"aliases": ["sql"]}}}
+        db = {"image": "a", "container_name": "Box", "networks": {"back": {"aliases": ["sql"]}}}
         for name in "box", "sql", "db.back", "db.shop_default", "box.shop_back", "shop-db-1", "shop_db_1":
             compose = {"networks": {"back": {}}, "services": {
                 "web": {"image": "a", "environment": {"STORE": f"{name}:7000"}, "command": ["--to", name]},
@@ -429,6 +437,9 @@ class Application(TaskClientTest):
             for place in "STORE", '"args"':
                 self.assertIn(f'in {place} of web, replace the host name "{name}" with "db"', self.notes)
             self.assertEqual(jobs["shop/prod/db"]["ports"], {"tcp7000": {"container": 7000}})
+
+        self.load(web={"external_links": ["old:db"]})
+        self.assertRegex(self.notes, r"\ABefore you run the file:\n.*old:db")
 
         self.load(db=DB, web={"environment": {"DB_HOST": "db.example.com", "URL": "http://mydb-1"}})
         self.assertNotIn("Before you run", self.notes)

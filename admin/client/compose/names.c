@@ -5,8 +5,6 @@
 #include <ctype.h>
 #include <strings.h>
 
-#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-
 enum { MAX_NAMES = 64, MAX_HOST_BYTES = 253 };
 
 /* ---------------- the names that Docker resolves ---------------- */
@@ -39,12 +37,20 @@ void collect_names(struct project *p, struct service *s)
         if (address) add_name(p, s, address->text);
     }
 
+    const struct item *host = item_find(s->from, STR("hostname")), *domain = item_find(s->from, STR("domainname"));
+    if (host && domain && host->text.n && domain->text.n)
+        add_name(p, s, arena_strf(&client.arena, "%s.%s", host->text.p, domain->text.p));
+
     for (const struct service *other = p->services; other; other = other->next) {
         EACH_ITEM (link, item_find(other->from, STR("links"))) {
             struct str alias = link->text;
             if (alias.n && str_eq(str_cut(&alias, ':'), s->from->name)) add_name(p, s, alias);
         }
     }
+
+    /* DNS ignores the case of letters. */
+    for (const struct item *name = s->names->first->next; name; name = name->next)
+        add_name(p, s, lower_case(name->name));
 }
 
 /* The project's name comes from its directory, which may have had another name. So any prefix counts as one. */
@@ -102,18 +108,19 @@ bool service_has_name(const struct project *p, const struct service *s, struct s
     return false;
 }
 
-/* Adds the names that Docker derives, as far as the text has them. All of them contain a dot or end in a digit. */
-static void collect_derived_names(struct project *p, struct str text)
+/* Adds the names that Docker derives from this one, as far as the text has them. */
+static void collect_derived_names(struct project *p, struct service *s, struct str name, struct str text)
 {
-    while (text.n) {
-        struct str word = { text.p, 0 };
-        while (word.n < text.n && text.p[word.n] && strchr(HOST_CHARACTERS, text.p[word.n])) word.n++;
-        text = text_after(text, word.n ? word.n : 1);
-        if (!word.n || word.n > MAX_HOST_BYTES) continue;
-        if (!memchr(word.p, '.', word.n) && !isdigit((unsigned char)word.p[word.n - 1])) continue;
+    const char *end = text.p + text.n;
+    for (const char *at = text.p; (at = memmem(at, (size_t)(end - at), name.p, name.n));) {
+        const char *start = at;
+        while (start > text.p && is_host_character(start[-1])) start--;
+        at += name.n;
+        while (at < end && is_host_character(*at)) at++;
 
-        for (struct service *s = p->services; s; s = s->next)
-            if (service_has_name(p, s, word)) add_name(p, s, arena_str(&client.arena, word));
+        struct str word = { start, (uint32_t)(at - start) };
+        if (word.n > MAX_HOST_BYTES || item_find(s->names, word)) continue;
+        if (service_has_name(p, s, word)) add_name(p, s, arena_str(&client.arena, word));
     }
 }
 
@@ -273,8 +280,13 @@ void settle_names(struct project *p)
         if (p->application) adopt_alias(p, s);
         *last++ = s->names->last;
     }
-    for (p->current = p->services; p->current; p->current = p->current->next)
-        EACH_ITEM (mention, p->current->mentions) collect_derived_names(p, mention->text);
+
+    last = last_written;
+    for (struct service *s = p->current = p->services; s; s = p->current = s->next, last++) {
+        for (const struct item *name = s->names->first; name != (*last)->next; name = name->next)
+            for (const struct service *user = p->services; user; user = user->next)
+                EACH_ITEM (mention, user->mentions) collect_derived_names(p, s, name->name, mention->text);
+    }
 
     /* Without --application, check_other_names() reports the names that the file itself gives. */
     last = last_written;
@@ -283,6 +295,11 @@ void settle_names(struct project *p)
             for (struct service *user = p->services; user; user = user->next)
                 if (!leads_to_job(p, user, s, name->name)) note_calls(p, user, s, name->name);
     }
+
+    for (p->current = p->services; p->current && p->application; p->current = p->current->next)
+        EACH_ITEM (link, item_find(p->current->from, STR("external_links")))
+            note_action(p, link, "external_links: no job has the name in \"%.*s\"; let %s call another host",
+                        STR_ARG(link->text), p->current->from->name.p);
 
     p->current = NULL;
     EACH_ITEM (proxy, &p->left_out) {

@@ -246,7 +246,7 @@ void read_nginx_file(struct project *p, struct str text, struct proxy_settings *
         else if (c == '"' || c == '\'')
             buf_add_str(&statement, str_cut(&text, c));
         else if (c == '$' && str_has_prefix(text, "{"))
-            buf_add_str(&statement, str_cut(&text, '}'));
+            buf_addf(&statement, "$%s}", arena_str(&client.arena, str_cut(&text, '}')).p);
         else if (c == ';' || c == '{' || c == '}')
             read_statement(&f, keep_text(&statement), c);
         else

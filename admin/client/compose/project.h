@@ -156,6 +156,7 @@ struct item *service_mention(struct service *s, struct str text, const char *pla
 bool service_mentions_host(const struct service *s, struct str host);
 /* By `depends_on` or `links`. */
 bool service_depends_on(const struct service *user, const struct service *used);
+bool is_host_character(char c);
 /* The first place in `text` where it has this host name, or NULL. */
 const char *find_host(struct str text, struct str host);
 /* Whether `user` depends on the other service, or mentions its name. */

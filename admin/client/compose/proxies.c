@@ -98,24 +98,25 @@ static void replace_label_reader(struct project *p, struct service *s)
 /* ---------------- proxies with a configuration ---------------- */
 
 /* A Caddyfile for `caddy reverse-proxy --from HOST --to UPSTREAM`; unset for any other command. */
-static struct str caddyfile_of_command(const struct item *command)
+static struct str read_caddy_command(const struct item *command, struct proxy_settings *settings)
 {
-    if (!contains(command, "reverse-proxy")) return (struct str){ 0 };
-    struct buf line = { 0 };
-    buf_addf(&line, "%.*s", STR_ARG(command->text));
-    EACH_ITEM (word, command) buf_addf(&line, " %.*s", STR_ARG(word->text));
-
-    struct str rest = keep_text(&line), from = STR(":80"), to = STR("");
+    if (!command) return (struct str){ 0 };
+    struct str rest = command_line(command), from = STR(":80"), to = STR("");
     for (struct str word; (word = next_word(&rest, " =\n\"'")).n;) {
-        if (is_listed(word, "--from -from -f")) from = next_word(&rest, " =\n\"'");
-        if (is_listed(word, "--to -to -t")) to = next_word(&rest, " =\n\"'");
+        if (is_listed(word, "--from -from -f"))
+            from = next_word(&rest, " =\n\"'");
+        else if (is_listed(word, "--to -to -t"))
+            to = next_word(&rest, " =\n\"'");
+        else if (!matches_any(word, "caddy reverse-proxy run --config *[Cc]addyfile --adapter --watch --access-log"))
+            guard_add(&settings->guard, "\"%s\" in Caddy's command", word.p);
     }
+    if (!contains(command, "reverse-proxy")) return (struct str){ 0 };
     return arena_strf(&client.arena, "%s\nreverse_proxy %s", from.p, to.p);
 }
 
 static void read_caddy(struct project *p, struct service *s, struct proxy_settings *settings)
 {
-    struct str of_command = caddyfile_of_command(item_find(s->from, STR("command")));
+    struct str of_command = read_caddy_command(item_find(s->from, STR("command")), settings);
     if (of_command.p) {
         read_caddyfile(p, s, of_command, settings);
         return;
@@ -203,6 +204,23 @@ static void take_over_sites(struct project *p, const struct service *s, const st
     }
 }
 
+static void read_nginx(struct project *p, const struct service *s, struct proxy_settings *settings)
+{
+    EACH_ITEM (file, mounted_texts(p, s, "/etc/nginx"))
+        if (!matches_any(file->name, "*.pem *.crt *.key *mime.types *passwd*"))
+            read_nginx_file(p, file->text, settings);
+    if (!settings->sites) return;
+
+    /* Settings that cannot be read here may apply to the sites of the others. */
+    if (item_find(s->from, STR("build")))
+        guard_add(&settings->guard, "the settings in the image of %s", s->from->name.p);
+    EACH_ITEM (path, mounted_paths(p, s)) {
+        if (!matches_any(path->name, "/etc/nginx/*.conf /etc/nginx/*.template /etc/nginx/conf.d")) continue;
+        if (!mounted_texts(p, s, path->name.p)->first)
+            guard_add(&settings->guard, "%s, which cannot be read here", path->name.p);
+    }
+}
+
 static bool gets_visitors(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->from, STR("ports"))) || service_has_site(p, s)) return true;
@@ -216,9 +234,7 @@ static void replace_configured_proxy(struct project *p, struct service *s)
     if (is_made_from(s, "caddy"))
         read_caddy(p, s, &settings);
     else
-        EACH_ITEM (file, mounted_texts(p, s, "/etc/nginx"))
-            if (!matches_any(file->name, "*.pem *.crt *.key *mime.types *passwd*"))
-                read_nginx_file(p, file->text, &settings);
+        read_nginx(p, s, &settings);
 
     /* Without a host there will be no route, and the proxy's port remains the way in. */
     bool has_host = p->hosts.n > 0;

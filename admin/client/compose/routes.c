@@ -268,6 +268,18 @@ static const char *option_for(const struct site *route)
     return keep_text(&word).p;
 }
 
+/* The requests for a path without a route go to the route above it, which the proxy kept them from. */
+static void note_uncovered_paths(struct project *p, const struct site *route)
+{
+    for (const struct site *site = p->sites; site; site = site->next) {
+        if (site->service == route->service || !str_eq(site->host, route->host)) continue;
+        bool is_below = site->path.n > route->path.n && str_has_prefix(site->path, route->path.p);
+        if (!site->path.p || (site->guard && is_below))
+            note_action(p, site->at, "while %s has no route, its requests for %s reach %s; check that this is safe",
+                        site->service->from->name.p, route->host.p, route->service->from->name.p);
+    }
+}
+
 /* Publishes nothing that the proxy may have kept visitors away from, unless the user has named the service. */
 static bool may_publish(struct project *p, const struct site *route)
 {
@@ -368,6 +380,7 @@ void translate_routes(struct project *p)
             *link = (*link)->next;
             continue;
         }
+        note_uncovered_paths(p, *link);
         connect_route(p, *link);
         link = &(*link)->next;
     }

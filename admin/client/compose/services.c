@@ -27,7 +27,7 @@ struct item *service_mention(struct service *s, struct str text, const char *pla
     return mention;
 }
 
-static bool is_host_character(char c)
+bool is_host_character(char c)
 {
     return isalnum((unsigned char)c) || c == '-' || c == '_' || c == '.';
 }

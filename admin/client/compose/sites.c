@@ -53,6 +53,14 @@ struct site *site_add(struct project *p, struct site **list, struct site site)
     return copy;
 }
 
+struct str command_line(const struct item *command)
+{
+    struct buf line = { 0 };
+    buf_addf(&line, "%.*s", STR_ARG(command->text));
+    EACH_ITEM (word, command) buf_addf(&line, " %.*s", STR_ARG(word->text));
+    return keep_text(&line);
+}
+
 void guard_add(const char **guard, const char *fmt, ...)
 {
     enum { MAX_GUARD_BYTES = 400 };

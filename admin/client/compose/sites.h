@@ -56,6 +56,8 @@ struct host_option {
 
 /* Appends a copy, with its host and path in the form of a route. A path that no route can have is unset. */
 struct site *site_add(struct project *p, struct site **list, struct site site);
+/* A `command` as one line, whether it is a string or a list. */
+struct str command_line(const struct item *command);
 /* Adds a setting to a guard, which may be NULL. */
 void guard_add(const char **guard, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Guards the host for all services. An empty one stands for all hosts. */

@@ -20,12 +20,8 @@ static const char own_files[] = "/etc /etc/traefik */.config */traefik.yml */tra
 /* Each option has its spelling in the file as its comment. */
 static void add_arguments(struct item *options, const struct item *command)
 {
-    struct buf line = { 0 };
-    buf_addf(&line, "%.*s", STR_ARG(command->text));
-    EACH_ITEM (word, command) buf_addf(&line, " %.*s", STR_ARG(word->text));
-
     struct item *last = NULL;
-    struct str rest = keep_text(&line);
+    struct str rest = command_line(command);
     for (struct str word; (word = next_word(&rest, " \t\n\"'\\")).n;) {
         if (word.p[0] == '-') {
             word = text_after(word, strspn(word.p, "-"));
