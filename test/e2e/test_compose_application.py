@@ -457,7 +457,15 @@ class Application(TaskClientTest):
         self.load(a={"hostname": "a"}, b={"image": "rabbitmq:4"}, c={"image": "rabbitmq:4", "hostname": "node"})
         self.assertEqual([job["docker"]["parameters"] for job in self.jobs.values()],
                          [["hostname=a"], ["hostname=b"], ["hostname=node"]])
-        self.assertEqual(self.jobs["b"]["data"]["mount"], "/var/lib/rabbitmq")
+
+    def test_rabbitmq_keeps_its_queues(self) -> None:
+        for fields in {}, {"image": "localhost/rabbitmq"}, {"command": ["sh", "-c", "prepare; exec rabbitmq-server"]}:
+            self.load(queue={"image": "rabbitmq:4"} | fields)
+            data = self.jobs["queue"]["data"]
+            self.assertEqual((data["mount"], data["backup"]["while"]), ("/var/lib/rabbitmq", "stopped"))
+
+        self.load(queue={"image": "bitnami/rabbitmq"})
+        self.assertIn("it has no volume", self.notes)
 
     def test_restart_policy(self) -> None:
         def policy(condition: str, **fields: object) -> dict[str, object]:

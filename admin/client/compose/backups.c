@@ -1,5 +1,6 @@
 /* `data.backup` for the jobs of an application, and the volumes that their databases need. */
 #include "admin/client/compose/mounts.h"
+#include "admin/client/compose/sites.h"
 #include "core/launch/sandbox.h"
 
 #include <stdlib.h>
@@ -57,8 +58,22 @@ static const char *dump_obstacle(const struct service *s)
     return NULL;
 }
 
+/* Unset if the service runs a client, or keeps its queues elsewhere. */
+static struct str rabbitmq_volume_path(const struct service *s)
+{
+    const struct item *command = item_find(s->from, STR("command")), *image = item_find(s->from, STR("image"));
+    if (command && runs_client(s) && !strstr(command_line(command).p, "rabbitmq-server")) return (struct str){ 0 };
+    EACH_ITEM (variable, item_find(s->from, STR("environment")))
+        if (str_has_prefix(variable->name, "RABBITMQ_MNESIA_")) return (struct str){ 0 };
+
+    if (image && image->text.p && strstr(image->text.p, "bitnami")) return (struct str){ 0 };
+    return STR("/var/lib/rabbitmq");
+}
+
 struct str database_volume_path(const struct service *s)
 {
+    if (service_is_rabbitmq(s)) return rabbitmq_volume_path(s);
+
     const struct item *image = item_find(s->from, STR("image"));
     if (!image || runs_client(s)) return (struct str){ 0 };
 
@@ -67,7 +82,6 @@ struct str database_volume_path(const struct service *s)
     if (str_has_prefix(tag, "library/")) (void)str_cut(&tag, '/');
     struct str name = str_cut(&tag, ':');
     if (is_listed(name, "mysql mariadb")) return STR(MYSQL_HOME);
-    if (str_eq(name, STR("rabbitmq"))) return STR("/var/lib/rabbitmq");
     if (!is_listed(name, "postgres postgis/postgis") ||
         item_find(item_find(s->from, STR("environment")), STR("PGDATA")))
         return (struct str){ 0 };

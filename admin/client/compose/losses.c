@@ -175,5 +175,6 @@ void note_losses(struct project *p, const struct service *s)
         note_sharing(p, s, m);
     }
 
-    if (service_is_database(s) && !s->is_batch) note_database(p, s);
+    bool has_queues = p->application && service_is_rabbitmq(s);
+    if ((service_is_database(s) || has_queues) && !s->is_batch) note_database(p, s);
 }

@@ -44,7 +44,7 @@ struct item *mounted_texts(struct project *p, const struct service *s, const cha
 /* mounts.c: a map of the paths at which the service mounts anything. A file or directory of the host is ITEM_TEXT. */
 struct item *mounted_paths(struct project *p, const struct service *s);
 
-/* backups.c: the VOLUME of the official image of a database; unset for any other service. */
+/* backups.c: the VOLUME of the official image of a database or of RabbitMQ; unset for any other service. */
 struct str database_volume_path(const struct service *s);
 
 /* sharing.c: adds the mounts of `volumes_from`, once each service has its own. */

@@ -164,6 +164,7 @@ bool service_uses(const struct service *user, const struct service *used);
 /* Whether the name of its image, without registry and tag, is in a list that is separated by spaces. */
 bool service_has_image(const struct service *s, const char *names);
 bool service_is_database(const struct service *s);
+bool service_is_rabbitmq(const struct service *s);
 bool image_is_listed(struct str image, const char *names);
 /* A database, a cache or a queue. */
 bool service_is_backend(const struct service *s);

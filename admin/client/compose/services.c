@@ -104,6 +104,11 @@ bool service_is_backend(const struct service *s)
     return service_is_database(s) || service_has_image(s, "redis valkey keydb memcached rabbitmq nats");
 }
 
+bool service_is_rabbitmq(const struct service *s)
+{
+    return service_has_image(s, "rabbitmq") || image_is_listed(dockerfile_argument(s, "FROM"), "rabbitmq");
+}
+
 struct str service_variable(const struct service *s, const char *name)
 {
     const struct item *variable = item_find(s->variables, str_c(name));

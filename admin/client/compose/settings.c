@@ -321,8 +321,7 @@ static void add_words(struct project *p, struct service *s, const struct item *w
 static void translate_parameters(struct project *p, struct service *s)
 {
     /* RabbitMQ stores its queues under its host name, which Docker would choose anew for each task. */
-    bool is_rabbitmq = service_has_image(s, "rabbitmq") || image_is_listed(dockerfile_argument(s, "FROM"), "rabbitmq");
-    if (p->application && is_rabbitmq && !item_find(s->from, STR("hostname")))
+    if (p->application && service_is_rabbitmq(s) && !item_find(s->from, STR("hostname")))
         job_add_parameter(p, s, s->from, "hostname", s->job_name);
 
     /* The packaged settings reject "platform", and Docker pulls an image that has only this one without it. */
