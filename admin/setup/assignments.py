@@ -21,8 +21,8 @@ DECLARATIONS = "export", "declare", "readonly", "typeset"
 
 # A program cannot set the shell's variables. Of Bash's own commands, only the first list is known not to.
 HARMLESS_COMMANDS = ": [ [[ test true false echo ulimit umask type hash".split()
-OTHER_BUILTINS = """. alias bg bind break builtin caller cd command compgen complete compopt continue coproc declare dirs
-    disown enable eval exec exit export fc fg function getopts help history jobs kill let local logout mapfile popd
+OTHER_BUILTINS = """. alias bg bind break builtin caller cd command compgen complete compopt continue coproc declare
+    dirs disown enable eval exec exit export fc fg function getopts help history jobs kill let local logout mapfile popd
     printf pushd pwd read readarray readonly return select set shift shopt source suspend time times trap typeset
     unalias unset wait""".split()
 SET_BY_THE_SYSTEM = re.compile(r"\d+|_|BASH\w*|EPOCH\w+|HOME|USER|LOGNAME|SHELL|LANG|PWD|E?UID|PPID|S?RANDOM|SECONDS"
