@@ -521,6 +521,9 @@ test-package: deb ## install, run, upgrade and remove the package in a new Debia
 	@$(PYTHON) test/package.py --build $(B)
 	@$(call install_missing,$(PKGS_TEST))
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
+.PHONY: pairs
+pairs: all deps-test ## let two operations meet on a real server; needs root: make pairs [PAIRS='dump,* *,reboot'] [SAMPLE=N] [SEED=N]
+	@BUILD=$(abspath $(B)) $(PYTHON) test/pairs.py
 include admin/packaging/downloads.mk
 version: ## print the version of what is built here
 	@echo $(VERSION)

@@ -106,7 +106,7 @@ CORE_BUGS = {
         "causes", "consent", (BUDGET, {"|| !w->even_if_blocked) return v;": "|| true) return v;"}),
     ),
     "stop-without-extra": ("causes", "surge", (SURGE, {"c->covering > c->down": "c->covering >= c->down"})),
-    "extra-leaves-early": ("causes", "surge", (SURGE, {"extras.v[i]) && needed-- <= 0": "extras.v[i])"})),
+    "extra-leaves-early": ("causes", "surge", (SURGE, {" && needed-- <= 0 && !is_last_stand_in(s, j, t)": ""})),
     "secret-not-read": ("causes", "successor", ("core/gate/successor.c", {"if (!secrets.n)": "if (true)"})),
     "successor-keeps-nothing": (
         "causes", "room", (HOLDS, {"== KEEPS_NOTHING ||": "== KEEPS_NOTHING || h->state == HOLD_COMMITTED ||"}),
@@ -117,6 +117,14 @@ CORE_BUGS = {
     "wait-collects-nothing": ("liveness", "complete", (HOLD_STATES, {"7, KEEPS_AWAITED": "7, KEEPS_NOTHING"})),
     "rollback-keeps-nothing": ("liveness", "rollback", (HOLD_STATES, {"5, KEEPS_AWAITED": "5, KEEPS_NOTHING"})),
     "launch-during-move": ("causes", "once", ("core/volumes/copies.c", {"t && t->blocks_launch": "false"})),
+    "restore-switches-nothing": ("releases", "rows", (TRANSFER, {"volume_put_first(s, target);": ""})),
+    "dump-holds-no-lock": ("releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"})),
+    "watch-always-short": (
+        "releases", "success", ("core/release/job_access.c", {"!d || !update_has_health_checks(s, d)": "!d"}),
+    ),
+    "lock-is-never-dropped": (
+        "releases", "ends", ("core/gate/outages.c", {"is_asking ? LOCK_QUEUED : LOCK_ABSENT": "c->claim.state"}),
+    ),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
     "revert-ignores-order": ("releases", "database", (ORDER, {"if (has_data) return HOLDS_ALL;": ""})),

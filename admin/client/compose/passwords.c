@@ -29,7 +29,8 @@ static bool names_password(struct str name)
 {
     if (str_eq(name, STR("PWD"))) return false;
     return name_ends_in(name,
-                        "PASSWORD PASSWD PASSPHRASE SECRET TOKEN APIKEY _PASS _PW _PWD _KEY _SALT _KEY_BASE _AUTH");
+                        "PASSWORD PASSWD PASSPHRASE SECRET TOKEN APIKEY _PASS _PW _PWD _KEY _SALT _KEY_BASE _AUTH "
+                        "_ERLANG_COOKIE");
 }
 
 /* A key in Base64 may begin with a slash too, but it has capitals. */

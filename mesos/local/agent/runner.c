@@ -19,6 +19,7 @@
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/volumes.h"
+#include "mesos/container.h"
 #include "mesos/proto.h"
 #include "net/addr.h"
 
@@ -509,6 +510,18 @@ static void on_container_end(const struct container_end *end, void *arg)
     finish_exited(run, end->status, by_signal ? signo : 0);
 }
 
+static void on_container_image(const char *id, void *arg)
+{
+    struct run *run = arg;
+    if (!run->task || !task_info_is_docker(run->info)) return;
+    task_set_image(run->task, id);
+
+    const Mesos__Labels *labels = run->info->labels;
+    for (size_t i = 0; labels && i < labels->n_labels; i++)
+        if (strcmp(labels->labels[i]->key, LABEL_KEEPS_IMAGES) == 0)
+            engine_keep_image(&run->r->engine, run->info->name, id);
+}
+
 static struct container_config container_config_of(struct run *run)
 {
     enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
@@ -516,6 +529,7 @@ static struct container_config container_config_of(struct run *run)
     return (struct container_config){ .engine = &run->r->engine,
                                       .stop = stop,
                                       .sandbox = &run->sandbox,
+                                      .on_image = on_container_image,
                                       .describe = describe_container,
                                       .on_running = on_container_running,
                                       .on_progress = on_container_progress,

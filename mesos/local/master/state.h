@@ -185,6 +185,7 @@ struct task {
     struct sim_script *script; /* NULL: the master's script */
     void *run;                 /* the runner's handle; NULL: simulated, or ended */
     char *run_path;            /* the sandbox; NULL: simulated */
+    struct buf inspection;     /* the part of `docker inspect` that its updates have as data; may be empty */
 
     /* the master's half */
     bool at_master, unreachable, kill_wanted;

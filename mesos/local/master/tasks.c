@@ -62,6 +62,12 @@ void task_set_sandbox(struct task *t, const char *path)
     t->run_path = xstrdup(path);
 }
 
+void task_set_image(struct task *t, const char *id)
+{
+    buf_reset(&t->inspection);
+    buf_addf(&t->inspection, "[{\"Image\":\"%s\"}]", id);
+}
+
 bool task_is_real(const struct task *t)
 {
     return t->run != NULL;
@@ -160,6 +166,7 @@ static void task_free(struct master *m, struct task *t)
     free(t->member);
     free(t->command);
     free(t->run_path);
+    buf_release(&t->inspection);
     free(t->executor_id);
     free(t->name);
     free(t->id);
@@ -366,6 +373,8 @@ static void forward(struct master *m, struct task *t, const struct update *u)
     status_why(&p, u->source, u->reason, u->message);
     status_health(&p, u->health);
     status_container(&p, t);
+    p.status.has_data = t->inspection.len > 0;
+    p.status.data = (ProtobufCBinaryData){ t->inspection.len, t->inspection.data };
     p.status.has_uuid = p.update.has_uuid = true;
     p.status.uuid = p.update.uuid = (ProtobufCBinaryData){ sizeof(u->uuid), (uint8_t *)u->uuid };
     p.update.has_latest_state = true;

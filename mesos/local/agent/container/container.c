@@ -323,6 +323,7 @@ static void on_image(const struct child_result *result, void *arg)
     const char *id = container_json_text(image, "Id");
     c->step = NULL;
     if (!*id) buf_addf(&c->failure, "Failed to pull image '%s': %s", c->image, result->error);
+    if (*id && c->config.on_image) c->config.on_image(id, c->config.arg);
 
     if (*id && !c->terminating &&
         c->config.describe(cJSON_GetObjectItem(image, "Config"), &request, &c->failure, c->config.arg))

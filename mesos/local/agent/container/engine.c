@@ -76,6 +76,7 @@ static const char image_script[] = SCRIPT_PULLED_IMAGES
     "    \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi\n"
     "}\n"
     "[ \"$pull\" != always ] && inspect \"$image\" 2>/dev/null && exit\n"
+    "case $image in sha256:*) echo 'it has been removed, and no registry knows an id' >&2; exit 1; esac\n"
     "if [ \"$image\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
     "  head -c 10240 /dev/zero | \"$program\" import - \"$image\"\n"
     "else pull_and_record \"${source#docker://}\" download; fi >/dev/null &&\n"
@@ -319,6 +320,17 @@ void engine_record_pulls(const struct engine *e)
 void engine_touch_image(const struct engine *e, const char *id)
 {
     (void)utimensat(AT_FDCWD, in_work_dir(e, "images", id).text, NULL, 0);
+}
+
+void engine_keep_image(const struct engine *e, const char *job, const char *id)
+{
+    char name[NAME_MAX + 1];
+    (void)snprintf(name, sizeof(name), "%s@%s", id, job);
+    for (char *slash = name; (slash = strchr(slash, '/'));) *slash = '+';
+
+    (void)mkdir(in_work_dir(e, "images/.kept", "").text, 0700);
+    struct path record = in_work_dir(e, "images/.kept", name);
+    if (mknod(record.text, S_IFREG | 0600, 0) != 0) (void)utimensat(AT_FDCWD, record.text, NULL, 0);
 }
 
 struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,

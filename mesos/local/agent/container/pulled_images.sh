@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154 # the caller sets $program, which is the engine
 # Only images that mesos-local has pulled are removed. For each, the file images/ID in the work directory lists the names
 # under which it was pulled, and has the time of its last use. Without that directory, nothing is recorded.
+# The file images/.kept/ID@JOB has the time at which a job of a release last started with the image.
 
 id_of() {
     "$program" image inspect --format '{{.Id}}' -- "$1"
@@ -44,16 +45,42 @@ free_percent() {
     echo $(($formula))
 }
 
-# Removes the images that were unused for $1 seconds, or for $2 if less than $3 percent of their disk is free.
+age_of() {
+    echo $(($(date +%s) - $(stat --format %Y "$1")))
+}
+
+# Leaves the last five images of each job in images/.kept, unless the job has had no container for $1 seconds.
+review_kept_images() {
+    # shellcheck disable=SC2012 # the names are ids and keys of jobs
+    ls -t images/.kept 2>/dev/null | awk -F@ '{ print ++n[$2], $1, $2 }' | while read -r rank id job; do
+        record=images/.kept/$id@$job
+        if [ "$rank" = 1 ]; then
+            users=$("$program" ps --all --quiet --filter "ancestor=$id") || return
+            [ -z "$users" ] || touch "$record"
+            [ "$(age_of "$record")" -le "$1" ] || rm -f images/.kept/*"@$job"
+        elif [ "$rank" -gt 5 ]; then
+            rm -f "$record"
+        fi
+    done
+}
+
+is_kept() {
+    set -- "images/.kept/$1@"*
+    [ -e "$1" ]
+}
+
+# Removes the images that were unused for $1 seconds and are not kept. If less than $3 percent of their disk is free, it
+# removes all that were unused for $2 seconds.
 prune_images() {
-    delay=$1 status=0
-    [ "$(free_percent)" -ge "$3" ] || delay=$2
+    delay=$1 status=0 is_full=false
+    [ "$(free_percent)" -ge "$3" ] || delay=$2 is_full=true
+    review_kept_images "$1" || return
     for record in images/*; do
         [ -e "$record" ] || continue
         users=$("$program" ps --all --quiet --filter "ancestor=${record#*/}") || return
         if [ -n "$users" ]; then
             touch "$record"
-        elif [ $(($(date +%s) - $(stat --format %Y "$record"))) -gt "$delay" ]; then
+        elif [ "$(age_of "$record")" -gt "$delay" ] && { $is_full || ! is_kept "${record#*/}"; }; then
             remove_image "${record#*/}" || status=1
         fi
     done
