@@ -1,5 +1,4 @@
-/* Ends the shutdown delay of a task early, once no request can be left for it. That applies to the default delay, and to
- * any delay while the edges hold the job's visitors for lack of another instance.
+/* Ends the default shutdown delay of a task early, once no request can be left for it.
  *
  * A *departure* is a stopping task that only edges seem to send requests to. Each edge reports when it has no request
  * open there, and the last report sends the kill. Whatever goes wrong, such as an old or silent edge or a failover,
@@ -117,12 +116,6 @@ static bool may_be_called_by_name(struct sched *s, const struct job *j)
 
 /* ---------------- the course of a departure ---------------- */
 
-/* Whether the task's successor is the next to serve. Until it starts, a delay helps no caller. */
-static bool keeps_visitors_waiting(const struct task *t)
-{
-    return task_has_routes(t->config->api) && !task_is_leaving(t) && !job_running_healthy(store_job_of(t));
-}
-
 void departures_note_change(struct sched *s, const struct task_changed *change)
 {
     const struct task *t = change->task;
@@ -133,12 +126,7 @@ void departures_note_change(struct sched *s, const struct task_changed *change)
     }
 
     if (change->from != API_SCHEDULE_STATUS_RUNNING || !s->edges->contacts.first || find_departure(s, t->id)) return;
-    if (map_count(&s->edges->departures) == MAX_DEPARTURES) return;
-
-    /* The store may be ahead of the change. */
-    t = store_task(s->store, t->id);
-    if (!t || !kill_delay_left_ms(s, t)) return;
-    if (!task_has_default_delay(t->config->api) && !keeps_visitors_waiting(t)) return;
+    if (map_count(&s->edges->departures) == MAX_DEPARTURES || !task_has_default_delay(t->config->api)) return;
 
     struct departure *d = xcalloc(1, sizeof(*d) + t->id.n);
     d->began_ms = s->mono_ms;
@@ -163,13 +151,8 @@ static void on_kill_due(struct sched *s, struct sched_timer *timer)
 
     const struct task *t = store_task(s->store, d->by_id.key);
     end_departure(s, d);
-    if (!t || !kill_delay_left_ms(s, t)) return;
-    if (keeps_visitors_waiting(t)) {
-        kill_send_early(s, t);
-        return;
-    }
+    if (!t || !kill_delay_left_ms(s, t) || !task_has_default_delay(t->config->api)) return;
 
-    if (!task_has_default_delay(t->config->api)) return;
     if (!has_only_routed_ports(t, task_routes(t->config->api, &s->step.scratch))) return;
     if (!may_be_called_by_name(s, store_job_of(t))) kill_send_early(s, t);
 }

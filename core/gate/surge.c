@@ -335,14 +335,23 @@ static int64_t first_extra_number(const struct job *j, int64_t highest)
     return 1 + (in ? highest_in(in->desired_state, highest) : highest);
 }
 
-/* An update that has failed may leave extras that never become available, in the places that a drain needs. */
+static bool has_available_instance_of(struct sched *s, const struct job *j, const struct config *config)
+{
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
+        if (!t->is_extra && t->config == config && task_is_available(s, t)) return true;
+    return false;
+}
+
+/* An update that has failed may leave extras that never become available, in the places that a drain needs. One that
+ * only lacks room stays if an instance serves with its config, or two such instances would remove each other's. */
 static void remove_broken(struct sched *s, const struct job *j, const struct config *wanted)
 {
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++) {
         const struct task *t = extras.v[i];
         if (t->config == wanted) continue;
-        if (gate_task_is_blocked(s, t) || t->status == API_SCHEDULE_STATUS_THROTTLED) surge_remove(s, t);
+        bool is_stranded = gate_task_is_blocked(s, t) && !has_available_instance_of(s, j, t->config);
+        if (is_stranded || t->status == API_SCHEDULE_STATUS_THROTTLED) surge_remove(s, t);
     }
 }
 

@@ -10,17 +10,18 @@ from pathlib import Path
 from plain_server import PlainServer
 from releases import RELEASES
 from restored_shop import serve_repository
-from stored_server import SERVER, archive_of, contents, served_certificate, visit
+from stored_server import SERVER, archive_of, contents, job_addresses, served_certificate, visit
 
 TIER = "ci"
 
 WITH_SERVERS = RELEASES[RELEASES.index("0a334dae"):]
+WITH_ADDRESSES = RELEASES[RELEASES.index("394f7f58"):]
 
 
 class StoredServersTest(unittest.TestCase):
-    def for_each_release(self, check: Callable[[PlainServer, dict], None]) -> None:
+    def for_each_release(self, check: Callable[[PlainServer, dict], None], commits: list[str] = WITH_SERVERS) -> None:
         """Gives `check` a new machine, whose /mnt has the release's archive unpacked."""
-        for commit in WITH_SERVERS:
+        for commit in commits:
             with self.subTest(commit), tempfile.TemporaryDirectory() as directory:
                 subprocess.run(["tar", "-xf", archive_of(commit), "-C", directory], check=True)
                 server = PlainServer("stored", Path(directory))
@@ -46,6 +47,13 @@ class StoredServersTest(unittest.TestCase):
             self.assertEqual(served_certificate(server), expected["certificate"])
 
         self.for_each_release(check)
+
+    def test_jobs_keep_their_addresses_without_a_scheduler(self) -> None:
+        def check(server: PlainServer, expected: dict) -> None:
+            server.run("tar -C / -xf /mnt/machine.tar && systemctl restart aurora-local-addresses")
+            self.assertEqual(job_addresses(server), expected["addresses"])
+
+        self.for_each_release(check, WITH_ADDRESSES)
 
     def test_the_offsite_copy_restores_a_new_machine(self) -> None:
         def check(server: PlainServer, expected: dict) -> None:

@@ -1,4 +1,5 @@
-"""What a server of a release has stored: settings, log, checkpoint, data, the edge's state, and its off-site copy.
+"""What a server of a release has stored: settings, log, checkpoint, data, the states of the edge and of addresses, and
+its off-site copy with a dump. That of 0.7.0 has neither addresses nor a dump.
 
 To record a release in test/data/releases/COMMIT-server.tar.xz, as root, before the packaging changes again:
 
@@ -19,7 +20,7 @@ from restored_shop import eventually, put, serve_repository
 from tree import ROOT
 
 APPLICATION, HOST, PORT = "www-data/production/notes", "notes.example.com", 8000
-STORED = "etc/aurora* etc/default/aurora* var/lib/aurora* root/.netrc"
+STORED = "etc/aurora* etc/default/aurora* var/lib/aurora* root/.aurora"
 SERVER = f"""import http.server, socketserver
 socketserver.TCPServer.allow_reuse_address = True
 socketserver.TCPServer(("", {PORT}), http.server.SimpleHTTPRequestHandler).serve_forever()
@@ -28,6 +29,10 @@ JOB = {"job": "www-data/production/web", "command": "exec /usr/bin/python3 web.p
        "ports": {"http": {"host": PORT}}, "routes": [HOST], "storage": {"uploads": "up"}, "update": {"watch": "1s"},
        "data": {"size": "10 MB", "backup": {"cron": "0 3 29 2 *", "while": "running"}},
        "files": {"web.py": {"text": SERVER}, "secret": {"template": True, "text": "%secret:word%"}}}
+DUMP = {"save": "tr a-z A-Z <data/rows", "load": "tr A-Z a-z >data/rows"}
+LEDGER = {"job": "www-data/production/ledger", "command": "exec sleep infinity", "cpus": 0.1, "update": {"watch": "1s"},
+          "data": {"size": "10 MB", "backup": {"cron": "0 3 29 2 *", "dump": DUMP}}}
+IN_LEDGER = "aurora task exec www-data/production/ledger/0 --"
 
 
 def archive_of(commit: str) -> Path:
@@ -46,25 +51,34 @@ def served_certificate(server: PlainServer) -> str:
 def contents(server: PlainServer, token: str) -> dict[str, str]:
     """What must survive. The token and the operator's login must still work for it."""
     with_token = f"HOME=/nonexistent AURORA_TOKEN={token} AURORA_URL=https://{server.name}:8443 aurora"
+    jobs = eventually(server, f"{with_token} job list www-data | sed s,^[^/]*/www-data,,")
     return {**{path: visit(server, path) for path in ("data/note", "up/note", "secret")},
-            "jobs": eventually(server, f"{with_token} job list www-data | sed s,^[^/]*/www-data,,"),
+            **({"rows": eventually(server, f"{IN_LEDGER} cat data/rows")} if "ledger" in jobs else {}),
+            "jobs": jobs,
             "release": eventually(server, f"aurora app status {APPLICATION} | grep -io 'release 1' | head -1"),
             "ca": eventually(server, "aurora route ca")}
+
+
+def job_addresses(server: PlainServer) -> str:
+    """Those that the kernel knows."""
+    return eventually(server, r"nft list ruleset | grep -oE '198\.19\.[0-9]+\.[1-9][0-9]*' | sort -u")
 
 
 def fill(server: PlainServer) -> dict[str, object]:
     """Returns what later releases must find."""
     serve_repository(server, "/mnt/repository")
-    put(server, "/srv/notes.json", json.dumps({"application": APPLICATION, "jobs": [JOB]}))
-    server.run("""set -e
+    put(server, "/srv/notes.json", json.dumps({"application": APPLICATION, "jobs": [JOB, LEDGER]}))
+    server.run(f"""set -e
         aurora-setup init --offsite /srv/restic.env
         aurora secret set www-data/word <<<'of a secret'
         aurora job run /srv/notes.json
         aurora task exec www-data/production/web/0 -- \\
             sh -c 'echo of a volume >data/note; echo of a directory >up/note'
+        {IN_LEDGER} sh -c 'echo of a dump >data/rows'
         """)
     token = server.run("aurora token create --read '*' --expires never reader 2>/dev/null").stdout.strip()
-    expected = {"token": token, "contents": contents(server, token), "certificate": served_certificate(server)}
+    expected = {"token": token, "contents": contents(server, token), "certificate": served_certificate(server),
+                "addresses": job_addresses(server)}
     server.run("aurora_admin offsite_backup_now")
     return expected
 

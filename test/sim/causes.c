@@ -155,6 +155,8 @@ static void rare_coincidences_break_no_rule(void **state)
         30701112, /* the agent with a drained task's room restarts */
         30703225, /* a forced drain counts on room that needs a preemption */
         40004559, /* an import begins on a rebooted host before its instance has returned */
+        88000008, /* a preemptor and a per-agent task want the room of a database that has just moved */
+        88400121, /* a forced drain meets two instances with different configs, and room for no extra */
     };
     seeds_run_list(run_seed, &(struct totals){ 0 }, seeds, sizeof(seeds) / sizeof(*seeds));
 }

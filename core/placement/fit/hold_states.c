@@ -39,10 +39,16 @@ static bool is_returning(const struct hold *h)
     return hold_is_on_old_host(h) && !config_is_larger(h->config, h->predecessor->config);
 }
 
+/* Whether a transfer has stopped the instance. Its room on the new agent was its own before that. */
+static bool follows_its_volume(const struct hold *h)
+{
+    return h->is_claim && h->predecessor && task_was_stopped_for(h->predecessor, API_STOP_CAUSE_TRANSFER);
+}
+
 static bool goes_first(const struct hold *h)
 {
     if (h->state == HOLD_PREEMPTING) return true;
-    if (h->state == HOLD_COMMITTED) return is_returning(h);
+    if (h->state == HOLD_COMMITTED) return is_returning(h) || follows_its_volume(h);
 
     /* A place goes first only if its task is not in doubt, since such a task may still be running. */
     return h->state == HOLD_PLACE && !h->doubt_until_ms && is_returning(h);

@@ -203,7 +203,10 @@ CASE(jobs_are_deployed_in_order_and_only_for_a_change)
     const struct api_release *r = run(SHOP(2));
     const struct api_release_job *migrate = r->jobs, *web = r->jobs + 1, *worker = r->jobs + 2, *smoke = r->jobs + 4;
     assert_in_range(web->started_ms - migrate->finished_ms, 0, 5);
-    assert_in_range(worker->started_ms, web->started_ms + 3 * SECOND, web->finished_ms - 1);
+
+    /* Without a health check, each of the two instances gets the whole watch. */
+    assert_true(web->finished_ms >= web->started_ms + 2 * 3 * SECOND);
+    assert_in_range(worker->started_ms - web->finished_ms, 0, 5);
     for (const struct api_release_job *j = r->jobs; j < smoke; j++) assert_true(j->finished_ms <= smoke->started_ms);
     assert_int_equal(r->jobs[1].version, 2);
     assert_string_equal(running(), RUNNING(2));
