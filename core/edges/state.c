@@ -5,6 +5,7 @@
 #include "core/sched/long_command.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/flapping.h"
+#include "core/tasks/kills.h"
 #include "core/tasks/unreachable.h"
 
 enum {
@@ -119,6 +120,13 @@ static bool is_getting_instance(struct sched *s, const struct job *j)
     return false;
 }
 
+/* The edges report when such a task is idle. While it keeps visitors waiting, their `hold` does not run out. */
+static bool is_completing_requests(struct sched *s, const struct task *t)
+{
+    if (departure_awaits_edges(s, t)) return true;
+    return status_in(t->status, TASKS_STOPPING) && !job_running_healthy(store_job_of(t)) && kill_delay_left_ms(s, t);
+}
+
 /* Returns the number of rows that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct routed_job *job, struct api_edge_job *out)
 {
@@ -138,7 +146,7 @@ static uint32_t describe_job(struct command *c, const struct routed_job *job, st
     THRIFT_SET(out, endpoints, ARENA_ARRAY(c->a, struct api_job_endpoint, n_active));
     out->stopping_tasks = ARENA_ARRAY(c->a, struct str, n_active);
     for (const struct task *t = NULL; j && (t = store_job_previous(j, t));) {
-        if (departure_awaits_edges(c->s, t)) out->stopping_tasks[out->n_stopping_tasks++] = arena_str(c->a, t->id);
+        if (is_completing_requests(c->s, t)) out->stopping_tasks[out->n_stopping_tasks++] = arena_str(c->a, t->id);
         if (!task_runs_healthy(t) && !task_keeps_name(t)) continue;
         if (t->config != names.config) find_own_names(c->s, &names, t);
         out->endpoints[out->n_endpoints++] = describe_endpoint(t, &names, c->a);

@@ -141,17 +141,22 @@ class VisitorsTest(test_edge.Case):
         self.publish(web=job(routes) | {"isStarting": True, "stoppingTasks": ["a", "unused"]})
         waiting = [send(edge, f"{head} HTTP/1.1\r\nHost: a.test\r\nContent-Length: {size}\r\n\r\n{'x' * size}")
                    for head, size in (("GET /", 0), ("POST /", 10), ("POST /", 60000))]
-        self.assertEqual((503, 503), (edge.get("brief.test").status, edge.get("never.test").status))
+        brief = send(edge, "GET / HTTP/1.1\r\nHost: brief.test\r\n\r\n")
+        self.assertEqual(503, edge.get("never.test").status)
         self.assertEqual((200, b"a"), response_on(slow))
 
         # The old worker still has the WebSocket after a restart, and passes its held requests on.
         edge.kill9()
         edge.start()
-        wait_until(lambda: edge.log.count("INFO following") == 2 and held(edge) == 3)
+        wait_until(lambda: edge.log.count("INFO following") == 2 and held(edge) == 4)
         self.publish()
         self.assertEqual({"unused"}, set(self.scheduler.idle_tasks))
         check_socket().close()
         wait_until(lambda: "a" in self.scheduler.idle_tasks)
+
+        # `hold` counts from the stop.
+        self.publish(web=job(routes) | {"isStarting": True})
+        self.assertEqual(503, response_on(brief)[0])
         self.publish(web=job(routes, self.b))
         self.assertEqual([(200, b"b")] * 3, [response_on(s) for s in waiting])
 

@@ -951,6 +951,10 @@ static void an_application_is_released_as_one(void **state)
                   t.full_reverts, t.rejected_downgrades, t.corrections);
     assert_true(seeds < 60 || (t.ended[API_RELEASE_STATE_REPLACED] && t.reverts && t.lost && t.kept));
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
+
+    /* A restart of the database meets a release. */
+    static const uint64_t once_failed[] = { 920620, 950287 };
+    seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
 static void any_two_operations_may_meet(void **state)

@@ -175,11 +175,23 @@ static void a_hold_changes_in_place_and_0_7_can_read_its_routes(void **state)
     assert_int_equal(routes[1].hold_ms, MINUTE);
 }
 
+static void edges_know_of_a_delay_that_keeps_visitors_waiting(void **state)
+{
+    (void)state;
+    begin(ROUTED "shutdown_delay: 60s");
+    small_call(m, "restartShards", "{'job':{'role':'role','environment':'prod','name':'web'},'shardIds':[0]}");
+    rig_run(&m->rig, 59 * SECOND);
+    assert_int_equal(call_as("e0", "")->n_stopping_tasks, 1);
+    rig_run(&m->rig, 2 * SECOND);
+    assert_int_equal(call_as("e0", "")->n_stopping_tasks, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_default_delay_ends_when_all_edges_are_idle),
         cmocka_unit_test(a_delay_that_a_user_has_set_lasts),
+        cmocka_unit_test(edges_know_of_a_delay_that_keeps_visitors_waiting),
         cmocka_unit_test(so_does_that_of_a_job_with_other_clients),
         cmocka_unit_test(edges_hold_requests_only_while_an_instance_is_on_its_way),
         cmocka_unit_test(a_hold_changes_in_place_and_0_7_can_read_its_routes),

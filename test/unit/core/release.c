@@ -727,6 +727,17 @@ CASE(force_runs_the_batch_jobs_and_restarts_the_services)
     assert_int_equal(start(SHOP(1))->origin, API_RELEASE_ORIGIN_UNCHANGED);
 }
 
+CASE(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call)
+{
+    run(SHOP(1));
+    result_of(send_file("startRelease", SHOP(1), ",'force':true,'callId':'one'"));
+    small_run(m, 2 * SECOND);
+    assert_int_equal(result_of(send_file("startRelease", SHOP(1), ",'force':true,'callId':'one'"))->release->number, 2);
+    assert_int_equal(result_of(send_file("startRelease", SHOP(1), ",'force':true,'callId':'two'"))->release->number, 3);
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(job_named("migrate")->n_tasks, 3);
+}
+
 static struct str kept_text(void)
 {
     const struct api_release_result *r = result_of(call("getRelease", ",'withFile':true"));
@@ -981,6 +992,7 @@ int main(void)
         TEST(a_drain_waits_for_a_migration_and_says_so),
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
+        TEST(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call),
         TEST(a_release_keeps_the_text_of_its_file),
         TEST(an_unchanged_file_reports_a_service_that_has_just_crashed),
         TEST(a_failed_release_is_one_problem),
