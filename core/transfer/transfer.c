@@ -203,6 +203,9 @@ static bool create_volume(struct sched *s, struct operation *op)
     api->target_id = api->id;
     api->target_host = arena_str(&op->arena, o->hostname);
     download_store_key(s);
+
+    /* The loader of a dump starts only after the instance has stopped, and a drain must not end in between. */
+    if (api->dump) op->needed_host = api->target_host;
     if (api->dump)
         copy_create_volume(s, &t->wish, o);
     else
