@@ -177,6 +177,7 @@ void driver_registered(struct driver *d, struct str framework_id, bool first)
     }
     enter(d, MOVE_REGISTERED);
     driver_heard_master(d);
+    d->has_taken_over = d->take_over;
     d->take_over = false;
     backoff_reset(&d->subscribe_backoff);
     backoff_reset(&d->retry_backoff);

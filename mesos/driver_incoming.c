@@ -33,6 +33,13 @@ static void on_registered(struct driver *d, const void *message, struct arena *a
 {
     const Mesos__Internal__FrameworkRegisteredMessage *m = message;
     (void)a;
+
+    /* The master has taken a repeated SUBSCRIBE for another failover, and has discarded its offers without rescinding
+     * them. A subscription without force makes both sides begin anew. */
+    if (d->state == REG_CONNECTED && d->has_taken_over && (d->offers.offers || d->waiting.bytes.len)) {
+        driver_broken(d, "the master has discarded its offers");
+        return;
+    }
     registered(d, m->framework_id, m->master_info, true);
 }
 

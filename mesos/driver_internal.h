@@ -73,6 +73,7 @@ struct driver {
     struct upid master;      /* valid except in REG_DETACHED */
     struct str framework_id; /* malloc'ed; unset before the first registration */
     bool take_over;          /* the first registration replaces an older scheduler that has the same id */
+    bool has_taken_over;     /* with the present registration */
     char failure[128];       /* why the last attempt failed; "" once connected */
     bool same_failure;       /* as that of the attempt before, so it is logged at LOG_DEBUG */
     unsigned unanswered;     /* SUBSCRIBEs since the state was entered */

@@ -71,6 +71,28 @@ static void test_a_stored_id_is_taken_over_once(void **state)
     test_master_stop(&m);
 }
 
+static void test_a_repeated_takeover_drops_the_offers(void **state)
+{
+    (void)state;
+    struct test_master m;
+    start(&m, "F-1");
+    test_master_detect(&m);
+    test_master_expect(&m, "SUBSCRIBE id=F-1 force=1\n");
+    test_master_register(&m, "F-1", true);
+    test_master_register(&m, "F-1", true);
+    test_master_offer(&m, "O1", "S1");
+    test_master_expect(&m, "registered F-1 first=1\noffers O1@S1\n");
+
+    test_master_register(&m, "F-1", true);
+    test_master_expect(&m, "disconnected\nSUBSCRIBE id=F-1 force=0\n");
+    test_master_register(&m, "F-1", false);
+    test_master_offer(&m, "O2", "S1");
+    test_master_register(&m, "F-1", true);
+    test_master_expect(&m, "registered F-1 first=0\noffers O2@S1\n");
+    test_master_expect_nothing(&m);
+    test_master_stop(&m);
+}
+
 static void test_subscribe_is_repeated_until_answered(void **state)
 {
     (void)state;
@@ -751,6 +773,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         MASTER_TEST(test_a_new_framework_registers),
         cmocka_unit_test(test_a_stored_id_is_taken_over_once),
+        cmocka_unit_test(test_a_repeated_takeover_drops_the_offers),
         cmocka_unit_test(test_subscribe_is_repeated_until_answered),
         cmocka_unit_test(test_silence_is_logged_once),
         MASTER_TEST(test_a_second_registered_is_ignored),
