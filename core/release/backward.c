@@ -3,7 +3,6 @@
 
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
-#include "core/restart/restart.h"
 #include "core/sched/long_command.h"
 #include "core/store/update_status.h"
 #include "core/tasks/update_configs.h"
@@ -197,9 +196,7 @@ static bool stop_run(struct sched *s, struct execution *x, struct api_release_jo
 /* Ends the restart of a job that the release has not changed. */
 static bool stop_restart(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
-    if (running && str_eq(running->id, j->restart_id))
-        (void)restart_abort(s, j->key, STR("because its release has ended"));
+    job_abort_restart(s, j);
     if (!image_can_return(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
 
     /* The restart has changed its image, so from here on it is rolled back like a job that was updated. */

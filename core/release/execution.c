@@ -248,6 +248,7 @@ static void leave_jobs(struct sched *s, struct execution *x)
             job_kill(s, j->key, STR("Its release has ended"), "release", 0);
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
         } else {
+            job_abort_restart(s, j);
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
         }
     }

@@ -285,6 +285,16 @@ static bool return_by_id(struct sched *s, struct execution *x, const struct api_
     return answer->state == PROBE_MISSING ? fail(s, x, j, "Its image is gone.", details) : pin(s, x, j);
 }
 
+/* For a service that runs the right image. Its next task would get whatever the tag names now. */
+static bool keep_image(struct sched *s, struct execution *x, const struct api_release_job *j,
+                       const struct api_task_config *task)
+{
+    if (!j->image_id.n || job_has_data(s, j->key) || !job_is_on_one_server(s, j->key)) return true;
+    const struct image_answer *answer = ask(s, x, task, image_name(task), false);
+    if (!answer) return false;
+    return answer->state != PROBE_FOUND || str_eq(answer->id, j->image_id) || return_by_id(s, x, j, task, true);
+}
+
 static bool check_old_image(struct sched *s, struct execution *x, struct api_release_job *j,
                             const struct api_deploy_request *wanted)
 {
@@ -298,8 +308,7 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
     bool is_unchanged = job_is_live(s, j->key) && version_matches(&version, &present);
     bool has_moved = task->is_service && has_same_tag && runs_other_image(s, j->key, j->image_id);
 
-    /* The revert starts no task of an unchanged service that has its image. */
-    if (is_unchanged && task->is_service && !has_moved) return true;
+    if (is_unchanged && task->is_service && !has_moved) return keep_image(s, x, j, task);
 
     /* A newer image may have converted the files, and the user has not been asked about this job. */
     if (is_unchanged && job_has_data(s, j->key) && task->is_service) {

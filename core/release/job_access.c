@@ -5,6 +5,7 @@
 #include "core/jobs/checks.h"
 #include "core/launch/plan.h"
 #include "core/record/record.h"
+#include "core/restart/restart.h"
 #include "core/sched/long_command.h"
 #include "core/status/older_secrets.h"
 #include "core/status/status.h"
@@ -130,6 +131,13 @@ bool job_keeps_data(struct sched *s, const struct api_job_key *application, cons
         if (j->action != API_RELEASE_ACTION_NONE) return true;
     }
     return false;
+}
+
+void job_abort_restart(struct sched *s, const struct api_release_job *j)
+{
+    const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
+    if (running && str_eq(running->id, j->restart_id))
+        (void)restart_abort(s, j->key, STR("because its release has ended"));
 }
 
 bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)

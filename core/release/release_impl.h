@@ -329,6 +329,8 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
 bool task_has_health_check(struct sched *s, const struct api_task_config *task);
 /* Whether a task of the job has handed its instance over (core/update/handover.c), and has not terminated. */
 bool job_has_lingering_task(struct sched *s, const struct api_job_key *key);
+/* Aborts the restart that a forced release has begun, if that is still running. */
+void job_abort_restart(struct sched *s, const struct api_release_job *j);
 bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);

@@ -1,15 +1,18 @@
-"""Releases whose image has a tag that moves, on one server with a real Docker and a registry."""
+"""Releases whose image has a tag that moves, with a real Docker and a registry."""
 import json
+import os
 import time
 import unittest
 from pathlib import Path
 
 from cluster import wait_until
+from container_agents import container_agents
 from engines import Engine
 from registry import Registry
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import extended, in_ci
+from transfers import FLAGS, TransferCase
 
 TIER = "full"
 
@@ -71,6 +74,15 @@ class MovingTags(ImageCase):
         self.assertEqual(self.edition(), "good")
 
     @extended
+    def test_a_revert_keeps_the_image_for_later_tasks_too(self):
+        image = self.push("good")
+        self.release(image)
+        ENGINE.run("pull", self.push("bad"))
+        self.revert("--to", "1")
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "good")
+
+    @extended
     def test_nothing_stops_for_an_image_that_is_gone(self):
         image = self.push("old")
         self.release(image)
@@ -104,6 +116,28 @@ class Pruning(ImageCase):
         time.sleep(12)
         self.revert("--to", "2")
         self.assertEqual(self.edition(), "edition 2")
+
+
+@extended
+class InCluster(TransferCase):
+    def test_force_pulls_and_a_revert_stops_nothing(self):
+        c = self.prepare(agents=1, flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
+        if "TEST_MESOS_BIN" in os.environ:
+            self.enterContext(container_agents(c, ENGINE, []))
+        c.start()
+        registry = self.enterContext(Registry(Path(c.dir), private=False))
+        job = {"job": "www-data/prod/web", "docker": {"image": registry.push("web", "first")}, "cpus": 0.1, "ram": 64,
+               "command": "cat /etc/edition; echo; exec sleep 9999", "update": {"watch": "1s"}}
+        file = {"application": "www-data/prod/shop", "jobs": [job]}
+        self.aurora("job run", file)
+        registry.push("web", "second")
+        self.aurora("job run --force", file)
+        self.wait(lambda: "second" in self.aurora("task logs www-data/prod/web/0"), "the new image runs")
+
+        before = self.running("web")
+        self.assertIn("only one server keeps old images. No job was changed.",
+                      self.aurora("app revert www-data/prod/shop", status=4))
+        self.assertEqual(self.running("web"), before)
 
 
 if __name__ == "__main__":

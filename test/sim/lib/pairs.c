@@ -347,7 +347,7 @@ static bool is(const struct action *a, operation_fn *operation)
 static bool may_fail(struct pair *p, const struct action *a)
 {
     const struct action *other = other_than(p, a);
-    unsigned own = a->row->effects, others = other->row->effects;
+    unsigned own = a->row->effects, others = other->row->effects | (other->changes_db ? STOPS_DB : 0);
     if (a->must_fail) return true;
     if (other->outcome == NOT_BEGUN || other->outcome == REJECTED) return false;
     if (others & STOPS_ALL) return true;
@@ -357,8 +357,8 @@ static bool may_fail(struct pair *p, const struct action *a)
 
     /* A restart ends when an update of its job begins. Workers do not start while the database is down. */
     if (is(a, scaling)) return is(other, revert) || others & STOPS_DB;
-    if (is(a, changed_secret)) return others & (DEPLOYS | STOPS_DB);
-    if (is(a, restart)) return other->changes_db || (others & STOPS_DB && !is(other, restart));
+    if (is(a, changed_secret)) return others & (DEPLOYS | STOPS_DB) || is(other, scaling);
+    if (is(a, restart)) return others & STOPS_DB && !is(other, restart);
 
     if (is(a, drain)) return is(other, drain) || (others & STOPS_DB && other < a);
     return others & ENDS_COPY || (is(a, dump) && other->changes_db);

@@ -3,6 +3,7 @@
  * A file is written as "migrate=2 web=2x3 worker=2!": each job with its version, and perhaps its instances. With "!"
  * its tasks fail, with "~" they fail after ten seconds, and with "?" a batch job never ends. */
 #include "core/operation/lock.h"
+#include "core/record/record.h"
 #include "core/release/release.h"
 #include "core/base/limits.h"
 #include "core/destruction/destruction.h"
@@ -738,6 +739,17 @@ CASE(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call)
     assert_int_equal(job_named("migrate")->n_tasks, 3);
 }
 
+CASE(a_revert_ends_the_restart_of_a_forced_release)
+{
+    run("web=1x2");
+    result_of(send_file("startRelease", "web=1x2", ",'force':true"));
+    small_run(m, SECOND);
+    assert_non_null(restart_running(job_named("web")));
+    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+    small_run(m, MINUTE);
+    assert_int_equal(job_named("web")->n_terminal, 1);
+}
+
 static struct str kept_text(void)
 {
     const struct api_release_result *r = result_of(call("getRelease", ",'withFile':true"));
@@ -992,6 +1004,7 @@ int main(void)
         TEST(a_drain_waits_for_a_migration_and_says_so),
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
+        TEST(a_revert_ends_the_restart_of_a_forced_release),
         TEST(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call),
         TEST(a_release_keeps_the_text_of_its_file),
         TEST(an_unchanged_file_reports_a_service_that_has_just_crashed),
