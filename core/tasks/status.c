@@ -89,12 +89,10 @@ static void record_stop_cause(struct sched *s, const struct status_update *u, co
     }
 }
 
-/* The master rejected the launch, or the driver had no master to send it to. */
-static bool was_never_launched(const struct status_update *u, const struct task *t)
+bool status_update_rejects_launch(const struct status_update *u)
 {
-    return u->source == SOURCE_MASTER && !task_has_run(t) &&
-           (str_eq(u->reason_name, STR("REASON_INVALID_OFFERS")) ||
-            str_eq(u->reason_name, STR("REASON_MASTER_DISCONNECTED")));
+    return u->source == SOURCE_MASTER && (str_eq(u->reason_name, STR("REASON_INVALID_OFFERS")) ||
+                                          str_eq(u->reason_name, STR("REASON_MASTER_DISCONNECTED")));
 }
 
 /* Mesos reports a command as running before its first health check, and one that it killed for failed checks as killed,
@@ -117,7 +115,7 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     if (u->state == MESOS_KILLED && !sidecar.p) forced_kill_note(s, t, u, &o);
     if (sidecar.p)
         o.message = arena_strf(&s->step.scratch, MESSAGE_SIDECAR "%.*s: %.*s", STR_ARG(sidecar), STR_ARG(o.message));
-    o.never_launched = was_never_launched(u, t);
+    o.never_launched = status_update_rejects_launch(u) && !task_has_run(t);
     if (status_in(o.to, ST(FAILED) | ST(LOST))) record_stop_cause(s, u, t, &o);
     o.is_in_time = status_in(o.to, ST(FINISHED) | ST(FAILED)) && time_limit_was_kept(t, u, o.to);
 

@@ -27,6 +27,8 @@ extern const struct sched_feature status_update_feature;
 
 /* Whether the task has left its agent, or the agent is unreachable. */
 bool status_update_is_final(const struct status_update *u);
+/* Whether the master has rejected the task's launch, or the driver had no master to send it to. */
+bool status_update_rejects_launch(const struct status_update *u);
 /* `state` is below MESOS_STATES. */
 enum api_schedule_status status_meaning(int state);
 /* Also before its agent was cut off: when the agent returns, the master reports RUNNING and says nothing of health. */

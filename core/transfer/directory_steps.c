@@ -150,6 +150,19 @@ void directory_on_script_exit(struct sched *s, struct operation *op, const struc
     operation_wake(s, op);
 }
 
+void directory_on_rejected_script(struct sched *s, struct operation *op)
+{
+    struct directory_work *w = &transfer_of(op)->directory;
+    struct api_volume_transfer *api = op->record.transfer;
+    w->script = SCRIPT_NONE;
+    if (op->step->run != directory_switch) return;
+
+    /* Take back what begin_switch() has stored. */
+    directory_set_copy(s, api->job, w->spare_id, API_VOLUME_STATE_DELETED);
+    api->warning = w->copy_warning;
+    api->target_host = (struct str){ 0 };
+}
+
 /* The copy that is read, filled or used; unset: the directory itself is read. */
 static struct str copy_of(const struct api_volume_transfer *api)
 {

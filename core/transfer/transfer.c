@@ -572,8 +572,37 @@ static const char *explain_exit(const struct status_update *u, struct arena *a)
     return u->message.n ? arena_str(a, utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES)).p : "Mesos gives no reason";
 }
 
+/* Whether the step does nothing but launch one task, for which the next step waits. */
+static bool only_launches(const struct operation_step *step)
+{
+    return step->run == launch_sender || step->run == directory_launch_side || step->run == dump_launch_sender ||
+           step->run == dump_launch_receiver;
+}
+
+/* Returns whether the task will be launched again. Mesos rejects a launch whose offer it has just withdrawn. */
+static bool launch_again(struct sched *s, struct operation *op, const struct status_update *u)
+{
+    enum { MOST_REJECTIONS = 5 };
+    struct transfer *t = transfer_of(op);
+    if (!status_update_rejects_launch(u) || str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) return false;
+    if (++t->n_rejections > MOST_REJECTIONS) {
+        (void)operation_fail(s, op, "Mesos keeps rejecting the launch of its task");
+        return true;
+    }
+
+    if (!str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX))
+        directory_on_rejected_script(s, op);
+    else if (only_launches(op->step - 1))
+        op->step--;
+    else
+        return false;
+    operation_wake(s, op);
+    return true;
+}
+
 static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
 {
+    if (launch_again(s, op, u)) return;
     if (str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) {
         dump_on_loader_exit(s, op, u);
         return;

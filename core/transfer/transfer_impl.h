@@ -67,6 +67,7 @@ struct transfer {
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
     bool is_live, spares_instance, may_stop, can_load, is_delivered;
     bool receiver_has_failed;
+    uint32_t n_rejections; /* of the launches of its tasks */
     bool needs_lock, follows_job, has_given_way;
 };
 
@@ -108,6 +109,8 @@ bool directory_stop_users(struct sched *s, struct operation *op);
 bool directory_switch(struct sched *s, struct operation *op);
 
 void directory_on_script_exit(struct sched *s, struct operation *op, const struct status_update *u);
+/* The script has never run. Its step will launch it again. */
+void directory_on_rejected_script(struct sched *s, struct operation *op);
 void directory_on_end(struct sched *s, struct operation *op);
 void directory_end_search(struct directory_work *w);
 

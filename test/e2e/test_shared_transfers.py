@@ -63,6 +63,33 @@ class DirectoryCase(TransferCase):
         self.wait(lambda: os.listdir(self.scope) == ["up"] and not self.copies(), "the copies are removed")
 
 
+class RejectedLaunchesTest(DirectoryCase):
+    def rejecting(self, command, skip):
+        """Withdraws the offer while the launch after the first `skip` ones is on its way."""
+        master = self.c.master
+        master.post("/control/faults/clear", {})
+        master.post("/control/faults", {"action": "delay", "direction": "in", "message": "ACCEPT", "skip": skip,
+                                        "count": 1, "delay_ms": 1500})
+        client = self.spawn(command)
+        self.wait(lambda: json.loads(master.get("/control/faults"))[0]["hits"], "the launch")
+        master.post("/control/offers/rescind", {})
+        self.assertEqual(client.wait(DEADLINE_S), 0, client.stderr.read())
+
+    @unittest.skipIf(IS_REAL, "only mesos-local can delay a launch")
+    def test_each_task_of_an_export_and_an_import_is_launched_again(self):
+        self.start()
+        self.aurora("job run @web", sharing(command=f"printf x >up/note; {IDLE}"))
+        self.wait_text("up/note", "x")
+        self.aurora("job killall @web")
+        for skip in range(2):
+            self.rejecting(f"volume export --shared @up {skip}.tar", skip)
+        for skip in range(3):
+            (self.scope / "up/note").write_text("newer")
+            self.rejecting("volume import --shared --yes @up 1.tar", skip)
+            self.assertEqual((self.scope / "up/note").read_text(), "x")
+        self.assertEqual(len(self.copies()), 3)
+
+
 class CopiesTest(DirectoryCase):
     def test_an_import_keeps_what_it_replaces(self):
         self.start()
