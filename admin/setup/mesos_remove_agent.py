@@ -144,7 +144,7 @@ def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
         if (move and follows_storage(r, volume)) or is_in_transfer(data, volume):
             continue
         if obstacle := move_obstacle(r, volume):
-            yield f"the volume of {instance} cannot move: {obstacle} To do without it, export it, and {give_up}"
+            yield f"the volume of {instance} cannot move: {obstacle}"
 
 
 def move_volume(r: Removal, volume: Any) -> None:
@@ -248,6 +248,13 @@ def loses_storage(r: Removal) -> bool:
 
 # ---------------- the agent ----------------
 
+def identity_problems(r: Removal) -> Iterator[str]:
+    """An agent whose removal was interrupted at the last step has no bundle either, but Mesos has forgotten it."""
+    if not r.machine.exists(BUNDLE) and any(agent["host"] == r.name for agent in r.agents()):
+        yield (f"it lacks {BUNDLE}, so it is not the agent {r.name}, and only has its name. If that agent is gone for "
+               "good, add --dead.")
+
+
 def agent_problems(r: Removal) -> Iterator[str]:
     if not r.is_known(r.name):
         yield f"the cluster has no agent {r.name}. `aurora agent list` has their names."
@@ -255,6 +262,7 @@ def agent_problems(r: Removal) -> Iterator[str]:
         yield f"--to must name another agent that is in service (got {r.options.to})."
     if not r.options.dead:
         yield from mesos_checks.same_cluster(r.cluster, r.machine)
+        yield from identity_problems(r)
     elif r.cluster.agents().get(r.name):
         yield "it is connected to Mesos. Leave out --dead."
     elif loses_storage(r) and not r.options.to:

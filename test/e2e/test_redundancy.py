@@ -66,6 +66,16 @@ class Redundancy(CheckTest):
         self.check("--may-stop", HOSTS[2])
         self.check("--may-stop", "127", status=3)
 
+    def test_a_server_may_not_stop_with_the_only_instance_of_a_database(self) -> None:
+        c = self.group(agents=1, flags=["-mesos_role=aurora"], master_flags=[f"--agent-hostname={HOSTS[1]}"])
+        c.start()
+        job = {"command": "sleep 9999", "data": {"size": 10}, "update": {"watch": "0s"}}
+        self.aurora("job", "run", "www-data/prod/db", "-", stdin=json.dumps(job).encode())
+        self.assert_finding(self.check("--may-stop", HOSTS[1], status=1), "WARNING", "www-data/prod/db has its only")
+        self.check("--may-stop", HOSTS[2])
+        self.aurora("agent", "drain", "--yes", HOSTS[1])
+        self.check("--may-stop", HOSTS[1])
+
     def test_a_zookeeper_that_is_frozen_dead_or_alone(self) -> None:
         c = self.group(zk=3)
         for config in Path(c.dir).glob("zookeeper*.cfg"):

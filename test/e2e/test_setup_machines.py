@@ -100,7 +100,10 @@ class LifeTest(SetupCluster):
     def await_redundancy(self) -> None:
         for name in self.servers():
             self.wait_for(ZOOKEEPER, "Mode: ", name)
-            self.wait_for(f"aurora_admin check --may-stop {name} && echo it may stop", "it may stop")
+            # The server may also be the database's agent.
+            has_no_other_reason = "! grep '^WARNING  ' /tmp/answer | grep -v volumes:"
+            self.wait_for(f"aurora_admin check --may-stop {name} >/tmp/answer; [ $? -le 1 ] && {has_no_other_reason} "
+                          "&& echo it may stop", "it may stop")
 
     def await_master(self) -> None:
         """After the loss of a server, a newly elected master may fail to read its registry, and abort a minute later.

@@ -1,5 +1,8 @@
-/* aurora_admin check --may-stop: whether each group keeps its quorum, and the sites an edge, without one server. */
+/* aurora_admin check --may-stop: whether each group keeps its quorum, the sites an edge, and each job with data an
+ * instance, without one server. */
 #include "admin/client/operator/check.h"
+
+#include "core/thrift/job_key.h"
 
 enum { MAX_NAMES = 64 };
 
@@ -110,6 +113,35 @@ static void judge_edges(struct check *c, struct server *s)
         check_add_finding(c, LEVEL_NOTE, NULL, "edges: %u would be left.", n_left);
 }
 
+static bool runs_elsewhere(const struct api_volumes_result *all, const struct api_job_key *job, const char *host)
+{
+    for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++)
+        if (v->task_id.p && !str_eq(v->host, str_c(host)) && job_key_eq(v->job, job)) return true;
+    return false;
+}
+
+static void judge_agent(struct check *c, const char *host)
+{
+    check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", host);
+
+    struct api_response *r;
+    struct api_list_volumes_args everything = { 0 };
+    if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &everything, RPC_REPEAT, &client.arena, &r) || !r->result ||
+        !r->result->volumes_result) {
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "volumes: their list cannot be read.");
+        return;
+    }
+
+    const struct api_volumes_result *all = r->result->volumes_result;
+    for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++) {
+        if (!v->task_id.p || !str_eq(v->host, str_c(host)) || runs_elsewhere(all, v->job, host)) continue;
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "volumes: %s has its only instance there. Move it with 'aurora volume move', or drain the "
+                          "agent to accept the outage.",
+                          job_key_text(v->job, &client.arena).p);
+    }
+}
+
 static void judge_server(struct check *c, const struct node *report, const char *given)
 {
     if (!node_member(report, "servers")) {
@@ -134,8 +166,7 @@ static void judge_server(struct check *c, const struct node *report, const char 
         judge_group(c, &s, group);
 
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
-        if (has_name(&s, a->host))
-            check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", a->host);
+        if (has_name(&s, a->host)) judge_agent(c, a->host);
     check_zookeeper_repair(c, report);
 }
 

@@ -490,10 +490,15 @@ void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf 
     }
     if (a->obstacle == OBSTACLE_RESTS) buf_adds(out, "Agent is quarantined");
     if (a->obstacle == OBSTACLE_NO_VOLUME_DISK) buf_adds(out, "Insufficient: unreserved disk for a volume");
+
+    /* A search of present offers does not take the time to find who has a port. */
+    struct port_obstacle port = a->port;
+    if (port.port && !port.holder)
+        port.holder = fixed_port_holder(s, port.port->number, a->agent.host->host, a->agent.id);
     for (uint32_t i = 0; i < a->vetoes.n; i++) {
         if (i) buf_adds(out, ", ");
         if (veto_is_port(&a->vetoes.v[i]))
-            buf_add_str(out, port_obstacle_text(&a->port, &s->step.scratch));
+            buf_add_str(out, port_obstacle_text(&port, &s->step.scratch));
         else
             veto_text(&a->vetoes.v[i], out);
     }

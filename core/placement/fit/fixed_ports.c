@@ -88,6 +88,17 @@ struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *c
     return (struct port_obstacle){ 0 };
 }
 
+const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str host, struct str agent_id)
+{
+    struct task_list tasks = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        const struct task *t = tasks.v[i];
+        for (uint32_t k = 0; k < t->n_ports && str_eq(t->slave_id, agent_id); k++)
+            if ((uint32_t)t->ports[k].port == port) return t;
+    }
+    return NULL;
+}
+
 struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena *a)
 {
     uint32_t number = obstacle->port->number;

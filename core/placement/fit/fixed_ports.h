@@ -38,6 +38,8 @@ struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *c
                                          uint32_t *looks);
 /* "Port 8080 is in use by www/prod/web" */
 struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena *a);
+/* The task on the agent that has the port; NULL: none. */
+const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str host, struct str agent_id);
 
 /* ---- assigning ---- */
 
