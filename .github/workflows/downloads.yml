@@ -12,6 +12,7 @@ permissions:
 jobs:
   build:
     strategy:
+      fail-fast: false
       matrix:
         debian: [12, 13]
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -27,7 +28,7 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git make
           git config --system --add safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the version follows from the history
       - run: make check-tag TAG="$GITHUB_REF_NAME"
@@ -36,7 +37,7 @@ jobs:
       - run: make test-unit
       - run: make test-client downloads-client
         if: matrix.debian == 12
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: debian${{ matrix.debian }}-${{ runner.arch }}
           path: build/downloads
@@ -50,10 +51,10 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           path: build/downloads
           merge-multiple: true

@@ -138,6 +138,16 @@ class PackageTest(unittest.TestCase):
             p = subprocess.run(["mandoc", "-Tlint", "-Wwarning", path], capture_output=True, text=True, check=False)
             self.assertEqual((p.returncode, p.stdout + p.stderr), (0, ""))
 
+    @unittest.skipIf(os.geteuid(), "it needs root")
+    def test_root_writes_nothing_outside_another_prefix(self):
+        script = """for d in /etc /lib/systemd; do mkdir -p "$0/upper$d" "$0/work$d"
+                mount -t overlay -o "lowerdir=$d,upperdir=$0/upper$d,workdir=$0/work$d" overlay $d; done
+            make -s -o all -C "$1" install PREFIX="$0/prefix" && cd "$0" && find upper prefix/etc/default -type f"""
+        output = subprocess.check_output(["unshare", "-m", "sh", "-ec", f'mount -t tmpfs tmpfs "$0"; {script}', self.dir, ROOT],
+                                         text=True)
+        self.assertIn("prefix/etc/default/aurora-scheduler", output)
+        self.assertNotIn("upper", output)
+
     def test_a_prefix_of_ones_own(self):
         """Without root, from a path with a space into another. The mount makes the tree reachable for any user."""
         home, prefix = f"{self.dir}/a home", f"{self.dir}/a home/R&D tools"
