@@ -17,7 +17,7 @@ local function now_ms()
 end
 
 core.register_action("hold", {{ "http-req" }}, function(txn)
-  local backend, deadline = txn:get_var("txn.backend"), nil
+  local backend, began, deadline = txn:get_var("txn.backend"), now_ms(), nil
   for hold in function() return holds:lookup(backend) end do
     if not deadline and tonumber(hold) > 0 then deadline = now_ms() + tonumber(hold) end
 
@@ -26,6 +26,9 @@ core.register_action("hold", {{ "http-req" }}, function(txn)
     if stopping == true or stopping == 1 or (deadline and now_ms() >= deadline) then return end
     core.msleep(50)
   end
+
+  -- Spread the requests of a long wait, or they would overflow the instance's listen backlog.
+  core.msleep(math.min(math.max(now_ms() - began, 0) // 20, 3000))
   txn:set_var("txn.was_held", true)
 end)
 """
