@@ -397,12 +397,16 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (chance == CHANCE_LATER) return false;
     if (chance == CHANCE_NOW) return retry(s, x, j);
 
+    struct str cause = why_update_failed(d);
+    const char *reason = arena_strf(&s->step.scratch, "Its update has failed.%s%.*s", cause.n ? " " : "",
+                                    STR_ARG(utf8_cut(cause, LIMIT_STATUS_MESSAGE_BYTES)))
+                             .p;
+
     /* Fail as soon as the update turns back, so that the other jobs roll back at the same time. */
-    if (!x->release->reverts_to || !job_has_data(s, j->key))
-        return forward_fail(s, x, j, "Its update has failed.", why_update_failed(d));
+    if (!x->release->reverts_to || !job_has_data(s, j->key)) return forward_fail(s, x, j, reason, cause);
 
     /* A revert goes on with the other jobs, but only after this one has returned to the version that ran. */
-    note_failure(s, x, j, "Its update has failed.", why_update_failed(d));
+    note_failure(s, x, j, reason, cause);
     return backward_advance(s, x, j);
 }
 

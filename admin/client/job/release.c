@@ -60,7 +60,7 @@ static const char *outcome_of_job(const struct api_release_job *j)
 /* Appends what the job or its update has said, and the tail of the output. */
 static void add_failure(struct buf *out, struct cluster *c, const struct api_release_failure *f)
 {
-    if (f->details.n) diagnosis_add_line(out, "", f->details);
+    if (f->details.n && !strstr(f->reason.p, f->details.p)) diagnosis_add_line(out, "", f->details);
     diagnosis_add_exit(out, c, f->task_exit);
     if (!f->task_exit && !f->is_abort && f->job)
         diagnosis_add_checks(out, c, diagnosis_fetch(c, &(struct job_key){ .job = *f->job }, &client.arena));
