@@ -51,7 +51,7 @@ def served_certificate(server: PlainServer) -> str:
 def contents(server: PlainServer, token: str) -> dict[str, str]:
     """What must survive. The token and the operator's login must still work for it."""
     with_token = f"HOME=/nonexistent AURORA_TOKEN={token} AURORA_URL=https://{server.name}:8443 aurora"
-    jobs = eventually(server, f"{with_token} job list www-data | sed s,^[^/]*/www-data,,")
+    jobs = eventually(server, f"{with_token} job list www-data 2>/dev/null | sed s,^[^/]*/www-data,,")
     return {**{path: visit(server, path) for path in ("data/note", "up/note", "secret")},
             **({"rows": eventually(server, f"{IN_LEDGER} cat data/rows")} if "ledger" in jobs else {}),
             "jobs": jobs,
@@ -61,7 +61,7 @@ def contents(server: PlainServer, token: str) -> dict[str, str]:
 
 def job_addresses(server: PlainServer) -> str:
     """Those that the kernel knows."""
-    return eventually(server, r"nft list ruleset | grep -oE '198\.19\.[0-9]+\.[1-9][0-9]*' | sort -u")
+    return eventually(server, r"nft list ruleset 2>/dev/null | grep -oE '198\.19\.[0-9]+\.[1-9][0-9]*' | sort -u")
 
 
 def fill(server: PlainServer) -> dict[str, object]:

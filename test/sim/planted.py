@@ -117,10 +117,12 @@ CORE_BUGS = {
     "wait-collects-nothing": ("liveness", "complete", (HOLD_STATES, {"7, KEEPS_AWAITED": "7, KEEPS_NOTHING"})),
     "rollback-keeps-nothing": ("liveness", "rollback", (HOLD_STATES, {"5, KEEPS_AWAITED": "5, KEEPS_NOTHING"})),
     "launch-during-move": ("causes", "once", ("core/volumes/copies.c", {"t && t->blocks_launch": "false"})),
-    "restore-switches-nothing": ("releases", "rows", (TRANSFER, {"volume_put_first(s, target);": ""})),
+    "lock-spans-the-role": (
+        "releases", "rows", ("core/operation/lock.c", {"STR_ARG(key->environment)": "STR_ARG(key->role)"}),
+    ),
     "dump-holds-no-lock": ("releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"})),
-    "watch-always-short": (
-        "releases", "success", ("core/release/job_access.c", {"!d || !update_has_health_checks(s, d)": "!d"}),
+    "force-restarts-nothing": (
+        "releases", "success", ("core/release/forward.c", {"!has_task_from_before(job, j->started_ms)": "true"}),
     ),
     "lock-is-never-dropped": (
         "releases", "ends", ("core/gate/outages.c", {"is_asking ? LOCK_QUEUED : LOCK_ABSENT": "c->claim.state"}),
