@@ -3,7 +3,7 @@
 #define AURORA_MESOS_LOCAL_OPTIONS_H
 
 #include "core/base/buf.h"
-#include "mesos/local/master/sim.h"
+#include "mesos/local/testing/sim.h"
 
 struct options {
     const char *ip, *advertise_ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;

@@ -7,7 +7,7 @@
 #include "core/base/text.h"
 #include "mesos/local/advice.h"
 #include "mesos/local/agent_api.h"
-#include "mesos/local/control.h"
+#include "mesos/local/endpoints.h"
 #include "mesos/local/machine.h"
 #include "mesos/local/private.h"
 #include "net/tls.h"
@@ -189,14 +189,14 @@ static void on_http(struct http_request *r, void *arg)
     else if (w->advisor && str_eq(r->method, STR("POST")) && str_eq(r->path, STR("/advice")))
         advisor_serve(w->advisor, r);
     else
-        control_handle(r, w);
+        endpoints_serve(r, w);
 }
 
 static void on_http_abandoned(struct http_request *r, void *wire)
 {
     const struct wire *w = wire;
     agent_api_abandoned(w->api, r);
-    control_abandoned(r, wire);
+    endpoints_abandoned(r, wire);
     if (w->advisor) advisor_abandoned(w->advisor, r);
 }
 
@@ -296,8 +296,7 @@ static struct master_config master_settings(struct wire *w)
                                .offer_timeout_ms = o->offer_timeout_ms,
                                .agent_reregister_ms = o->agent_reregister_ms,
                                .authenticate = o->authenticate,
-                               .script = o->script,
-                               .burst_limit = o->burst_limit,
+                               .simulator = &w->simulation.simulator,
                                .shared_ports = o->shared_ports,
                                .http_command_executor = o->http_command_executor,
                                .io = { .send = send_message, .link = link_peer, .arg = w } };
@@ -327,6 +326,9 @@ static void make_parts(struct wire *w)
                                .arg = w };
     struct faults_config fc = { .timers = &w->timers, .deliver = deliver, .arg = w };
     w->volumes = volume_store_new(w->loop, w->work_dir);
+    simulation_init(&w->simulation);
+    w->simulation.script = o->script;
+    w->simulation.burst_limit = o->burst_limit;
     w->m = master_new(&mc, wire_now(w));
     w->authn = authn_new(&ac);
     w->faults = faults_new(&fc);
@@ -371,6 +373,7 @@ static void free_parts(struct wire *w)
 {
     authn_free(w->authn);
     faults_free(w->faults);
+    simulation_release(&w->simulation);
     volume_store_free(w->volumes);
     tls_free(w->tls);
     /* Remove the default folder if it is empty. */

@@ -1,10 +1,10 @@
 /* Connects the local master to the world: libprocess messages, which pass through the fault rules, authentication, the
- * clock, the runner of commands, and the HTTP endpoints on the same port (mesos/local/control.h). */
+ * clock, the runner of commands, and the HTTP endpoints on the same port (mesos/local/endpoints.h). */
 #ifndef AURORA_MESOS_LOCAL_WIRE_H
 #define AURORA_MESOS_LOCAL_WIRE_H
 
 #include "mesos/local/authn.h"
-#include "mesos/local/faults.h"
+#include "mesos/local/testing/faults.h"
 #include "mesos/local/agent/process/guard.h"
 #include "mesos/local/master/master.h"
 #include "mesos/local/options.h"
@@ -23,12 +23,13 @@ struct wire {
     struct master *m;
     struct runner *runner;
     struct volume_store *volumes;
-    struct file_request *file_requests; /* those of control.c that are in the thread pool */
+    struct file_request *file_requests; /* those of endpoints.c that are in the thread pool */
     struct agent_api *api;
     struct advisor *advisor; /* NULL without --private, and while closing */
     struct guard *guard;
     struct authn *authn;
     struct faults *faults;
+    struct simulation simulation;
     struct cJSON *responses; /* bodies by path, from /control/responses; NULL: none */
     struct timers timers;
     uv_timer_t timer;

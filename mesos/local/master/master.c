@@ -63,7 +63,6 @@ void master_free(struct master *m)
     }
     while (m->frameworks) framework_free(m, m->frameworks);
     completed_clear(m);
-    label_scripts_clear(m);
     res_table_free(m->table);
     timers_release(&m->timers);
     free(m->hostname);

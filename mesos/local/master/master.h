@@ -1,6 +1,6 @@
 /* A Mesos master with its agents that behaves like a real one towards a v0 scheduler. This module does no I/O. It gets
  * messages, the time and the results of commands through function calls, and sends messages and starts commands through
- * struct master_io. mesos/local/wire.c connects it to the network, mesos/local/agent/runner.c runs the commands.
+ * struct master_io. mesos/local/wire.c connects it to the network, mesos/local/agent/runner.h runs the commands.
  *
  * The master and its agents are objects in one process and exchange no messages. But each has its own knowledge: an
  * agent that is away goes on with its tasks, and a new master knows nothing until agents and schedulers come back.
@@ -10,7 +10,6 @@
 #define AURORA_MESOS_LOCAL_MASTER_H
 
 #include "mesos/local/master/resources.h"
-#include "mesos/local/master/sim.h"
 
 #include "net/libprocess.h"
 
@@ -48,6 +47,12 @@ struct master_io {
     void *arg;
 };
 
+/* Plays the tasks that master_io.run does not get, on the master's clock. It reports with master_task_event(). */
+struct simulator {
+    void (*start)(struct simulator *s, struct task *t, const Mesos__TaskInfo *info);
+    void (*kill)(struct task *t);
+};
+
 struct master_config {
     struct upid self;
     const char *hostname;
@@ -56,8 +61,7 @@ struct master_config {
     int64_t offer_timeout_ms;    /* then an offer is rescinded; 0: never */
     int64_t agent_reregister_ms; /* then a disconnected agent becomes unreachable */
     bool authenticate;           /* refuse frameworks that are not authenticated */
-    struct sim_script script;    /* for simulated tasks */
-    uint32_t burst_limit;        /* simulated tasks that an agent can start at once, more fail; 0: any number */
+    struct simulator *simulator; /* borrowed */
     bool http_command_executor;  /* the exit of a command survives a restart of its agent */
     const char *shared_ports;    /* like "[1024-9999]": every agent offers them too; NULL: none; not copied */
     struct master_io io;
@@ -125,10 +129,6 @@ void master_failover(struct master *m, int64_t after_ms, int64_t spread_ms, int6
 uint32_t master_rescind(struct master *m, const char *offer_id, int64_t now_ms);
 
 /* ---------------- tasks ---------------- */
-
-/* From now on, simulated tasks with this label follow this script, unless they bring their own. Settings that it does
- * not contain are those of the configuration. ERR_MALFORMED, or ERR_TOO_BIG for more than LIMIT_LOCAL_SCRIPTS. */
-int master_add_script(struct master *m, const char *label, const char *value, struct str script, struct buf *err_text);
 
 /* Finds a task on an agent. A NULL framework_id means any framework. */
 struct task *master_find_task(struct master *m, const char *framework_id, const char *task_id);

@@ -182,7 +182,7 @@ struct task {
     bool killing, unhealthy;   /* unhealthy: killed for failed health checks */
     bool has_health_check;     /* a simulated task, which passes it */
     Mesos__TaskState outcome;  /* of a simulated task */
-    struct sim_script *script; /* NULL: the master's script */
+    struct sim_script *script; /* of a simulated task; NULL: the simulator's own */
     void *run;                 /* the runner's handle; NULL: simulated, or ended */
     char *run_path;            /* the sandbox; NULL: simulated */
     struct buf inspection;     /* the part of `docker inspect` that its updates have as data; may be empty */
@@ -209,16 +209,8 @@ struct authentication {
     struct authentication *next;
 };
 
-/* What simulated tasks with this label do. */
-struct label_script {
-    char *label, *value;
-    struct sim_script script;
-    struct label_script *next;
-};
-
 struct master {
     struct master_config config;
-    struct label_script *label_scripts; /* the latest first */
     char *hostname;
     char id[MASTER_ID_BYTES];
     int64_t now_ms;
@@ -355,8 +347,5 @@ struct master_update {
     int64_t unreachable_ms;
 };
 void master_update(struct master *m, struct framework *f, const struct master_update *u);
-void label_scripts_clear(struct master *m);
-void sim_start(struct master *m, struct task *t, const Mesos__TaskInfo *info);
-void sim_kill(struct master *m, struct task *t);
 
 #endif

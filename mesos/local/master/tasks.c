@@ -230,7 +230,7 @@ void task_start(struct master *m, struct task *t, const Mesos__TaskInfo *info)
     if ((!t->custom || t->member) && m->config.io.run) {
         t->run = m->config.io.run(t, info, m->config.io.arg);
     } else {
-        sim_start(m, t, info);
+        m->config.simulator->start(m->config.simulator, t, info);
     }
 }
 
@@ -244,7 +244,7 @@ void task_kill(struct master *m, struct task *t, int64_t grace_ms)
     if (t->run) {
         m->config.io.kill(t->run, grace_ms < 0 ? LIMIT_LOCAL_KILL_GRACE_MS : grace_ms, m->config.io.arg);
     } else {
-        sim_kill(m, t);
+        m->config.simulator->kill(t);
     }
 }
 

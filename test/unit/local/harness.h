@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "mesos/local/master/master.h"
+#include "mesos/local/testing/sim.h"
 #include "mesos/messages.pb-c.h"
 #include "mesos/scheduler.pb-c.h"
 
@@ -22,6 +23,7 @@ enum { RIG_SCHEDULERS = 4, RIG_OFFERS = 64 };
 
 struct rig {
     struct master *m;
+    struct simulation simulation;
     int64_t now;
     struct buf log;   /* since the last rig_expect() */
     struct buf links; /* "s0 s1 " */
@@ -130,7 +132,8 @@ static inline struct master_config rig_config(struct rig *r)
                                .agent_reregister_ms = 75000,
                                .io = { .send = rig_send, .link = rig_link, .arg = r } };
     assert_int_equal(upid_parse(STR("master@127.0.0.1:5050"), &c.self), 0);
-    sim_defaults(&c.script);
+    simulation_init(&r->simulation);
+    c.simulator = &r->simulation.simulator;
     return c;
 }
 
@@ -155,6 +158,7 @@ static inline void rig_open(struct rig *r)
 static inline void rig_close(struct rig *r)
 {
     master_free(r->m);
+    simulation_release(&r->simulation);
     buf_release(&r->log);
     buf_release(&r->links);
 }

@@ -9,7 +9,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "mesos/local/authn.h"
-#include "mesos/local/faults.h"
+#include "mesos/local/testing/faults.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/options.h"
 

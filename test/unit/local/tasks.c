@@ -153,13 +153,13 @@ static void test_scripts_by_label(void **state)
 {
     (void)state;
     struct buf err = { 0 };
-    assert_int_equal(master_add_script(rig.m, "kind", "y", STR("running=-"), &err), 0);
-    assert_int_equal(master_add_script(rig.m, "other", "x", STR("running=-"), &err), 0);
-    assert_int_equal(master_add_script(rig.m, "kind", "x", STR("running=-"), &err), 0);
-    assert_int_equal(master_add_script(rig.m, "kind", "x", STR("running=1x"), &err), ERR_MALFORMED);
-    assert_int_equal(
-        master_add_script(rig.m, "kind", "x", STR("starting=1:\"hello\" running=2:\"here I am\" kill=3:\"bye\""), &err),
-        0);
+    assert_int_equal(simulation_add_script(&rig.simulation, "kind", "y", STR("running=-"), &err), 0);
+    assert_int_equal(simulation_add_script(&rig.simulation, "other", "x", STR("running=-"), &err), 0);
+    assert_int_equal(simulation_add_script(&rig.simulation, "kind", "x", STR("running=-"), &err), 0);
+    assert_int_equal(simulation_add_script(&rig.simulation, "kind", "x", STR("running=1x"), &err), ERR_MALFORMED);
+    assert_int_equal(simulation_add_script(&rig.simulation, "kind", "x",
+                                           STR("starting=1:\"hello\" running=2:\"here I am\" kill=3:\"bye\""), &err),
+                     0);
     buf_release(&err);
     rig_agents(&rig, 1);
     rig_subscribe(&rig, 0);
@@ -522,8 +522,8 @@ static void test_limits(void **state)
     rig_close(&rig);
     rig_open(&rig);
     for (int i = 0; i < LIMIT_LOCAL_SCRIPTS; i++)
-        assert_int_equal(master_add_script(rig.m, "kind", "x", STR(""), &err), 0);
-    assert_int_equal(master_add_script(rig.m, "kind", "x", STR(""), &err), ERR_TOO_BIG);
+        assert_int_equal(simulation_add_script(&rig.simulation, "kind", "x", STR(""), &err), 0);
+    assert_int_equal(simulation_add_script(&rig.simulation, "kind", "x", STR(""), &err), ERR_TOO_BIG);
     assert_int_equal(master_add_agents(rig.m, &spec, 1, rig.now, &err), ERR_MALFORMED);
     assert_string_equal(buf_cstr(&err), "cannot parse attributes 'rack'");
     buf_release(&err);

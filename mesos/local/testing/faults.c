@@ -1,4 +1,4 @@
-#include "mesos/local/faults.h"
+#include "mesos/local/testing/faults.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"

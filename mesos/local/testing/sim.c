@@ -1,8 +1,9 @@
-#include "mesos/local/master/state.h"
+#include "mesos/local/testing/sim.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/launch/task_members.h"
+#include "mesos/local/master/state.h"
 
 #include <stdlib.h>
 
@@ -154,25 +155,33 @@ Mesos__TaskState sim_draw_outcome(const struct sim_script *s, struct rng *r)
 
 /* ---------------- scripts for labels ---------------- */
 
-int master_add_script(struct master *m, const char *label, const char *value, struct str script, struct buf *err_text)
+/* What simulated tasks with this label do. */
+struct label_script {
+    char *label, *value;
+    struct sim_script script;
+    struct label_script *next;
+};
+
+int simulation_add_script(struct simulation *sim, const char *label, const char *value, struct str script,
+                          struct buf *err_text)
 {
-    struct sim_script parsed = m->config.script;
+    struct sim_script parsed = sim->script;
     struct label_script *s;
     int err = sim_parse(script, &parsed, err_text);
     if (err) return err;
-    LL_COUNT(m->label_scripts, s, err);
+    LL_COUNT(sim->label_scripts, s, err);
     if (err >= LIMIT_LOCAL_SCRIPTS) return ERR_TOO_BIG;
     s = xcalloc(1, sizeof(*s));
-    *s = (struct label_script){ xstrdup(label), xstrdup(value), parsed, m->label_scripts };
-    m->label_scripts = s;
+    *s = (struct label_script){ xstrdup(label), xstrdup(value), parsed, sim->label_scripts };
+    sim->label_scripts = s;
     return 0;
 }
 
-void label_scripts_clear(struct master *m)
+void simulation_release(struct simulation *sim)
 {
-    while (m->label_scripts) {
-        struct label_script *s = m->label_scripts;
-        m->label_scripts = s->next;
+    while (sim->label_scripts) {
+        struct label_script *s = sim->label_scripts;
+        sim->label_scripts = s->next;
         free(s->label);
         free(s->value);
         free(s);
@@ -180,9 +189,9 @@ void label_scripts_clear(struct master *m)
 }
 
 /* The latest script for one of the task's labels, or NULL. */
-static const struct sim_script *label_script(const struct master *m, const Mesos__TaskInfo *info)
+static const struct sim_script *label_script(const struct simulation *sim, const Mesos__TaskInfo *info)
 {
-    for (const struct label_script *s = m->label_scripts; s; s = s->next)
+    for (const struct label_script *s = sim->label_scripts; s; s = s->next)
         for (size_t i = 0; info->labels && i < info->labels->n_labels; i++) {
             const Mesos__Label *l = info->labels->labels[i];
             if (l->value && strcmp(l->key, s->label) == 0 && strcmp(l->value, s->value) == 0) return &s->script;
@@ -192,9 +201,14 @@ static const struct sim_script *label_script(const struct master *m, const Mesos
 
 /* ---------------- a simulated task ---------------- */
 
+static const struct simulation *simulation_of(const struct master *m)
+{
+    return (const struct simulation *)m->config.simulator;
+}
+
 static const struct sim_script *script_of(const struct master *m, const struct task *t)
 {
-    return t->script ? t->script : &m->config.script;
+    return t->script ? t->script : &simulation_of(m)->script;
 }
 
 static const char *text_or_null(const char *text)
@@ -257,13 +271,13 @@ static bool overloaded(const struct master *m, const struct agent *a)
 {
     uint32_t starting = 0;
     const struct task *t;
-    if (!m->config.burst_limit) return false;
+    if (!simulation_of(m)->burst_limit) return false;
     DL_FOREACH(a->tasks, t)
     {
         starting += t->on_agent && (t->run_state == MESOS__TASK_STATE__TASK_STAGING ||
                                     t->run_state == MESOS__TASK_STATE__TASK_STARTING);
     }
-    return starting > m->config.burst_limit;
+    return starting > simulation_of(m)->burst_limit;
 }
 
 static void times_out(struct alarm *timer, void *arg)
@@ -296,15 +310,16 @@ static struct str own_script(const Mesos__TaskInfo *info)
     return (struct str){ 0 };
 }
 
-void sim_start(struct master *m, struct task *t, const Mesos__TaskInfo *info)
+static void start_task(struct simulator *simulator, struct task *t, const Mesos__TaskInfo *info)
 {
+    struct master *m = t->agent->m;
     t->has_health_check = info->health_check != NULL;
     struct str own = own_script(info);
-    const struct sim_script *base = label_script(m, info);
+    const struct sim_script *base = label_script((const struct simulation *)simulator, info);
     if (own.p || base) {
         struct buf err_text = { 0 };
         t->script = xmalloc(sizeof(*t->script));
-        *t->script = base ? *base : m->config.script;
+        *t->script = base ? *base : simulation_of(m)->script;
         if (sim_parse(own, t->script, &err_text)) {
             snprintf(t->script->message, sizeof(t->script->message), "%s", buf_cstr(&err_text));
             t->script->starting = t->script->running = t->script->lifetime = (struct sim_span){ 0, 0 };
@@ -315,7 +330,14 @@ void sim_start(struct master *m, struct task *t, const Mesos__TaskInfo *info)
     step_after(m, t, &script_of(m, t)->starting, overloaded(m, t->agent) ? times_out : starts);
 }
 
-void sim_kill(struct master *m, struct task *t)
+static void kill_task(struct task *t)
 {
+    struct master *m = t->agent->m;
     step_after(m, t, &script_of(m, t)->kill, ends);
+}
+
+void simulation_init(struct simulation *sim)
+{
+    *sim = (struct simulation){ .simulator = { .start = start_task, .kill = kill_task } };
+    sim_defaults(&sim->script);
 }

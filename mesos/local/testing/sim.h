@@ -11,6 +11,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/rng.h"
+#include "mesos/local/master/master.h"
 
 #include "mesos/mesos.pb-c.h"
 
@@ -41,5 +42,21 @@ int sim_parse(struct str text, struct sim_script *s, struct buf *err_text);
 /* Draws a time from a span. -1 means never. */
 int64_t sim_draw(const struct sim_span *span, struct rng *r);
 Mesos__TaskState sim_draw_outcome(const struct sim_script *s, struct rng *r);
+
+/* The simulator of one master. */
+struct simulation {
+    struct simulator simulator; /* for struct master_config */
+    struct sim_script script;
+    uint32_t burst_limit;               /* tasks that an agent can start concurrently, more fail; 0: any number */
+    struct label_script *label_scripts; /* the latest first */
+};
+
+/* With the default script, and no limit. */
+void simulation_init(struct simulation *s);
+void simulation_release(struct simulation *s);
+/* From now on, tasks with this label follow this script, unless they bring their own. Settings that it does not contain
+ * are those of s->script. ERR_MALFORMED, or ERR_TOO_BIG for more than LIMIT_LOCAL_SCRIPTS. */
+int simulation_add_script(struct simulation *s, const char *label, const char *value, struct str script,
+                          struct buf *err_text);
 
 #endif
