@@ -96,7 +96,7 @@ static void get_tasks(struct agent_api *api, struct http_request *r)
     begin_message(&out, "GET_TASKS", "get_tasks");
     json_begin_array_field(&out, "launched_tasks");
     for (const struct run *run = api->runner ? runner_runs(api->runner) : NULL; run; run = run->next)
-        if (run->running && run->task) write_task(run, &out);
+        if (run_is_running(run) && run->task) write_task(run, &out);
     json_end_array(&out);
     json_end_objects(&out, 2);
     http_respond_buf(r, 200, "application/json", NULL, 0, &out);

@@ -10,7 +10,8 @@ static bool follows_waiting_member(const struct run *run)
 {
     const char *group = task_parent_container_id(run->task);
     for (const struct run *other = runner_runs(run->r); group && other != run; other = other->next) {
-        const char *its_group = other->awaits_admission && other->task ? task_parent_container_id(other->task) : NULL;
+        const char *its_group =
+            other->state == RUN_ADMITTING && other->task ? task_parent_container_id(other->task) : NULL;
         if (its_group && strcmp(its_group, group) == 0) return true;
     }
     return false;

@@ -1,5 +1,5 @@
 /* A task that the runner (runner.h) runs: as a process of the host, or in a container. Other files of the agent may
- * read it; only runner.c changes it, except for the results of disk_survey.c and stored_run.c. */
+ * read it; only run/ changes it, except for the results of disk_survey.c and stored_run.c. */
 #ifndef AURORA_MESOS_LOCAL_RUN_H
 #define AURORA_MESOS_LOCAL_RUN_H
 
@@ -7,6 +7,28 @@
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
 #include "mesos/local/agent/process/isolation.h"
+
+/* run/states.c has the steps between them. */
+enum run_state {
+    RUN_RECOVERED, /* it has just been read from the task store */
+    RUN_ADMITTING, /* it waits for admission.h */
+    RUN_PREPARING, /* it has its sandbox, unless that has failed, and waits for the names of jobs */
+    RUN_FETCHING,  /* its URIs are being fetched */
+    RUN_JOINING,   /* it waits for the container that holds its group's network */
+    RUN_STARTING,  /* its runtime has it, but has not yet seen it run */
+    RUN_RUNNING,
+    RUN_CANCELLED, /* it was killed before its runtime had it, and ends with the present step */
+    RUN_ABORTING,  /* it was killed while starting */
+    RUN_STOPPING,  /* it was killed while running */
+    RUN_ENDED,     /* its outcome is reported when its namespace and its network are gone */
+    RUN_STATES
+};
+
+/* What its health checks have found so far. */
+struct run_checks {
+    bool was_healthy;
+    bool have_failed; /* so often that it must be killed */
+};
 
 /* The last status of a task. */
 struct outcome {
@@ -22,6 +44,9 @@ struct run_disk {
 };
 
 struct run {
+    enum run_state state;
+    const struct runtime *runtime; /* run/runtime.h; NULL before RUN_STARTING */
+    Mesos__TaskState reported;     /* the last state that the master has got */
     struct runner *r;
     const struct runner_config *config;
     struct task *task;            /* NULL once the master has forgotten the task */
@@ -51,17 +76,20 @@ struct run {
     uv_timer_t timer;      /* fires for admission and the start, then to measure memory, and last for SIGKILL */
     struct health *health; /* NULL: no checks, or no more */
     int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
-    bool spawned, fetching, running, killed;
-    bool was_healthy, failed_checks, has_ended;
-    bool said_starting, awaits_admission, awaits_network;
+    struct run_checks checks;
     uint64_t launched_ms;        /* in the time of uv_now() */
     bool has_own_network;        /* its ports are published at its agent's address */
     bool ignores_image_user;     /* its image names a user, which the Mesos containerizer does not take */
-    uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now() */
+    uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now(); 0: it was never killed */
     struct session_process used; /* by all processes together, when it was last measured */
     struct outcome outcome;      /* if it is set before the start, the task does not start */
     struct run *prev, *next;
 };
+
+/* Whether it has been killed, and has not ended yet. */
+bool run_is_killed(const struct run *run);
+/* Also while it is being stopped. */
+bool run_is_running(const struct run *run);
 
 /* The caller frees it with mesos__task_info__free_unpacked(). */
 Mesos__TaskInfo *task_info_copy(const Mesos__TaskInfo *info);

@@ -34,7 +34,7 @@ static void add_process(const struct session_process *p, struct runner *runner)
 
 static bool is_listed(const struct run *run)
 {
-    return run->running && run->task;
+    return run_is_running(run) && run->task;
 }
 
 bool run_stands_for_executor(const struct run *run)

@@ -39,7 +39,7 @@ static bool stop_those(struct runner *r, enum stop_scope scope, bool with_data)
         found = true;
 
         /* The end of a sidecar would cut the main process's time short. Sidecars follow it by the group's rule. */
-        if (run->task && !run->killed && group_is_first(&run->member)) runner_kill(run, run_grace_ms(run));
+        if (run->task && !run_is_killed(run) && group_is_first(&run->member)) runner_kill(run, run_grace_ms(run));
     }
     return found;
 }

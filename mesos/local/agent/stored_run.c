@@ -139,10 +139,10 @@ static void describe_progress(const struct run *run, struct progress *p)
     Mesos__Stored__Progress *to = &p->message;
     mesos__stored__progress__init(to);
     if (run->container && container_is_detached(run->container)) describe_container(run->container, p);
-    to->has_was_healthy = to->was_healthy = run->was_healthy;
-    to->has_failed_checks = to->failed_checks = run->failed_checks;
-    to->has_has_ended = to->has_ended = run->has_ended;
-    to->has_kill_at_ms = run->killed;
+    to->has_was_healthy = to->was_healthy = run->checks.was_healthy;
+    to->has_failed_checks = to->failed_checks = run->checks.have_failed;
+    to->has_has_ended = to->has_ended = run->state == RUN_ENDED;
+    to->has_kill_at_ms = run->kill_at != 0;
     to->kill_at_ms = wall_clock_ms() + (int64_t)(run->kill_at - uv_now(run->config->loop));
     if (!run->outcome.message.len) return;
 

@@ -417,6 +417,12 @@ bool container_is_detached(const struct container *c)
     return c->is_detached;
 }
 
+enum answer container_is_alive(const struct container *c)
+{
+    if (!c->was_seen) return ANSWER_UNKNOWN;
+    return c->pid ? ANSWER_YES : ANSWER_NO;
+}
+
 pid_t container_pid(const struct container *c)
 {
     return c->pid;

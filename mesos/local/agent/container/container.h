@@ -7,6 +7,7 @@
 #ifndef AURORA_MESOS_LOCAL_CONTAINER_H
 #define AURORA_MESOS_LOCAL_CONTAINER_H
 
+#include "mesos/local/agent/answer.h"
 #include "mesos/local/agent/container/engine.h"
 #include "mesos/local/agent/container/output_copy.h"
 
@@ -88,6 +89,8 @@ const char *container_name(const struct container *c);
 const struct container_progress *container_progress(const struct container *c);
 /* Whether it exists, or is about to, and needs no process of ours. */
 bool container_is_detached(const struct container *c);
+/* Unknown until the engine has shown that it has started. */
+enum answer container_is_alive(const struct container *c);
 /* The first process, as the host sees it; 0 unless it runs. */
 pid_t container_pid(const struct container *c);
 /* Appends the words that precede a command to run it in the container, with its user, directory and variables. They

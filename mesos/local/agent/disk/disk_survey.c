@@ -96,7 +96,7 @@ static bool describe_excess(struct buf *out, const char *where, const struct dis
 static void judge(struct run *run, const char *excess)
 {
     /* The Docker containerizer has no isolators. */
-    if (task_info_is_docker(run->info) || !run->running || run->killed) return;
+    if (task_info_is_docker(run->info) || !run_is_running(run) || run_is_killed(run)) return;
 
     if (run->config->enforce_disk) {
         run_kill_for_disk(run, excess);
@@ -172,7 +172,7 @@ void disk_survey_start(struct runner *r, void (*cb)(const char *notice, void *ar
 
     /* The first task of a group stands for its executor, and has the only volume. */
     for (const struct run *run = runner_runs(r); run; run = run->next) {
-        if (!run->running || !group_is_first(&run->member)) continue;
+        if (!run_is_running(run) || !group_is_first(&run->member)) continue;
 
         struct measured *m = ARENA_NEW(&s->arena, struct measured);
         m->executor = arena_str(&s->arena, str_c(run->records)).p;

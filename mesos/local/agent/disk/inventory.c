@@ -31,7 +31,7 @@ void inventory_refresh(struct inventory *v, struct runner *r, engine_callback *c
     WORDS_ADD(&argv, "/bin/sh", "-c", SCRIPT_INVENTORY, "inventory",
               engine->program ? engine->program : engine->wanted);
     for (const struct run *run = runner_runs(r); run; run = run->next)
-        if (run->running) words_addf(&argv, "--exclude=%s", run_container_id(run));
+        if (run_is_running(run)) words_addf(&argv, "--exclude=%s", run_container_id(run));
 
     struct child_config c = engine_call(engine, argv.v, cb, arg);
     c.timeout_ms = TIMEOUT_MS;

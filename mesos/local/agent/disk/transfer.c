@@ -27,7 +27,7 @@ static void add_entered_task(const struct run *run, const struct engine *engine,
         words_addf(env, "AURORA_TRANSFER_CONTAINER=%s", container_name(entered->container));
         return;
     }
-    bool is_alive = entered && entered->spawned && uv_is_active((const uv_handle_t *)&entered->process);
+    bool is_alive = entered && run_is_running(entered);
     words_addf(env, "AURORA_TRANSFER_PID=%d", is_alive ? entered->process.pid : 0);
     if (!is_alive) return;
 

@@ -1,0 +1,49 @@
+/* Connects a run with its health checks. */
+#include "mesos/local/agent/run/run_impl.h"
+
+#include "mesos/local/agent/health.h"
+#include "mesos/local/agent/stored_run.h"
+
+void run_note_health(bool healthy, bool kill, void *arg)
+{
+    struct run *run = arg;
+    run->checks.was_healthy |= healthy;
+    run->checks.have_failed |= kill;
+    stored_run_update(run);
+    if (run->task) run->config->on_health(run->task, healthy, kill, run->config->arg);
+}
+
+void run_start_checks(struct run *run)
+{
+    const struct container *holder = group_network(run->member.group);
+    if (run->state != RUN_RUNNING || !run->info->health_check || run->health) return;
+    if (run->runtime->is_alive(run) == ANSWER_NO) return;
+
+    /* An adopted task may be seen before the holder of its network. on_network() then calls this again. */
+    if (group_has_network(run->member.group) && !holder) return;
+
+    struct health_config c = { .loop = run->config->loop,
+                               .client = run->r->client,
+                               .check = run->info->health_check,
+                               .task_id = run->info->task_id->value,
+                               .sandbox = &run->sandbox,
+                               .env = run->env,
+                               .hosts_file = run->hosts_file,
+                               .binds = &run->binds,
+                               .isolation = &run->isolation,
+                               .container = run->container,
+                               .network = holder ? holder : run->container,
+                               .guard = run->config->guard,
+                               .mark = run->mark,
+                               .has_passed = run->checks.was_healthy,
+                               .on_result = run_note_health,
+                               .arg = run };
+    run->health = health_start(&c);
+    run->open_parts++;
+}
+
+void run_stop_checks(struct run *run)
+{
+    if (run->health) health_close(run->health, run_part_closed);
+    run->health = NULL;
+}

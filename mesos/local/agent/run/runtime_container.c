@@ -1,0 +1,149 @@
+/* Runs a task in a container. container/ hides the differences between Docker and Podman. */
+#include "mesos/local/agent/run/run_impl.h"
+
+#include "mesos/container.h"
+#include "mesos/local/agent/container/container_options.h"
+#include "mesos/local/agent/container/registry_login.h"
+#include "mesos/local/agent/disk/volumes.h"
+#include "mesos/local/agent/sandbox/executor_log.h"
+#include "mesos/local/agent/stored_run.h"
+
+#include <assert.h>
+#include <signal.h>
+
+/* An engine reports the end by signal N as this status plus N. */
+enum { STATUS_SIGNAL = 128 };
+
+static bool describe_container(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg)
+{
+    struct run *run = arg;
+    assert(run->task);
+    if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
+    if (!volumes_record_container(run, err_text)) return false;
+
+    /* When Docker itself stops the task, it gives it its grace period. Podman would also wait in a removal by force. */
+    if (!run->r->engine.is_podman)
+        words_addf(&out->options, "--stop-timeout=%lld", (long long)((run_grace_ms(run) + 999) / 1000));
+    names_add_to_container(run->names, out);
+    run->has_own_network = out->network != CONTAINER_ON_HOST;
+    const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
+    run->ignores_image_user = user && *user && !task_info_is_docker(run->info);
+    if (!stored_run_add_place(run, err_text)) return false;
+    run_say_starting(run);
+    executor_log_launch(&run->sandbox, run->task);
+    return true;
+}
+
+static void on_container_running(void *arg)
+{
+    struct run *run = arg;
+    run_set_running(run, container_pid(run->container));
+}
+
+static void on_container_progress(void *arg)
+{
+    stored_run_update(arg);
+}
+
+/* It must not count as available while its end waits for Docker. */
+static void on_container_vanished(void *arg)
+{
+    run_stop_checks(arg);
+    run_note_health(false, false, arg);
+}
+
+static void on_container_end(const struct container_end *end, void *arg)
+{
+    struct run *run = arg;
+    run->container = NULL;
+    if (end->is_missing && !run_is_killed(run))
+        run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, "Docker no longer has the container");
+    if (!end->has_run) {
+        if (end->failure) run_set_launch_failure(run, end->failure);
+        run_finish(run);
+        return;
+    }
+
+    /* Last in stderr, so that the tail of the output has it. */
+    if (end->status && !run_is_killed(run) && run->ignores_image_user)
+        run_complain(run, "mesos-local", "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
+    /* The Docker containerizer reports nothing but the status. */
+    bool is_docker = task_info_is_docker(run->info);
+    if (end->out_of_memory && is_docker)
+        run_complain(run, "mesos-local", "the container has exceeded its memory limit");
+    if (end->out_of_memory && !is_docker && !run_is_killed(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
+
+    /* An engine does not distinguish a signal from a status. These two are taken for the signals that we have sent. */
+    int signo = end->status - STATUS_SIGNAL;
+    bool by_signal = !is_docker && run_is_killed(run) && (signo == SIGTERM || signo == SIGKILL);
+    run_finish_exited(run, end->status, by_signal ? signo : 0);
+}
+
+static void on_container_image(const char *id, void *arg)
+{
+    struct run *run = arg;
+    if (!run->task || !task_info_is_docker(run->info)) return;
+    task_set_image(run->task, id);
+
+    const Mesos__Labels *labels = run->info->labels;
+    for (size_t i = 0; labels && i < labels->n_labels; i++)
+        if (strcmp(labels->labels[i]->key, LABEL_KEEPS_IMAGES) == 0)
+            engine_keep_image(&run->r->engine, run->info->name, id);
+}
+
+static struct container_config container_config_of(struct run *run)
+{
+    enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
+    if (task_info_is_docker(run->info)) stop = CONTAINER_STOP_AS_IMAGE;
+    return (struct container_config){ .engine = &run->r->engine,
+                                      .stop = stop,
+                                      .sandbox = &run->sandbox,
+                                      .on_image = on_container_image,
+                                      .describe = describe_container,
+                                      .on_running = on_container_running,
+                                      .on_progress = on_container_progress,
+                                      .on_vanished = on_container_vanished,
+                                      .on_end = on_container_end,
+                                      .arg = run };
+}
+
+static void start_container(struct run *run)
+{
+    const char *image = task_info_image(run->info);
+    const Mesos__ContainerInfo *c = run->info->container;
+    bool is_docker = task_info_is_docker(run->info);
+    struct container_config config = container_config_of(run);
+    config.id = run_container_id(run);
+    config.image = image ? image : ENGINE_EMPTY_IMAGE;
+    config.always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached;
+    config.has_login = is_docker && registry_login_copy(&run->sandbox);
+
+    words_release(&run->binds); /* they were for the fetcher */
+    run->container = container_start(&config);
+}
+
+void runtime_adopt_container(struct run *run, const Mesos__Stored__Progress *stored)
+{
+    struct container_config config = container_config_of(run);
+    struct container_progress progress = stored_run_container_progress(stored);
+    run->container = container_adopt(&config, stored->container, &progress);
+}
+
+static void terminate(struct run *run)
+{
+    container_terminate(run->container);
+}
+
+static void kill_container(struct run *run)
+{
+    container_kill(run->container);
+}
+
+static enum answer is_alive(const struct run *run)
+{
+    return container_is_alive(run->container);
+}
+
+const struct runtime runtime_of_containers = {
+    .start = start_container, .terminate = terminate, .kill = kill_container, .is_alive = is_alive
+};
