@@ -1,5 +1,5 @@
-/* mesos-local: a Mesos master with agents in one process, for trying the scheduler out, for tests and for
- * benchmarks. */
+/* mesos-local: the runtime of one server. It runs the scheduler's tasks on this machine, and speaks to it as a Mesos
+ * master with its agents would. The trial, tests and benchmarks use it too. README.md describes its parts. */
 #include "mesos/local/wire.h"
 
 #include "core/base/err.h"

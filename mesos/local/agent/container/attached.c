@@ -70,7 +70,7 @@ static void on_polled(const struct child_result *result, void *arg)
 
     take_inspection(c, result);
     a->poll_ms = MIN(2 * a->poll_ms, LAST_POLL_MS);
-    if (!c->was_seen) uv_timer_start(&a->poll, on_poll, a->poll_ms, 0);
+    if (c->state == CONTAINER_STARTING) uv_timer_start(&a->poll, on_poll, a->poll_ms, 0);
 }
 
 static void on_poll(uv_timer_t *timer)
@@ -88,7 +88,7 @@ static void on_client_end(const struct child_result *result, void *arg)
     if (!c->step) inspect(c, on_final_state);
 }
 
-void attached_start(struct container *c)
+static void start(struct container *c)
 {
     struct attached *a = c->attached = xcalloc(1, sizeof(*a));
     uv_timer_init(c->config.engine->loop, &a->poll);
@@ -113,7 +113,9 @@ void attached_start(struct container *c)
     if (config.stderr_fd >= 0) close(config.stderr_fd);
 }
 
-void attached_abandon(struct container *c)
+static void abandon(struct container *c)
 {
     child_kill(c->attached->client);
 }
+
+const struct container_driver attached_driver = { .start = start, .abandon = abandon };

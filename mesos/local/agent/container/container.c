@@ -36,7 +36,7 @@ void container_note_progress(struct container *c)
 static void on_closed(uv_handle_t *handle)
 {
     struct container *c = handle->data;
-    if (c->failure.len && !c->end.has_run && !c->terminating) c->end.failure = buf_cstr(&c->failure);
+    if (c->failure.len && !c->end.has_run && c->order == ORDER_RUN) c->end.failure = buf_cstr(&c->failure);
     c->config.on_end(&c->end, c->config.arg);
 
     buf_release(&c->failure);
@@ -49,7 +49,7 @@ static void on_closed(uv_handle_t *handle)
 
 static void close_if_idle(struct container *c)
 {
-    if (c->removed && !c->step && !c->signal) uv_close((uv_handle_t *)&c->kill_timer, on_closed);
+    if (c->state == CONTAINER_REMOVED && !c->step && !c->signal) uv_close((uv_handle_t *)&c->kill_timer, on_closed);
 }
 
 static void on_removed(const struct child_result *result, void *arg)
@@ -63,7 +63,7 @@ static void on_removed(const struct child_result *result, void *arg)
         WORDS_ADD(&c->config.engine->left, c->name);
     if (result->status && c->end.has_run)
         logline(LOG_WARN, "container-left", "name=%s error=%s", c->name, result->error);
-    c->removed = true;
+    container_enter(c, CONTAINER_REMOVED);
     close_if_idle(c);
 }
 
@@ -71,9 +71,13 @@ static void remove_container(struct container *c)
 {
     assert(!c->step);
     c->pid = 0;
-    c->removed = !c->creating;
-    if (c->creating) c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
-    close_if_idle(c);
+    if (c->state == CONTAINER_PULLING) {
+        container_enter(c, CONTAINER_REMOVED);
+        close_if_idle(c);
+        return;
+    }
+    container_enter(c, CONTAINER_REMOVING);
+    c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
 }
 
 /* ---------------- signals ---------------- */
@@ -83,8 +87,7 @@ static void send_signal(struct container *c);
 /* Stops watching the container, which leads to its removal by force. */
 static void abandon(struct container *c)
 {
-    if (c->attached) attached_abandon(c);
-    if (c->detached) detached_abandon(c);
+    if (container_is_watched(c)) c->driver->abandon(c);
 }
 
 static void note_signalled(struct container *c)
@@ -98,9 +101,9 @@ static void on_signal_sent(const struct child_result *result, void *arg)
     struct container *c = arg;
     c->signal = NULL;
     /* An engine that has lost the container, or hangs, must not keep the task alive. */
-    if (result->status && c->kill_sent && !c->progress.has_exited) abandon(c);
+    if (result->status && c->order == ORDER_KILL_SENT && !c->progress.has_exited) abandon(c);
     if (!result->status) note_signalled(c);
-    if (c->killing) send_signal(c);
+    if (c->order == ORDER_KILL) send_signal(c);
     close_if_idle(c);
 }
 
@@ -111,7 +114,7 @@ static void on_group_signalled(const struct child_result *result, void *arg)
     /* In an image without a shell, only the first process can be reached. */
     c->config.stop = CONTAINER_STOP_FIRST;
     if (!result->status) note_signalled(c);
-    if (result->status || c->killing) send_signal(c);
+    if (result->status || c->order == ORDER_KILL) send_signal(c);
     close_if_idle(c);
 }
 
@@ -149,42 +152,45 @@ static void on_kill_overdue(uv_timer_t *timer)
 
 static void send_signal(struct container *c)
 {
-    bool runs = c->was_seen && !c->progress.has_exited && (c->attached || c->detached);
-    if (!runs || c->kill_sent) return;
+    if (c->state != CONTAINER_RUNNING || c->order == ORDER_KILL_SENT) return;
+    assert(c->order != ORDER_RUN);
 
     /* A second stop signal makes many servers exit without draining. */
-    if (c->progress.is_signalled && !c->killing) return;
+    if (c->progress.is_signalled && c->order == ORDER_STOP) return;
 
     /* One call at a time. SIGKILL does not wait for one that hangs, and follows when that has ended. */
     if (c->signal) {
-        if (c->killing) child_kill(c->signal);
+        if (c->order == ORDER_KILL) child_kill(c->signal);
         return;
     }
 
-    if (c->config.stop == CONTAINER_STOP_ALL && !c->killing && c->pid > 1) {
+    if (c->config.stop == CONTAINER_STOP_ALL && c->order == ORDER_STOP && c->pid > 1) {
         signal_group(c);
         return;
     }
-    c->kill_sent = c->killing;
-    c->signal = container_call(c, "kill", "--signal", c->killing ? "KILL" : c->stop_signal, on_signal_sent);
+    if (c->order == ORDER_KILL) c->order = ORDER_KILL_SENT;
+    c->signal =
+        container_call(c, "kill", "--signal", c->order == ORDER_KILL_SENT ? "KILL" : c->stop_signal, on_signal_sent);
 }
 
 void container_terminate(struct container *c)
 {
-    if (c->terminating) return;
-    c->terminating = true;
+    if (c->order != ORDER_RUN) return;
+    c->order = ORDER_STOP;
     /* A pull can be abandoned. A container that is being created or started is signalled when that is over. */
-    if (!c->creating) child_kill(c->step);
+    if (c->state == CONTAINER_PULLING) child_kill(c->step);
     send_signal(c);
 }
 
 void container_kill(struct container *c)
 {
-    if (!c->killing && (c->attached || c->detached)) uv_timer_start(&c->kill_timer, on_kill_overdue, KILL_WAIT_MS, 0);
-    c->killing = true;
-    container_terminate(c);
-    if (c->kept) {
-        c->kept = false;
+    if (c->order < ORDER_KILL) {
+        c->order = ORDER_KILL;
+        if (container_is_watched(c)) uv_timer_start(&c->kill_timer, on_kill_overdue, KILL_WAIT_MS, 0);
+    }
+    if (c->state == CONTAINER_PULLING) {
+        child_kill(c->step);
+    } else if (c->state == CONTAINER_KEPT) {
         remove_container(c);
     } else if (c->progress.has_run) {
         send_signal(c);
@@ -214,7 +220,7 @@ static void note_started(struct container *c, const cJSON *json)
     c->has_own_network =
         strcmp(container_json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
     c->address = xstrdup(container_json_text(cJSON_GetArrayItem(networks, 0), "IPAddress"));
-    c->was_seen = c->progress.has_run = true;
+    c->progress.has_run = true;
 }
 
 cJSON *container_parse_inspection(const struct child_result *result)
@@ -226,6 +232,7 @@ cJSON *container_parse_inspection(const struct child_result *result)
 
 void container_note_state(struct container *c, const cJSON *inspection)
 {
+    assert(container_is_watched(c));
     const cJSON *state = cJSON_GetObjectItem(inspection, "State"), *code = cJSON_GetObjectItem(state, "ExitCode");
     bool runs = cJSON_IsTrue(cJSON_GetObjectItem(state, "Running"));
 
@@ -239,12 +246,14 @@ void container_note_state(struct container *c, const cJSON *inspection)
         c->progress.status = code->valueint;
         c->progress.out_of_memory = cJSON_IsTrue(cJSON_GetObjectItem(state, "OOMKilled"));
     }
-    bool is_news = !c->was_seen;
+    bool is_news = c->state == CONTAINER_STARTING;
     if (is_news) note_started(c, inspection);
+    enum container_state seen = c->progress.has_exited ? CONTAINER_EXITED : CONTAINER_RUNNING;
+    if (seen != c->state) container_enter(c, seen);
     container_note_progress(c);
 
     /* This also repeats a signal that has failed while the engine was down. */
-    if (c->terminating)
+    if (c->order != ORDER_RUN)
         send_signal(c);
     else if (is_news)
         c->config.on_running(c->config.arg);
@@ -252,7 +261,7 @@ void container_note_state(struct container *c, const cJSON *inspection)
 
 void container_note_end(struct container *c)
 {
-    assert(!c->attached && !c->detached);
+    assert(container_is_watched(c) && !c->attached && !c->detached);
     uv_timer_stop(&c->kill_timer);
     child_kill(c->signal); /* nothing is left to signal */
 
@@ -262,11 +271,12 @@ void container_note_end(struct container *c)
     c->end.status = c->progress.has_exited ? c->progress.status : STATUS_KILLED;
     c->end.out_of_memory = c->progress.out_of_memory;
 
-    c->kept = c->config.on_exit && c->end.has_run && !c->terminating;
-    if (c->kept)
+    if (c->config.on_exit && c->end.has_run && c->order == ORDER_RUN) {
+        container_enter(c, CONTAINER_KEPT);
         c->config.on_exit(c->config.arg);
-    else
-        remove_container(c);
+        return;
+    }
+    remove_container(c);
 }
 
 /* ---------------- the start ---------------- */
@@ -286,19 +296,20 @@ static void on_created(const struct child_result *result, void *arg)
     struct container *c = arg;
     c->step = NULL;
     if (result->status) buf_addf(&c->failure, "Failed to create the container: %s", result->error);
-    if (result->status || c->terminating)
+    if (result->status || c->order != ORDER_RUN) {
         remove_container(c);
-    else if (c->is_detached)
-        detached_start(c);
-    else
-        attached_start(c);
+        return;
+    }
+    container_enter(c, CONTAINER_STARTING);
+    c->driver->start(c);
 }
 
 static void create(struct container *c, const char *image_id, struct container_request *request)
 {
     struct words argv = { 0 };
-    c->is_detached = c->config.engine->daemon && !needs_attached_client(&request->options);
-    engine_create_words(c->config.engine, c->name, c->is_detached, &argv);
+    bool is_detached = c->config.engine->daemon && !needs_attached_client(&request->options);
+    c->driver = is_detached ? &detached_driver : &attached_driver;
+    engine_create_words(c->config.engine, c->name, is_detached, &argv);
     WORDS_ADD(&argv, "--env-file=/dev/stdin");
     words_add_list(&argv, (const char *const *)request->options.v, request->options.n);
     WORDS_ADD(&argv, image_id);
@@ -308,7 +319,7 @@ static void create(struct container *c, const char *image_id, struct container_r
     config.input = str_c(buf_cstr(&request->variables));
     config.env = request->client_env.v;
     engine_touch_image(c->config.engine, image_id);
-    c->creating = true;
+    container_enter(c, CONTAINER_CREATING);
     c->config.engine->containers++;
     container_note_progress(c);
     c->step = child_start(&config);
@@ -325,7 +336,7 @@ static void on_image(const struct child_result *result, void *arg)
     if (!*id) buf_addf(&c->failure, "Failed to pull image '%s': %s", c->image, result->error);
     if (*id && c->config.on_image) c->config.on_image(id, c->config.arg);
 
-    if (*id && !c->terminating &&
+    if (*id && c->order == ORDER_RUN &&
         c->config.describe(cJSON_GetObjectItem(image, "Config"), &request, &c->failure, c->config.arg))
         create(c, id, &request);
     else
@@ -349,7 +360,7 @@ static void on_searched(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
     c->step = NULL;
-    if (!c->terminating && engine_found(c->config.engine, result, &c->failure))
+    if (c->order == ORDER_RUN && engine_found(c->config.engine, result, &c->failure))
         get_image(c);
     else
         remove_container(c);
@@ -371,7 +382,8 @@ struct container *container_adopt(const struct container_config *config, const c
     assert(engine_keeps_containers(config->engine) && config->engine->is_adopting && container_name_is_valid(name));
     struct container *c = container_new(config, name);
     c->progress = *progress;
-    c->creating = c->is_detached = true;
+    c->state = CONTAINER_STARTING;
+    c->driver = &detached_driver;
     config->engine->containers++;
     WORDS_ADD(&config->engine->adopted, name);
     detached_adopt(c);
@@ -414,13 +426,7 @@ const struct container_progress *container_progress(const struct container *c)
 
 bool container_is_detached(const struct container *c)
 {
-    return c->is_detached;
-}
-
-enum answer container_is_alive(const struct container *c)
-{
-    if (!c->was_seen) return ANSWER_UNKNOWN;
-    return c->pid ? ANSWER_YES : ANSWER_NO;
+    return c->driver == &detached_driver;
 }
 
 pid_t container_pid(const struct container *c)

@@ -89,7 +89,7 @@ const char *container_name(const struct container *c);
 const struct container_progress *container_progress(const struct container *c);
 /* Whether it exists, or is about to, and needs no process of ours. */
 bool container_is_detached(const struct container *c);
-/* Unknown until the engine has shown that it has started. */
+/* Unknown from the request to start it, or its adoption, until the engine has responded. */
 enum answer container_is_alive(const struct container *c);
 /* The first process, as the host sees it; 0 unless it runs. */
 pid_t container_pid(const struct container *c);

@@ -4,24 +4,47 @@
 
 #include "mesos/local/agent/container/container.h"
 
+/* container_states.c has the steps between them. */
+enum container_state {
+    CONTAINER_PULLING,  /* the engine is searched for, and the image is inspected or pulled */
+    CONTAINER_CREATING, /* from here on, it may exist in the engine */
+    CONTAINER_STARTING, /* its driver watches it in this state and the next two. An adopted one begins here. */
+    CONTAINER_RUNNING,  /* an inspection has shown that it has started */
+    CONTAINER_EXITED,   /* its status is known, and the rest of its output is being copied */
+    CONTAINER_KEPT,     /* it has exited by itself, and is removed only by container_kill() */
+    CONTAINER_REMOVING,
+    CONTAINER_REMOVED, /* on_end follows when the last call has ended */
+    CONTAINER_STATES
+};
+
+/* What its owner wants, in any state. It only rises. */
+enum container_order {
+    ORDER_RUN,
+    ORDER_STOP, /* no further step may start it; if it runs, it gets its stop signal */
+    ORDER_KILL,
+    ORDER_KILL_SENT,
+};
+
+/* A way to run a container that has been created. */
+struct container_driver {
+    /* Starts and watches it, and ends with container_note_end(). */
+    void (*start)(struct container *c);
+    /* Leads to container_note_end() without delay. */
+    void (*abandon)(struct container *c);
+};
+
 struct container {
+    enum container_state state;
+    enum container_order order;
+    const struct container_driver *driver; /* NULL while it is pulling */
+    struct detached *detached;             /* the data of the driver, while that watches it */
+    struct attached *attached;
+
     struct container_config config;
     char *name, *image;
     struct child *step;    /* the call of the client that is in progress, other than the next */
     struct child *signal;  /* `kill` */
     uv_timer_t kill_timer; /* until it is given up after SIGKILL */
-
-    /* At most one of these is set, from the start until container_note_end(). */
-    struct detached *detached;
-    struct attached *attached;
-
-    bool creating;    /* it may exist in the engine */
-    bool is_detached; /* or will be */
-    bool was_seen;    /* an inspection has shown that it has started */
-    bool terminating; /* no further step may start it */
-    bool killing, kill_sent;
-    bool kept; /* has exited, and is removed only by container_kill() */
-    bool removed;
 
     pid_t pid;
     bool has_own_network;
@@ -30,6 +53,12 @@ struct container {
     struct container_end end;
     struct buf failure; /* it counts only if the container has never run */
 };
+
+/* ---------------- container_states.c ---------------- */
+
+/* Asserts that the table allows the step. */
+void container_enter(struct container *c, enum container_state state);
+bool container_is_watched(const struct container *c);
 
 /* ---------------- container.c ---------------- */
 
@@ -49,11 +78,8 @@ void container_note_end(struct container *c);
 
 /* ---------------- detached.c, attached.c ---------------- */
 
-/* Each starts the container, and ends with container_note_end(). To abandon it leads there without delay. */
-void detached_start(struct container *c);
+extern const struct container_driver detached_driver, attached_driver;
+/* In place of `start`, for a container of an earlier mesos-local. */
 void detached_adopt(struct container *c);
-void detached_abandon(struct container *c);
-void attached_start(struct container *c);
-void attached_abandon(struct container *c);
 
 #endif

@@ -43,7 +43,7 @@ static void on_closed(uv_handle_t *timer)
     container_note_end(c);
 }
 
-void detached_abandon(struct container *c)
+static void abandon(struct container *c)
 {
     struct detached *d = c->detached;
     if (d->is_closing) return;
@@ -91,7 +91,7 @@ static void copy_rest(struct detached *d)
     if (d->output.has_log)
         output_copy_start(&d->output, false);
     else
-        detached_abandon(d->c);
+        abandon(d->c);
 }
 
 static void on_output_end(bool is_complete, void *detached)
@@ -100,7 +100,7 @@ static void on_output_end(bool is_complete, void *detached)
     bool was_rest = d->is_copying_rest;
     d->is_copying_rest = d->awaits_copy = false;
     if (was_rest && is_complete)
-        detached_abandon(d->c);
+        abandon(d->c);
     else if (!was_rest && d->c->progress.has_exited)
         copy_rest(d);
     else
@@ -164,7 +164,7 @@ static void on_output_begin(void *detached)
     d->awaits_copy = false;
     if (d->is_calling)
         d->has_news = true;
-    else if (d->c->terminating)
+    else if (d->c->order != ORDER_RUN)
         look(d);
     else
         start(d);
@@ -173,15 +173,15 @@ static void on_output_begin(void *detached)
 static void act_on_state(struct detached *d)
 {
     struct container *c = d->c;
-    if (c->was_seen && c->progress.has_exited) {
+    if (c->state == CONTAINER_EXITED) {
         copy_rest(d);
-    } else if (c->was_seen) {
+    } else if (c->state == CONTAINER_RUNNING) {
         if (!d->output.is_calling) output_copy_start(&d->output, true);
-    } else if (!d->was_started && !c->terminating) {
+    } else if (!d->was_started && c->order == ORDER_RUN) {
         if (!d->awaits_copy) start(d); /* the first one got no response, or was never sent */
     } else {
         if (!c->failure.len) buf_adds(&c->failure, "Failed to start the container");
-        detached_abandon(c);
+        abandon(c);
     }
 }
 
@@ -192,7 +192,7 @@ static void on_looked(struct http_call *call, int err)
     if (d->is_closing) return;
     if (!err && call->status == 404) {
         d->c->end.is_missing = !d->c->progress.has_exited;
-        detached_abandon(d->c);
+        abandon(d->c);
         return;
     }
 
@@ -251,7 +251,7 @@ static struct detached *watch(struct container *c)
     return d;
 }
 
-void detached_start(struct container *c)
+static void start_new(struct container *c)
 {
     start(watch(c));
 }
@@ -260,3 +260,5 @@ void detached_adopt(struct container *c)
 {
     look(watch(c));
 }
+
+const struct container_driver detached_driver = { .start = start_new, .abandon = abandon };
