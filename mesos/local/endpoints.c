@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "mesos/local/agent/machine_use.h"
+#include "mesos/local/agent/run.h"
 #include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/testing/controls.h"
 
@@ -65,6 +66,10 @@ static int get_version(struct control *c)
         if (o->enforce_disk) buf_adds(&c->out, ",\"disk_quota\"");
         buf_addc(&c->out, ']');
     }
+
+    /* The scheduler makes a problem of this. */
+    const char *dead_part = c->w->runner ? engine_dead_part(runner_engine(c->w->runner)) : NULL;
+    if (o->server && dead_part) buf_addf(&c->out, ",\"not_responding\":\"%s\"", dead_part);
     buf_adds(&c->out, "}\n");
     return 200;
 }

@@ -160,6 +160,12 @@ static void on_task_health(struct task *t, bool healthy, bool kill, void *arg)
     master_task_health(w->m, t, healthy, kill, wire_now(w));
 }
 
+static void on_memory_kill(struct task *t, void *arg)
+{
+    struct wire *w = arg;
+    master_task_memory_kill(w->m, t, wire_now(w));
+}
+
 /* ---------------- time ---------------- */
 
 static void on_timer(uv_timer_t *timer)
@@ -433,6 +439,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .guard = guard,
                                   .on_event = on_task_event,
                                   .on_health = on_task_health,
+.on_memory_kill = on_memory_kill,
                                   .arg = w };
     if (!err && !o->simulate) err = runner_new(&rcfg, &w->runner);
     if (!err && o->private_file)

@@ -36,7 +36,8 @@ enum admission admission_check(const struct run *run, bool needs_engine, const c
     /* A volume never has two writers. */
     if (has_leftovers && volumes == VOLUMES_OF_CONTAINERS) {
         *ret_why = "An earlier container may still write to the volume, and cannot be removed. Is the engine running?";
-        return is_overdue ? ADMISSION_REFUSED : ADMISSION_WAITS;
+        if (!is_overdue) return ADMISSION_WAITS;
+        return runner_engine(run->r)->is_podman ? ADMISSION_REFUSED : ADMISSION_LACKS_ENGINE;
     }
 
     /* Other containers wait instead of failing: the engine is probably restarting, and leftovers hold their ports. */

@@ -4,9 +4,9 @@
 
 #include "mesos/local/agent/run.h"
 
-enum admission { ADMISSION_GRANTED, ADMISSION_WAITS, ADMISSION_REFUSED };
+enum admission { ADMISSION_GRANTED, ADMISSION_WAITS, ADMISSION_REFUSED, ADMISSION_LACKS_ENGINE };
 
-/* For a refusal, *ret_why is a constant text. */
+/* For the last two, *ret_why is a constant text. */
 enum admission admission_check(const struct run *run, bool needs_engine, const char **ret_why);
 
 #endif

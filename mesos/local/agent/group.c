@@ -102,12 +102,12 @@ static bool describe_holder(const cJSON *image, struct container_request *out, s
 }
 
 /* A member may leave during its call, and the last one frees the group if it has no holder. */
-static void tell_members(struct group *g, const char *failure)
+static void tell_members(struct group *g, const char *failure, bool has_engine_failed)
 {
     struct group_member *m, *next;
     DL_FOREACH_SAFE(g->members, m, next)
     {
-        if (m->wants_network) m->on_network(failure, m->arg);
+        if (m->wants_network) m->on_network(failure, has_engine_failed, m->arg);
     }
 }
 
@@ -115,7 +115,7 @@ static void on_holder_running(void *arg)
 {
     struct group *g = arg;
     g->network_ready = container_pid(g->holder) != 0;
-    if (g->network_ready) tell_members(g, NULL);
+    if (g->network_ready) tell_members(g, NULL, false);
 }
 
 /* Podman removes a container only after those that use its network, so the holder stays until the members have left. */
@@ -123,7 +123,7 @@ static void on_holder_exit(void *arg)
 {
     struct group *g = arg;
     g->network_ready = false;
-    tell_members(g, HOLDER_EXITED);
+    tell_members(g, HOLDER_EXITED, false);
 }
 
 static void on_holder_end(const struct container_end *end, void *arg)
@@ -133,7 +133,7 @@ static void on_holder_end(const struct container_end *end, void *arg)
     g->holder = NULL;
     g->network_ready = false;
     if (!leaving) {
-        tell_members(g, end->failure ? end->failure : HOLDER_EXITED);
+        tell_members(g, end->failure ? end->failure : HOLDER_EXITED, end->has_engine_failed);
         return;
     }
     group_free(g);

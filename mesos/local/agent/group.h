@@ -12,8 +12,9 @@ struct group;
 
 /* Part of a task. The owner sets the callbacks. */
 struct group_member {
-    /* The network is ready if `failure` is NULL. A failure can also follow later. */
-    void (*on_network)(const char *failure, void *arg);
+    /* The network is ready if `failure` is NULL. A failure can also follow later. For the second argument, see
+     * struct container_end. */
+    void (*on_network)(const char *failure, bool has_engine_failed, void *arg);
     void (*on_left)(void *arg);
     void *arg;
     struct named_task *names; /* NULL without --dns-port */

@@ -3,6 +3,7 @@
 #include "core/base/alloc.h"
 #include "core/base/buf.h"
 #include "core/launch/script.h"
+#include "mesos/local/agent/container/docker_exec.h"
 #include "mesos/local/agent/environment.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
 #include "mesos/local/agent/network/own_hosts.h"
@@ -12,6 +13,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+/* Kills the processes whose environment has the variable $1, and the process groups that they lead. An engine leaves a
+ * command running when its caller goes away. */
+static const char reaper_script[] = "for file in $(grep -lsxzF -e \"$1\" /proc/[0-9]*/environ); do\n"
+                                    "  pid=${file#/proc/} pid=${pid%/*}\n"
+                                    "  kill -s KILL -- \"-$pid\" \"$pid\"\n"
+                                    "done\n";
 
 struct health {
     struct health_config config;
@@ -23,6 +31,14 @@ struct health {
     int report;      /* the pipe with the errors of a probe; -1: none */
     uint64_t delay_ms, interval_ms, timeout_ms, grace_ms;
     uint32_t tolerated; /* failures in a row before the task is killed */
+
+    /* Of a command in a container. */
+    const struct engine *engine;
+    struct buf variable; /* that marks its processes for the reaper */
+    char *exec_in;       /* the container's name, if Docker's socket runs the command; otherwise a process does */
+    bool sees_processes;
+    struct docker_exec *exec;
+    struct child *reaper;
 
     uv_timer_t timer; /* for the next check, or for the end of the present one */
     uv_process_t process;
@@ -36,11 +52,22 @@ struct health {
 
 /* ---------------- what to run ---------------- */
 
+static void enter_container(struct health *h, const struct container *c)
+{
+    h->engine = container_engine(c);
+    buf_addf(&h->variable, "MESOS_LOCAL_CHECK=%s", container_name(c));
+    h->sees_processes = container_progress(c)->pid != 0;
+    if (container_is_detached(c))
+        h->exec_in = xstrdup(container_name(c));
+    else
+        container_exec_words(c, false, false, buf_cstr(&h->variable), &h->argv);
+}
+
 static void set_command(struct health *h, const Mesos__CommandInfo *c)
 {
     h->is_command = true;
     h->as_agent = h->config.container != NULL;
-    if (h->as_agent) container_exec_words(h->config.container, false, false, &h->argv);
+    if (h->as_agent) enter_container(h, h->config.container);
     if (c && c->value && !c->shell) {
         WORDS_ADD(&h->argv, c->value);
         if (c->n_arguments) words_add_list(&h->argv, (const char *const *)c->arguments + 1, c->n_arguments - 1);
@@ -167,8 +194,33 @@ static void on_timer_closed(uv_handle_t *handle)
     void *arg = h->config.arg;
     words_release(&h->argv);
     buf_release(&h->name);
+    buf_release(&h->variable);
+    free(h->exec_in);
     free(h);
     closed(arg);
+}
+
+static void on_reaped(const struct child_result *result, void *arg)
+{
+    struct health *h = arg;
+    (void)result;
+    h->reaper = NULL;
+    if (h->closed)
+        uv_close((uv_handle_t *)&h->timer, on_timer_closed);
+    else
+        uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+}
+
+/* No check begins while the last one may still run in the container. */
+static void await_next_check(struct health *h, bool may_still_run)
+{
+    if (!may_still_run || !h->engine) {
+        uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+        return;
+    }
+    char *argv[] = { "/bin/sh", "-c", (char *)reaper_script, "reaper", (char *)buf_cstr(&h->variable), NULL };
+    struct child_config config = engine_call(h->engine, argv, on_reaped, h);
+    h->reaper = child_start(&config);
 }
 
 static void end_check(struct health *h)
@@ -178,7 +230,7 @@ static void end_check(struct health *h)
     h->report = -1;
     if (!h->closed) (h->passed ? on_success : on_failure)(h);
     /* The result may have led to health_close(), which waited for this check. */
-    if (!h->closed) uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
+    if (!h->closed) await_next_check(h, h->timed_out);
 }
 
 static void on_process_closed(uv_handle_t *handle)
@@ -280,8 +332,48 @@ static void on_probed(enum probe_result result, const char *why, void *arg)
     start_process(h);
 }
 
+static void on_exec_end(enum exec_end end, int status, void *arg)
+{
+    struct health *h = arg;
+    h->exec = NULL;
+    uv_timer_stop(&h->timer);
+    await_next_check(h, end != EXEC_EXITED);
+    if (end == EXEC_UNKNOWN) return;
+
+    h->timed_out = end == EXEC_TIMED_OUT;
+    executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), status);
+    if (end == EXEC_EXITED && status == 0) {
+        on_success(h);
+        return;
+    }
+    log_failure(h, status);
+    on_failure(h);
+}
+
+static void start_exec(struct health *h)
+{
+    /* A check that cannot be run has no result, and the task keeps its health. */
+    if (engine_is_down(h->engine)) {
+        await_next_check(h, false);
+        return;
+    }
+    h->exec = docker_exec_start(&(struct docker_exec_config){ .engine = h->engine,
+                                                              .container = h->exec_in,
+                                                              .argv = &h->argv,
+                                                              .variable = buf_cstr(&h->variable),
+                                                              .sees_processes = h->sees_processes,
+                                                              .output_fd = executor_log_open(h->config.sandbox),
+                                                              .on_end = on_exec_end,
+                                                              .arg = h });
+    if (h->timeout_ms) uv_timer_start(&h->timer, on_timer, h->timeout_ms, 0);
+}
+
 static void begin_check(struct health *h)
 {
+    if (h->exec_in) {
+        start_exec(h);
+        return;
+    }
     h->is_probing = h->probe && probe_start(h->probe);
     if (!h->is_probing)
         start_process(h);
@@ -297,6 +389,8 @@ static void on_timer(uv_timer_t *timer)
         probe_cancel(h->probe);
         log_failure(h, 0);
         end_probe(h, false);
+    } else if (h->exec) {
+        docker_exec_time_out(h->exec);
     } else if (h->checking) {
         kill_check(h);
     } else {
@@ -309,7 +403,10 @@ void health_close(struct health *h, void (*cb)(void *arg))
     h->closed = cb;
     probe_free(h->probe);
     h->probe = NULL;
-    if (!h->checking) {
+    if (h->exec) docker_exec_cancel(h->exec);
+    if (h->reaper) {
+        child_kill(h->reaper);
+    } else if (!h->checking) {
         uv_close((uv_handle_t *)&h->timer, on_timer_closed);
     } else if (!uv_is_closing((uv_handle_t *)&h->process)) {
         kill_check(h);

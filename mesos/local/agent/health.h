@@ -1,5 +1,7 @@
 /* The health checks of a command, as Mesos's command executor carries them out (src/checks/health_checker.cpp of
- * Mesos). Checks over HTTP and TCP are probes (probe.h) where possible, and otherwise processes of curl and bash. */
+ * Mesos). Checks over HTTP and TCP are probes (probe.h) where possible, and otherwise processes of curl and bash.
+ *
+ * A command in a container of Docker has no result if Docker fails (container/docker_exec.h). */
 #ifndef AURORA_MESOS_LOCAL_HEALTH_H
 #define AURORA_MESOS_LOCAL_HEALTH_H
 

@@ -39,6 +39,8 @@ struct runner_config {
     void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);
     /* A result of the task's health checks. With `kill`, runner_kill() must follow. */
     void (*on_health)(struct task *t, bool healthy, bool kill, void *arg);
+    /* The kernel has killed a process of the task for lack of memory, and that has not ended the task. */
+    void (*on_memory_kill)(struct task *t, void *arg);
     void *arg;
 };
 

@@ -182,11 +182,11 @@ static void add_command(struct session *s, struct words *argv)
     struct arena a = { 0 };
     struct str script = str_c(s->c.script);
     bool is_docker = run->info->container && run->info->container->type == MESOS__CONTAINER_INFO__TYPE__DOCKER;
-    if (run->container) container_exec_words(run->container, true, s->c.terminal.ws_row > 0, argv);
+    if (run->container) container_exec_words(run->container, true, s->c.terminal.ws_row > 0, NULL, argv);
     if (run->container && !is_docker) {
         const char *mark = arena_strf(&a, "%020llu", (unsigned long long)uv_hrtime()).p;
         script = script_with_mark(script, mark, &a);
-        container_exec_words(run->container, false, false, &s->reaper_argv);
+        container_exec_words(run->container, false, false, NULL, &s->reaper_argv);
         WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", script_of_reaper(mark, &a).p);
     }
     WORDS_ADD(argv, "/bin/sh", "-c", script.p);

@@ -123,6 +123,13 @@ static void describe_container(const struct container *container, struct progres
     to->has_out_of_memory = to->out_of_memory = from->out_of_memory;
     to->has_exit_status = from->has_exited;
     to->exit_status = from->status;
+    to->has_memory_kills = (to->memory_kills = from->memory_kills) != 0;
+    if (from->pid) {
+        to->has_pid = to->has_stop_signal = true;
+        to->pid = from->pid;
+        to->container_id = (char *)from->id;
+        to->stop_signal = from->stop_signal;
+    }
 
     to->output = p->list;
     to->n_output = OUTPUT_STREAMS;
@@ -246,7 +253,9 @@ struct container_progress stored_run_container_progress(const Mesos__Stored__Pro
                                      .is_signalled = progress->is_signalled,
                                      .has_exited = progress->has_exit_status,
                                      .status = progress->exit_status,
-                                     .out_of_memory = progress->out_of_memory };
+                                     .out_of_memory = progress->out_of_memory,
+ .pid = progress->pid, .stop_signal = progress->stop_signal, .memory_kills = progress->memory_kills };
+    if (progress->container_id) (void)snprintf(to.id, sizeof(to.id), "%s", progress->container_id);
     for (size_t i = 0; i < progress->n_output && i < OUTPUT_STREAMS; i++)
         to.output[i] = (struct output_position){ progress->output[i]->time_ns, progress->output[i]->count };
     return to;

@@ -164,6 +164,9 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
 /* A health check has changed what is known of a running task. With `kill`, its executor kills it for failing too often.
  */
 void master_task_health(struct master *m, struct task *t, bool healthy, bool kill, int64_t now_ms);
+/* A process of a running task has been killed for memory. Unlike Mesos, it tells the scheduler: by TASK_RUNNING with
+ * REASON_CONTAINER_LIMITATION_MEMORY. */
+void master_task_memory_kill(struct master *m, struct task *t, int64_t now_ms);
 bool task_state_terminal(Mesos__TaskState s);
 
 /* ---------------- tasks of an earlier mesos-local ---------------- */

@@ -543,6 +543,18 @@ void master_task_health(struct master *m, struct task *t, bool healthy, bool kil
     task_kill(m, t, -1);
 }
 
+void master_task_memory_kill(struct master *m, struct task *t, int64_t now_ms)
+{
+    m->now_ms = now_ms;
+    if (!t->on_agent || t->run_state != MESOS__TASK_STATE__TASK_RUNNING || queue_full(t)) return;
+
+    /* Repeat the last health, since a reconciliation gets that of the last update. */
+    enum health health = t->health;
+    for (const struct update *u = t->queue; u; u = u->next) health = u->health;
+    push_update(m, t, MESOS__TASK_STATE__TASK_RUNNING, MESOS__TASK_STATUS__SOURCE__SOURCE_SLAVE,
+                MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY, NULL, health);
+}
+
 void task_missing(struct master *m, struct task *t)
 {
     assert(!t->on_agent);

@@ -1,14 +1,17 @@
 #include "mesos/local/agent/container/container_impl.h"
 
 #include "core/base/logline.h"
+#include "mesos/local/agent/container/port_files.h"
 
 #include <assert.h>
 #include <ctype.h>
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { KILL_WAIT_MS = 10000, STATUS_KILLED = 137 };
+enum { PROCESS_POLL_MS = 2000, STATUS_KILLED = 137 };
 
 const char *container_json_text(const cJSON *object, const char *name)
 {
@@ -33,10 +36,15 @@ void container_note_progress(struct container *c)
 
 /* ---------------- the end ---------------- */
 
+static bool has_failed_to_launch(const struct container *c)
+{
+    return c->failure.len && !c->end.has_run && c->order == ORDER_RUN;
+}
+
 static void on_closed(uv_handle_t *handle)
 {
     struct container *c = handle->data;
-    if (c->failure.len && !c->end.has_run && c->order == ORDER_RUN) c->end.failure = buf_cstr(&c->failure);
+    if (has_failed_to_launch(c)) c->end.failure = buf_cstr(&c->failure);
     c->config.on_end(&c->end, c->config.arg);
 
     buf_release(&c->failure);
@@ -47,9 +55,30 @@ static void on_closed(uv_handle_t *handle)
     free(c);
 }
 
-static void close_if_idle(struct container *c)
+static void on_poll_closed(uv_handle_t *handle)
 {
-    if (c->state == CONTAINER_REMOVED && !c->step && !c->signal) uv_close((uv_handle_t *)&c->kill_timer, on_closed);
+    struct container *c = handle->data;
+    uv_close((uv_handle_t *)&c->kill_timer, on_closed);
+}
+
+static void on_docker_asked(void *arg)
+{
+    struct container *c = arg;
+    c->end.has_engine_failed = docker_daemon_has_failed_since(c->config.engine->daemon, c->begun_ms);
+    uv_close((uv_handle_t *)&c->poll_timer, on_poll_closed);
+}
+
+void container_close_if_idle(struct container *c)
+{
+    if (c->state != CONTAINER_REMOVED || c->step || c->signal) return;
+
+    /* The client's message does not tell whether the job or Docker is to blame. */
+    if (has_failed_to_launch(c) && c->config.engine->daemon) {
+        c->question = (struct docker_question){ .on_answer = on_docker_asked, .arg = c };
+        docker_daemon_ask(c->config.engine->daemon, &c->question);
+        return;
+    }
+    uv_close((uv_handle_t *)&c->poll_timer, on_poll_closed);
 }
 
 static void on_removed(const struct child_result *result, void *arg)
@@ -64,146 +93,71 @@ static void on_removed(const struct child_result *result, void *arg)
     if (result->status && c->end.has_run)
         logline(LOG_WARN, "container-left", "name=%s error=%s", c->name, result->error);
     container_enter(c, CONTAINER_REMOVED);
-    close_if_idle(c);
+    container_close_if_idle(c);
 }
 
-static void remove_container(struct container *c)
+void container_remove(struct container *c)
 {
     assert(!c->step);
     c->pid = 0;
     if (c->state == CONTAINER_PULLING) {
         container_enter(c, CONTAINER_REMOVED);
-        close_if_idle(c);
+        container_close_if_idle(c);
         return;
     }
     container_enter(c, CONTAINER_REMOVING);
     c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
 }
 
-/* ---------------- signals ---------------- */
+/* ---------------- watching ---------------- */
 
-static void send_signal(struct container *c);
-
-/* Stops watching the container, which leads to its removal by force. */
-static void abandon(struct container *c)
+void container_look_at_process(struct container *c)
 {
-    if (container_is_watched(c)) c->driver->abandon(c);
+    bool is_gone = c->progress.pid ? !first_process_is_alive(&c->process) : c->pid && kill(c->pid, 0) != 0 && errno == ESRCH;
+    if (!is_gone) return;
+
+    /* A stop is complete without the status. Any other end has to wait for it. */
+    if (c->order != ORDER_RUN && c->progress.pid) {
+        c->end.has_exited_unseen = !c->progress.has_exited && c->order != ORDER_KILL_SENT;
+        container_abandon(c);
+        return;
+    }
+    if (!c->pid) return;
+    c->pid = 0;
+    if (c->config.on_vanished) c->config.on_vanished(c->config.arg);
 }
 
-static void note_signalled(struct container *c)
-{
-    c->progress.is_signalled = true;
-    container_note_progress(c);
-}
-
-static void on_signal_sent(const struct child_result *result, void *arg)
-{
-    struct container *c = arg;
-    c->signal = NULL;
-    /* An engine that has lost the container, or hangs, must not keep the task alive. */
-    if (result->status && c->order == ORDER_KILL_SENT && !c->progress.has_exited) abandon(c);
-    if (!result->status) note_signalled(c);
-    if (c->order == ORDER_KILL) send_signal(c);
-    close_if_idle(c);
-}
-
-static void on_group_signalled(const struct child_result *result, void *arg)
-{
-    struct container *c = arg;
-    c->signal = NULL;
-    /* In an image without a shell, only the first process can be reached. */
-    c->config.stop = CONTAINER_STOP_FIRST;
-    if (!result->status) note_signalled(c);
-    if (result->status || c->order == ORDER_KILL) send_signal(c);
-    close_if_idle(c);
-}
-
-/* The id that a process has in its own PID namespace. */
-static int own_pid_of(pid_t pid)
-{
-    char line[256];
-    (void)snprintf(line, sizeof(line), "/proc/%d/status", (int)pid);
-    FILE *status = fopen(line, "re");
-    if (!status) return pid;
-    while (fgets(line, sizeof(line), status))
-        if (str_has_prefix(str_c(line), "NSpid:\t")) pid = (pid_t)strtol(strrchr(line, '\t'), NULL, 10);
-    (void)fclose(status);
-    return pid;
-}
-
-/* An engine signals only the first process, so a shell in the container signals the group. */
-static void signal_group(struct container *c)
-{
-    char command[48];
-    pid_t inner = session_of_command(c->pid);
-    int n = snprintf(command, sizeof(command), "kill -TERM -%d", own_pid_of(c->pid));
-    if (inner != c->pid) (void)snprintf(command + n, sizeof(command) - (size_t)n, " -%d", own_pid_of(inner));
-    char *argv[] = { (char *)c->config.engine->program, "exec", c->name, "/bin/sh", "-c", command, NULL };
-    struct child_config config = engine_call(c->config.engine, argv, on_group_signalled, c);
-    c->signal = child_start(&config);
-}
-
-static void on_kill_overdue(uv_timer_t *timer)
+static void on_poll(uv_timer_t *timer)
 {
     struct container *c = timer->data;
-    logline(LOG_WARN, "container-kill-overdue", "name=%s", c->name);
-    abandon(c);
+    if (c->detached && engine_is_down(c->config.engine)) container_look_at_process(c);
+
+    /* A kill of the first process is reported with the container's end. */
+    uint32_t kills = first_process_memory_kills(&c->process);
+    if (kills <= c->progress.memory_kills || !first_process_is_alive(&c->process)) return;
+    c->progress.memory_kills = kills;
+    container_note_progress(c);
+    if (c->config.on_memory_kill) c->config.on_memory_kill(c->config.arg);
 }
 
-static void send_signal(struct container *c)
+/* Opens the way to a running container that does not pass through its engine. */
+static void take_process(struct container *c, const cJSON *json, pid_t pid)
 {
-    if (c->state != CONTAINER_RUNNING || c->order == ORDER_KILL_SENT) return;
-    assert(c->order != ORDER_RUN);
+    const cJSON *network = cJSON_GetObjectItem(json, "NetworkSettings");
+    const cJSON *first_network = cJSON_GetArrayItem(cJSON_GetObjectItem(network, "Networks"), 0);
+    c->pid = pid;
+    (void)snprintf(c->progress.id, sizeof(c->progress.id), "%s", container_json_text(json, "Id"));
+    c->progress.pid = first_process_open(&c->process, pid, c->progress.id) == ANSWER_YES ? pid : 0;
+    if (!c->progress.pid) return;
 
-    /* A second stop signal makes many servers exit without draining. */
-    if (c->progress.is_signalled && c->order == ORDER_STOP) return;
-
-    /* One call at a time. SIGKILL does not wait for one that hangs, and follows when that has ended. */
-    if (c->signal) {
-        if (c->order == ORDER_KILL) child_kill(c->signal);
-        return;
-    }
-
-    if (c->config.stop == CONTAINER_STOP_ALL && c->order == ORDER_STOP && c->pid > 1) {
-        signal_group(c);
-        return;
-    }
-    if (c->order == ORDER_KILL) c->order = ORDER_KILL_SENT;
-    c->signal =
-        container_call(c, "kill", "--signal", c->order == ORDER_KILL_SENT ? "KILL" : c->stop_signal, on_signal_sent);
+    uv_timer_start(&c->poll_timer, on_poll, PROCESS_POLL_MS, PROCESS_POLL_MS);
+    if (!engine_keeps_containers(c->config.engine)) return;
+    first_process_widen_output(pid);
+    port_file_write(c->name, pid, container_json_text(first_network, "IPAddress"), cJSON_GetObjectItem(network, "Ports"));
 }
-
-void container_terminate(struct container *c)
-{
-    if (c->order != ORDER_RUN) return;
-    c->order = ORDER_STOP;
-    /* A pull can be abandoned. A container that is being created or started is signalled when that is over. */
-    if (c->state == CONTAINER_PULLING) child_kill(c->step);
-    send_signal(c);
-}
-
-void container_kill(struct container *c)
-{
-    if (c->order < ORDER_KILL) {
-        c->order = ORDER_KILL;
-        if (container_is_watched(c)) uv_timer_start(&c->kill_timer, on_kill_overdue, KILL_WAIT_MS, 0);
-    }
-    if (c->state == CONTAINER_PULLING) {
-        child_kill(c->step);
-    } else if (c->state == CONTAINER_KEPT) {
-        remove_container(c);
-    } else if (c->progress.has_run) {
-        send_signal(c);
-    } else {
-        abandon(c);
-    }
-}
-
-/* ---------------- watching ---------------- */
 
 static void note_started(struct container *c, const cJSON *json)
 {
-    const cJSON *pid = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "State"), "Pid");
     const cJSON *networks = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "NetworkSettings"), "Networks");
     const char *stop_signal = container_json_text(cJSON_GetObjectItem(json, "Config"), "StopSignal");
     const cJSON *stop_number = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "Config"), "StopSignal");
@@ -216,7 +170,7 @@ static void note_started(struct container *c, const cJSON *json)
     c->stop_signal = xstrdup(buf_cstr(&chosen));
     buf_release(&chosen);
 
-    c->pid = !c->progress.has_exited && cJSON_IsNumber(pid) ? pid->valueint : 0;
+    c->progress.stop_signal = signal_number(c->stop_signal);
     c->has_own_network =
         strcmp(container_json_text(cJSON_GetObjectItem(json, "HostConfig"), "NetworkMode"), "host") != 0;
     c->address = xstrdup(container_json_text(cJSON_GetArrayItem(networks, 0), "IPAddress"));
@@ -248,13 +202,19 @@ void container_note_state(struct container *c, const cJSON *inspection)
     }
     bool is_news = c->state == CONTAINER_STARTING;
     if (is_news) note_started(c, inspection);
+
+    /* After `docker restart`, it has another process. */
+    const cJSON *pid = cJSON_GetObjectItem(state, "Pid");
+    bool has_process = !c->progress.has_exited && cJSON_IsNumber(pid);
+    if (has_process && (is_news || pid->valueint != c->pid)) take_process(c, inspection, pid->valueint);
+
     enum container_state seen = c->progress.has_exited ? CONTAINER_EXITED : CONTAINER_RUNNING;
     if (seen != c->state) container_enter(c, seen);
     container_note_progress(c);
 
     /* This also repeats a signal that has failed while the engine was down. */
     if (c->order != ORDER_RUN)
-        send_signal(c);
+        container_send_signal(c);
     else if (is_news)
         c->config.on_running(c->config.arg);
 }
@@ -263,20 +223,24 @@ void container_note_end(struct container *c)
 {
     assert(container_is_watched(c) && !c->attached && !c->detached);
     uv_timer_stop(&c->kill_timer);
+    uv_timer_stop(&c->poll_timer);
     child_kill(c->signal); /* nothing is left to signal */
+    first_process_close(&c->process);
+    if (engine_keeps_containers(c->config.engine)) port_file_remove(c->name);
 
     /* Without a result from the engine, the container is about to be killed by its removal. */
     c->pid = 0;
     c->end.has_run = c->progress.has_run;
     c->end.status = c->progress.has_exited ? c->progress.status : STATUS_KILLED;
     c->end.out_of_memory = c->progress.out_of_memory;
+    c->end.has_new_memory_kill = c->end.out_of_memory && (!c->progress.memory_kills || c->end.status == STATUS_KILLED);
 
     if (c->config.on_exit && c->end.has_run && c->order == ORDER_RUN) {
         container_enter(c, CONTAINER_KEPT);
         c->config.on_exit(c->config.arg);
         return;
     }
-    remove_container(c);
+    container_remove(c);
 }
 
 /* ---------------- the start ---------------- */
@@ -297,7 +261,7 @@ static void on_created(const struct child_result *result, void *arg)
     c->step = NULL;
     if (result->status) buf_addf(&c->failure, "Failed to create the container: %s", result->error);
     if (result->status || c->order != ORDER_RUN) {
-        remove_container(c);
+        container_remove(c);
         return;
     }
     container_enter(c, CONTAINER_STARTING);
@@ -340,7 +304,7 @@ static void on_image(const struct child_result *result, void *arg)
         c->config.describe(cJSON_GetObjectItem(image, "Config"), &request, &c->failure, c->config.arg))
         create(c, id, &request);
     else
-        remove_container(c);
+        container_remove(c);
 
     words_release(&request.options);
     words_release(&request.arguments);
@@ -363,7 +327,7 @@ static void on_searched(const struct child_result *result, void *arg)
     if (c->order == ORDER_RUN && engine_found(c->config.engine, result, &c->failure))
         get_image(c);
     else
-        remove_container(c);
+        container_remove(c);
 }
 
 static struct container *container_new(const struct container_config *config, const char *name)
@@ -372,7 +336,9 @@ static struct container *container_new(const struct container_config *config, co
     c->config = *config;
     c->name = xstrdup(name);
     uv_timer_init(config->engine->loop, &c->kill_timer);
-    c->kill_timer.data = c;
+    uv_timer_init(config->engine->loop, &c->poll_timer);
+    c->kill_timer.data = c->poll_timer.data = c;
+    c->begun_ms = uv_now(config->engine->loop);
     return c;
 }
 
@@ -386,6 +352,12 @@ struct container *container_adopt(const struct container_config *config, const c
     c->driver = &detached_driver;
     config->engine->containers++;
     WORDS_ADD(&config->engine->adopted, name);
+
+    /* Docker may be down, so the stored process has to do until it responds. */
+    if (progress->has_exited || first_process_open(&c->process, progress->pid, progress->id) == ANSWER_UNKNOWN)
+        c->progress.pid = 0;
+    c->pid = c->progress.pid;
+    if (c->pid) uv_timer_start(&c->poll_timer, on_poll, PROCESS_POLL_MS, PROCESS_POLL_MS);
     detached_adopt(c);
     return c;
 }
@@ -429,17 +401,23 @@ bool container_is_detached(const struct container *c)
     return c->driver == &detached_driver;
 }
 
+const struct engine *container_engine(const struct container *c)
+{
+    return c->config.engine;
+}
+
 pid_t container_pid(const struct container *c)
 {
     return c->pid;
 }
 
-void container_exec_words(const struct container *c, bool has_input, bool has_terminal, struct words *out)
+void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable, struct words *out)
 {
     assert(c->config.engine->program);
     WORDS_ADD(out, c->config.engine->program, "exec");
     if (has_input) WORDS_ADD(out, "--interactive");
     if (has_terminal) WORDS_ADD(out, "--tty");
+    if (variable) WORDS_ADD(out, "--env", variable);
     WORDS_ADD(out, c->name);
 }
 

@@ -30,6 +30,8 @@ struct container_request {
     struct words client_env; /* the environment of the client; empty: that of mesos-local */
 };
 
+enum { CONTAINER_ID_BYTES = 65 };
+
 /* How far a container that exists has come. */
 struct container_progress {
     bool has_run;
@@ -38,14 +40,23 @@ struct container_progress {
     int status; /* this and the next count once it has exited */
     bool out_of_memory;
     struct output_position output[OUTPUT_STREAMS];
+
+    /* With these, the kernel reaches it without the engine (first_process.h). */
+    pid_t pid; /* 0: it cannot */
+    char id[CONTAINER_ID_BYTES];
+    int stop_signal;       /* 0: only the engine knows its number */
+    uint32_t memory_kills; /* that on_memory_kill has reported */
 };
 
 struct container_end {
     const char *failure; /* why it could not run; NULL if it has run, or was killed before */
+    bool has_engine_failed; /* with a failure: Docker did not work during the launch */
     bool has_run;
     bool is_missing; /* the engine no longer has it, and its status is unknown */
+    bool has_exited_unseen; /* at its stop signal, while Docker was down; its status is unknown too */
     int status;      /* 128 + N also after signal N */
-    bool out_of_memory;
+    bool out_of_memory; /* the kernel has killed one of its processes, at any time */
+    bool has_new_memory_kill; /* on_memory_kill has not reported that, or its status shows another one */
 };
 
 enum container_stop {
@@ -68,6 +79,7 @@ struct container_config {
     void (*on_running)(void *arg);
     void (*on_progress)(void *arg); /* optional: it is about to be created, or its progress has changed */
     void (*on_vanished)(void *arg); /* optional: its process is gone while Docker is down; on_end waits for Docker */
+    void (*on_memory_kill)(void *arg); /* optional: the kernel has killed processes of it, and it runs on */
     void (*on_exit)(void *arg);     /* optional: it has exited by itself, and now stays until container_kill() */
     /* The container has been removed, and is freed after the call. */
     void (*on_end)(const struct container_end *end, void *arg);
@@ -89,13 +101,14 @@ const char *container_name(const struct container *c);
 const struct container_progress *container_progress(const struct container *c);
 /* Whether it exists, or is about to, and needs no process of ours. */
 bool container_is_detached(const struct container *c);
-/* Unknown from the request to start it, or its adoption, until the engine has responded. */
+/* The kernel answers if it can, and otherwise the engine's last word counts. */
 enum answer container_is_alive(const struct container *c);
 /* The first process, as the host sees it; 0 unless it runs. */
 pid_t container_pid(const struct container *c);
 /* Appends the words that precede a command to run it in the container, with its user, directory and variables. They
- * must be run with the user and the environment of mesos-local. */
-void container_exec_words(const struct container *c, bool has_input, bool has_terminal, struct words *out);
+ * must be run with the user and the environment of mesos-local. `variable` is a further NAME=value, or NULL. */
+void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable, struct words *out);
+const struct engine *container_engine(const struct container *c);
 /* How a program of the host reaches the ports of a running container: appends the words that precede it, if any, and
  * returns the address to connect to. These words need the user of mesos-local, and switch to the sandbox's. */
 const char *container_network_words(const struct container *c, const struct sandbox *user, struct words *out);

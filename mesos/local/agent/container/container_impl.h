@@ -3,6 +3,7 @@
 #define AURORA_MESOS_LOCAL_CONTAINER_IMPL_H
 
 #include "mesos/local/agent/container/container.h"
+#include "mesos/local/agent/container/first_process.h"
 
 /* container_states.c has the steps between them. */
 enum container_state {
@@ -45,6 +46,10 @@ struct container {
     struct child *step;    /* the call of the client that is in progress, other than the next */
     struct child *signal;  /* `kill` */
     uv_timer_t kill_timer; /* until it is given up after SIGKILL */
+    uv_timer_t poll_timer; /* for looks at its process */
+    uint64_t begun_ms;
+    struct docker_question question; /* after a failed launch */
+    struct first_process process;
 
     pid_t pid;
     bool has_own_network;
@@ -60,7 +65,18 @@ struct container {
 void container_enter(struct container *c, enum container_state state);
 bool container_is_watched(const struct container *c);
 
+/* ---------------- container_signals.c ---------------- */
+
+/* Sends what the order asks for, unless that has been done, or is impossible yet. */
+void container_send_signal(struct container *c);
+/* Stops watching the container, which leads to its removal by force. */
+void container_abandon(struct container *c);
+
 /* ---------------- container.c ---------------- */
+
+void container_remove(struct container *c);
+/* Leads to on_end if it has been removed, and no call is in progress. */
+void container_close_if_idle(struct container *c);
 
 /* Calls the client with the name of the container as its last argument. */
 struct child *container_call(struct container *c, const char *verb, const char *option, const char *value,
@@ -73,6 +89,8 @@ const char *container_json_text(const cJSON *object, const char *name);
 void container_note_progress(struct container *c);
 /* Takes in an inspection, which may be NULL: whether the container has started, and how it has exited. */
 void container_note_state(struct container *c, const cJSON *inspection);
+/* For the time in which Docker cannot tell whether it has exited. */
+void container_look_at_process(struct container *c);
 /* Nothing more will be learned of it. Its removal follows. */
 void container_note_end(struct container *c);
 

@@ -35,6 +35,8 @@ bool container_is_watched(const struct container *c)
 enum answer container_is_alive(const struct container *c)
 {
     /* Its process can be gone before the engine has said how it has exited. */
+    bool may_run = c->state == CONTAINER_STARTING || c->state == CONTAINER_RUNNING;
+    if (may_run && c->progress.pid) return first_process_is_alive(&c->process) ? ANSWER_YES : ANSWER_NO;
     if (c->state == CONTAINER_RUNNING && !c->pid) return ANSWER_NO;
     return container_states[c->state].is_alive;
 }

@@ -2,11 +2,9 @@
  *
  *   start ─ look ─ follow its output ─ look at any news ─ copy the rest of its output ─ container_note_end()
  *
- * A look is an inspection, and only a look decides. While Docker is down, everything waits for its return. */
+ * A look is an inspection, and only a look decides. While Docker is down, everything but a stop waits for its return. */
 #include "mesos/local/agent/container/container_impl.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
 
 enum {
@@ -208,20 +206,12 @@ static void on_looked(struct http_call *call, int err)
     if (d->has_news) look(d);
 }
 
-/* Without Docker, only the kernel can tell that the container has exited. Its status has to wait. */
-static void look_at_process(struct container *c)
-{
-    if (!c->pid || kill(c->pid, 0) == 0 || errno != ESRCH) return;
-    c->pid = 0;
-    if (c->config.on_vanished) c->config.on_vanished(c->config.arg);
-}
-
 static void look(void *detached)
 {
     struct detached *d = detached;
     if (d->is_closing) return;
     if (docker_daemon_is_down(d->daemon))
-        look_at_process(d->c);
+        container_look_at_process(d->c);
     else if (d->is_calling)
         d->has_news = true;
     else

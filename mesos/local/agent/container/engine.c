@@ -19,7 +19,9 @@
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
 
 /* Arguments: the label, the prefix of our own containers, the adopted ones, and the candidates. Prints the program, its
- * kind, its mode and its address. A client without a daemon does not count. */
+ * kind, its mode and its address. A client without a daemon counts only if no other engine works, and then with the
+ * status SEARCH_FOUND_DEAD_DOCKER. */
+enum { SEARCH_FOUND_DEAD_DOCKER = 3 };
 static const char search_script[] = SCRIPT_LEFTOVERS
     "label=$1 prefix=$2 adopted=$3 left=; shift 3\n"
     "for program; do\n"
@@ -34,7 +36,9 @@ static const char search_script[] = SCRIPT_LEFTOVERS
     "  remove_leftovers\n"
     "  printf %s \"$program $kind $mode $host\"; exit 0\n"
     "done\n"
-    "exit 1\n";
+    "[ \"$1\" = docker ] && command -v dockerd >/dev/null || exit 1\n"
+    "host=${DOCKER_HOST:-$(docker context inspect --format '{{.Endpoints.docker.Host}}' 2>/dev/null)} || exit 1\n"
+    "printf %s \"docker docker rootful $host\"; exit 3\n";
 
 /* An engine that has been uninstalled runs nothing. */
 static const char sweep_script[] = SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3 adopted=$4; shift 4; left=$*\n"
@@ -163,7 +167,13 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
 
 bool engine_is_down(const struct engine *e)
 {
-    return e->daemon && docker_daemon_is_down(e->daemon);
+    return e->daemon && (docker_daemon_is_down(e->daemon) || docker_daemon_fault(e->daemon, 0) != DOCKER_WORKS);
+}
+
+const char *engine_dead_part(const struct engine *e)
+{
+    static const char *const parts[] = { [DOCKER_SILENT] = "docker", [DOCKER_WITHOUT_CONTAINERD] = "containerd" };
+    return e->daemon ? parts[docker_daemon_fault(e->daemon, ENGINE_DEAD_MS)] : NULL;
 }
 
 bool engine_has_leftovers(const struct engine *e)
@@ -244,8 +254,9 @@ static void advise(const struct engine *e, const char *error, struct buf *out)
 
 static void open_daemon(struct engine *e, const char *socket_path)
 {
-    if (strlen(socket_path) < sizeof((struct sockaddr_un){ 0 }.sun_path))
-        e->daemon = docker_daemon_new(e->loop, e->client, socket_path);
+    if (strlen(socket_path) >= sizeof((struct sockaddr_un){ 0 }.sun_path)) return;
+    e->daemon = docker_daemon_new(e->loop, e->client, socket_path);
+    if (e->is_server) docker_daemon_monitor(e->daemon);
 }
 
 bool engine_keeps_containers(const struct engine *e)
@@ -266,7 +277,10 @@ bool engine_resume(struct engine *e, const char *socket_path)
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text)
 {
     if (e->program) return true; /* another task was searching at the same time */
-    if (result->status) {
+
+    /* A server takes a Docker that is down, so that it reports that, and does not blame the job. */
+    bool awaits_docker = e->is_server && result->status == SEARCH_FOUND_DEAD_DOCKER;
+    if (result->status && !awaits_docker) {
         advise(e, result->error, err_text);
         return false;
     }

@@ -18,6 +18,8 @@
 #define ENGINE_EMPTY_IMAGE "localhost/mesos-local-empty"
 
 enum { ENGINE_TIMEOUT_MS = 120000, ENGINE_PULL_TIMEOUT_MS = 3600000 };
+/* A shorter outage is a restart. */
+enum { ENGINE_DEAD_MS = 20000 };
 
 struct engine {
     uv_loop_t *loop;
@@ -61,6 +63,8 @@ bool engine_resume(struct engine *e, const char *socket_path);
 bool engine_keeps_containers(const struct engine *e);
 /* Whether it is known not to respond. */
 bool engine_is_down(const struct engine *e);
+/* "docker" or "containerd", if that has not responded for ENGINE_DEAD_MS. Otherwise NULL. */
+const char *engine_dead_part(const struct engine *e);
 bool engine_has_leftovers(const struct engine *e);
 /* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. */
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);

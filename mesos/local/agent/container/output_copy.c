@@ -7,14 +7,22 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A frame is its kind, three zeroes, its length in four bytes, and its content. */
 enum frame_kind { FRAME_STDOUT = 1, FRAME_STDERR, FRAME_ERROR };
-enum { FRAME_HEAD_BYTES = 8, FRAME_BYTES = 2 << 20, LINE_PART_BYTES = 16 << 10 };
+enum { FRAME_BYTES = 2 << 20, LINE_PART_BYTES = 16 << 10 };
 
 #define NS_PER_SECOND INT64_C(1000000000)
 #define TIME_EXAMPLE "2006-01-02T15:04:05.000000000Z "
 /* The two streams share a log, but its times are in order only within each. */
 enum { DISORDER_SECONDS = 60 };
+/* More than the 32 MB of a log can have. */
+enum { TOO_MANY_RECORDS = 1 << 21 };
+/* The year 2200. Docker reads the records, and sends none. */
+#define SINCE_NEVER INT64_C(7258118400)
+
+uint32_t frame_length(const uint8_t head[FRAME_HEAD_BYTES])
+{
+    return (uint32_t)head[4] << 24 | (uint32_t)head[5] << 16 | (uint32_t)head[6] << 8 | head[7];
+}
 
 /* Removes the time from the beginning of a message. Returns 0 if it has none. */
 static int64_t take_time_ns(struct str *message)
@@ -66,11 +74,11 @@ static bool take_frames(struct output_copy *o)
     size_t at = 0;
     while (o->input.len - at >= FRAME_HEAD_BYTES) {
         const uint8_t *head = o->input.data + at;
-        uint32_t n = (uint32_t)head[4] << 24 | (uint32_t)head[5] << 16 | (uint32_t)head[6] << 8 | head[7];
+        uint32_t n = frame_length(head);
         if ((head[0] != FRAME_STDOUT && head[0] != FRAME_STDERR) || n > FRAME_BYTES) return false;
         if (o->input.len - at - FRAME_HEAD_BYTES < n) break;
 
-        take_message(o, head[0] - FRAME_STDOUT, (struct str){ (const char *)head + FRAME_HEAD_BYTES, n });
+        if (o->step != OUTPUT_SEARCHING) take_message(o, head[0] - FRAME_STDOUT, (struct str){ (const char *)head + FRAME_HEAD_BYTES, n });
         at += FRAME_HEAD_BYTES + n;
     }
     buf_consume(&o->input, at);
@@ -92,13 +100,6 @@ static void write_pending(struct output_copy *o)
     if (has_advanced) o->on_advance(o->arg);
 }
 
-/* A full disk leaves half a record in the log, past which Docker cannot read. */
-static void note_corrupt_log(struct output_copy *o)
-{
-    if (o->has_log) logline(LOG_WARN, "container-log-unreadable", "name=%s", o->name);
-    o->has_log = false;
-}
-
 static void on_data(struct http_call *call, struct str part)
 {
     struct output_copy *o = call->data;
@@ -109,22 +110,50 @@ static void on_data(struct http_call *call, struct str part)
     if (!o->input.len) buf_release(&o->input);
     write_pending(o);
     if (is_readable) return;
-    note_corrupt_log(o);
+    o->has_met_corruption = o->has_log;
     http_client_cancel(call);
+}
+
+static void send_request(struct output_copy *o);
+
+static uint32_t next_guess(const struct output_copy *o)
+{
+    return o->readable + (o->unreadable - o->readable) / 2;
+}
+
+/* Takes the result of a request that has met a corrupt record, or was part of the search for one. */
+static void search_on(struct output_copy *o)
+{
+    if (o->step == OUTPUT_FROM_START) {
+        logline(LOG_WARN, "container-log-unreadable", "name=%s", o->name);
+        o->readable = 0;
+        o->unreadable = TOO_MANY_RECORDS;
+    } else if (o->has_met_corruption) {
+        o->unreadable = next_guess(o);
+    } else {
+        o->readable = next_guess(o);
+    }
+    o->step = o->unreadable - o->readable > 1 ? OUTPUT_SEARCHING : OUTPUT_FROM_TAIL;
+    send_request(o);
 }
 
 static void on_call_end(struct http_call *call, int err)
 {
     struct output_copy *o = call->data;
     if (!o->is_calling) return; /* output_copy_cancel() */
+    if (!err && call->status == 500) o->has_met_corruption = o->has_log;
+
+    bool is_answered = !err || o->has_met_corruption;
+    if (o->step == OUTPUT_SEARCHING ? is_answered : o->step == OUTPUT_FROM_START && o->has_met_corruption) {
+        search_on(o);
+        return;
+    }
     o->is_calling = false;
-    if (!err && call->status == 500) note_corrupt_log(o);
-    o->on_end(!err || !o->has_log, o->arg);
+    o->on_end(is_answered || !o->has_log, o->arg);
 }
 
-void output_copy_start(struct output_copy *o, bool follows)
+static void send_request(struct output_copy *o)
 {
-    assert(!o->is_calling && (follows || o->has_log));
     int64_t since_seconds = 0;
     for (int i = 0; i < OUTPUT_STREAMS; i++) {
         o->streams[i].is_catching_up = true;
@@ -135,19 +164,31 @@ void output_copy_start(struct output_copy *o, bool follows)
 
     buf_reset(&o->input);
     buf_reset(&o->target);
+    buf_addf(&o->target, "/containers/%s/%s?stdout=1&stderr=1", o->name, o->has_log ? "logs" : "attach");
     if (!o->has_log)
-        buf_addf(&o->target, "/containers/%s/attach?stdout=1&stderr=1&stream=1", o->name);
+        buf_adds(&o->target, "&stream=1");
+    else if (o->step == OUTPUT_SEARCHING)
+        buf_addf(&o->target, "&since=%lld&tail=%u", (long long)SINCE_NEVER, next_guess(o));
     else
-        buf_addf(&o->target, "/containers/%s/logs?stdout=1&stderr=1&timestamps=1&follow=%d&since=%lld", o->name,
-                 follows, (long long)since_seconds);
+        buf_addf(&o->target, "&timestamps=1&follow=%d&since=%lld", o->follows, (long long)since_seconds);
+    if (o->step == OUTPUT_FROM_TAIL) buf_addf(&o->target, "&tail=%u", o->readable);
 
     o->call = (struct http_call){ .data = o,
                                   .cb = on_call_end,
                                   .on_data = on_data,
                                   .method = o->has_log ? "GET" : "POST",
                                   .target = buf_cstr(&o->target) };
-    o->is_calling = true;
+    o->has_met_corruption = false;
     docker_daemon_call(o->daemon, &o->call);
+}
+
+void output_copy_start(struct output_copy *o, bool follows)
+{
+    assert(!o->is_calling && (follows || o->has_log));
+    o->is_calling = true;
+    o->follows = follows;
+    o->step = OUTPUT_FROM_START;
+    send_request(o);
 }
 
 void output_copy_cancel(struct output_copy *o)

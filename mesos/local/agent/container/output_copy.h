@@ -2,7 +2,10 @@
  * What cannot be written is dropped, so a full disk never holds the container back.
  *
  * The source is Docker's log, where a copy can continue after a restart, but which has a line only once it is complete.
- * Without a log, the copy attaches to the container, and gets what that writes from then on. */
+ * Without a log, the copy attaches to the container, and gets what that writes from then on.
+ *
+ * A full disk leaves half a record in the log. Docker cannot read past it, but can read the log's last N records if
+ * all of them follow it. So the copy searches for the largest such N, and goes on from there. */
 #ifndef AURORA_MESOS_LOCAL_OUTPUT_COPY_H
 #define AURORA_MESOS_LOCAL_OUTPUT_COPY_H
 
@@ -10,6 +13,10 @@
 #include "mesos/local/agent/sandbox/sandbox.h"
 
 enum { OUTPUT_STREAMS = 2 }; /* stdout, then stderr */
+
+/* Docker sends output in frames. Each has its kind, three zeroes, its length in four bytes, and its content. */
+enum { FRAME_HEAD_BYTES = 8 };
+uint32_t frame_length(const uint8_t head[FRAME_HEAD_BYTES]);
 
 /* The last message of a stream that has been copied. A zeroed position precedes all. */
 struct output_position {
@@ -23,7 +30,7 @@ struct output_copy {
     const char *name; /* of the container */
     const struct sandbox *sandbox;
     struct output_position *positions; /* one for each stream; they are advanced */
-    bool has_log;                      /* it is cleared if the log turns out to be corrupt */
+    bool has_log;
     void (*on_begin)(void *arg);       /* Docker has accepted the request */
     void (*on_advance)(void *arg);
     /* The request has ended. is_complete: Docker has sent all that it has. */
@@ -36,6 +43,10 @@ struct output_copy {
     /* Private. */
     struct http_call call;
     struct buf target, input;
+    bool follows;
+    enum output_step { OUTPUT_FROM_START, OUTPUT_SEARCHING, OUTPUT_FROM_TAIL } step;
+    bool has_met_corruption;          /* in the present request */
+    uint32_t readable, unreadable;    /* numbers of last records, between which it searches */
     struct output_stream {
         int fd; /* 0: not open */
         bool is_catching_up;

@@ -7,6 +7,10 @@
 void run_note_health(bool healthy, bool kill, void *arg)
 {
     struct run *run = arg;
+
+    /* The checks of a task that has exited fail, but its exit is what ends it. */
+    if (run->runtime->is_alive(run) == ANSWER_NO) kill = false;
+
     run->checks.was_healthy |= healthy;
     run->checks.have_failed |= kill;
     stored_run_update(run);

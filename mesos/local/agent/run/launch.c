@@ -27,9 +27,10 @@ static void hand_over(struct run *run, const struct runtime *runtime)
     runtime->start(run);
 }
 
-static void on_network(const char *failure, void *arg)
+static void on_network(const char *failure, bool has_engine_failed, void *arg)
 {
     struct run *run = arg;
+    if (failure && has_engine_failed) run_set_engine_failure(run, failure);
     if (failure) run_set_launch_failure(run, failure);
 
     if (run->state == RUN_JOINING && !failure)
@@ -260,6 +261,9 @@ static void try_admission(uv_timer_t *timer)
     case ADMISSION_WAITS:
         uv_timer_start(timer, try_admission, ADMISSION_POLL_MS, 0);
         return;
+    case ADMISSION_LACKS_ENGINE:
+        run_set_engine_failure(run, why);
+        break;
     case ADMISSION_REFUSED:
         run_set_launch_failure(run, why);
         break;

@@ -82,6 +82,8 @@ bool run_has_outcome(const struct run *run);
 /* The first outcome counts. */
 void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const char *message);
 void run_set_launch_failure(struct run *run, const char *why);
+/* The task is lost, which is no failure of its job. */
+void run_set_engine_failure(struct run *run, const char *why);
 void run_set_out_of_memory(struct run *run, uint64_t used_bytes);
 
 /* Nothing of the task runs any more. Without an outcome, it was killed before it started. */

@@ -10,6 +10,7 @@
 
 #include <assert.h>
 #include <signal.h>
+#include <stdio.h>
 
 /* An engine reports the end by signal N as this status plus N. */
 enum { STATUS_SIGNAL = 128 };
@@ -52,6 +53,27 @@ static void on_container_vanished(void *arg)
     run_note_health(false, false, arg);
 }
 
+static void on_memory_kill(void *arg)
+{
+    struct run *run = arg;
+    run_complain(run, "mesos-local", "the container has exceeded its memory limit");
+    if (run->task) run->config->on_memory_kill(run->task, run->config->arg);
+}
+
+/* For a Docker task that has exited. Scripts rely on its status, so the message keeps it. */
+static void note_last_memory_kill(struct run *run, int status)
+{
+    if (status == 0 || run_is_killed(run)) {
+        on_memory_kill(run);
+        return;
+    }
+
+    char text[64];
+    (void)snprintf(text, sizeof(text), "Memory limit exceeded. Container exited with status %d", status);
+    run_complain(run, "mesos-local", "the container has exceeded its memory limit");
+    run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY, text);
+}
+
 static void on_container_end(const struct container_end *end, void *arg)
 {
     struct run *run = arg;
@@ -59,6 +81,7 @@ static void on_container_end(const struct container_end *end, void *arg)
     if (end->is_missing && !run_is_killed(run))
         run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, "Docker no longer has the container");
     if (!end->has_run) {
+        if (end->failure && end->has_engine_failed) run_set_engine_failure(run, end->failure);
         if (end->failure) run_set_launch_failure(run, end->failure);
         run_finish(run);
         return;
@@ -67,11 +90,11 @@ static void on_container_end(const struct container_end *end, void *arg)
     /* Last in stderr, so that the tail of the output has it. */
     if (end->status && !run_is_killed(run) && run->ignores_image_user)
         run_complain(run, "mesos-local", "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
-    /* The Docker containerizer reports nothing but the status. */
     bool is_docker = task_info_is_docker(run->info);
-    if (end->out_of_memory && is_docker)
-        run_complain(run, "mesos-local", "the container has exceeded its memory limit");
+    if (is_docker && end->has_new_memory_kill) note_last_memory_kill(run, end->status);
     if (end->out_of_memory && !is_docker && !run_is_killed(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
+    if (end->has_exited_unseen)
+        run_set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, -1, "Container exited while Docker was down, so its status is unknown");
 
     /* An engine does not distinguish a signal from a status. These two are taken for the signals that we have sent. */
     int signo = end->status - STATUS_SIGNAL;
@@ -103,6 +126,7 @@ static struct container_config container_config_of(struct run *run)
                                       .on_running = on_container_running,
                                       .on_progress = on_container_progress,
                                       .on_vanished = on_container_vanished,
+ .on_memory_kill = on_memory_kill,
                                       .on_end = on_container_end,
                                       .arg = run };
 }

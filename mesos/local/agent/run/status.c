@@ -54,6 +54,14 @@ void run_set_launch_failure(struct run *run, const char *why)
     buf_release(&text);
 }
 
+void run_set_engine_failure(struct run *run, const char *why)
+{
+    struct buf text = { 0 };
+    buf_addf(&text, "Docker is not working, so the task could not start; see 'systemctl status docker containerd'. %s", why);
+    run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, buf_cstr(&text));
+    buf_release(&text);
+}
+
 void run_set_out_of_memory(struct run *run, uint64_t used_bytes)
 {
     struct buf text = { 0 };

@@ -1,0 +1,130 @@
+#include "mesos/local/agent/container/first_process.h"
+
+#include "core/base/buf.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/pidfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    KERNEL_FILE_BYTES = 8192,
+    OUTPUT_PIPE_BYTES = 1 << 20, /* what is unread counts against the container's memory */
+    FIRST_REALTIME_SIGNAL = 34,  /* to Docker, whatever the C library of the image reserves */
+};
+
+/* Empty on failure. */
+static const char *read_text(int fd, char text[KERNEL_FILE_BYTES])
+{
+    ssize_t n = pread(fd, text, KERNEL_FILE_BYTES - 1, 0);
+    text[n > 0 ? n : 0] = 0;
+    return text;
+}
+
+/* Each line of `cgroups` is NUMBER:CONTROLLERS:PATH. That of cgroups v2 names no controllers. */
+static int open_memory_events(struct str cgroups)
+{
+    int fd = -1;
+    while (cgroups.n && fd < 0) {
+        struct str line = str_cut(&cgroups, '\n');
+        (void)str_cut(&line, ':');
+        struct str controllers = str_cut(&line, ':');
+
+        struct buf path = { 0 };
+        if (!controllers.n) buf_addf(&path, "/sys/fs/cgroup%.*s/memory.events", STR_ARG(line));
+        if (str_eq(controllers, STR("memory")))
+            buf_addf(&path, "/sys/fs/cgroup/memory%.*s/memory.oom_control", STR_ARG(line));
+        if (path.len) fd = open(buf_cstr(&path), O_RDONLY | O_CLOEXEC);
+        buf_release(&path);
+    }
+    return fd < 0 ? 0 : fd;
+}
+
+enum answer first_process_open(struct first_process *p, pid_t pid, const char *container_id)
+{
+    first_process_close(p);
+    if (pid <= 1 || !*container_id) return ANSWER_UNKNOWN;
+
+    /* Take the descriptor first. If the number is used again meanwhile, the cgroup is the wrong one. */
+    int fd = pidfd_open(pid, 0);
+    if (fd < 0) return errno == ESRCH ? ANSWER_NO : ANSWER_UNKNOWN;
+
+    char text[KERNEL_FILE_BYTES];
+    (void)snprintf(text, sizeof(text), "/proc/%d/cgroup", (int)pid);
+    int cgroups_fd = open(text, O_RDONLY | O_CLOEXEC);
+    const char *cgroups = read_text(cgroups_fd, text);
+    if (cgroups_fd >= 0) close(cgroups_fd);
+    if (!strstr(cgroups, container_id)) {
+        close(fd);
+        return *cgroups ? ANSWER_NO : ANSWER_UNKNOWN;
+    }
+
+    *p = (struct first_process){ fd, open_memory_events(str_c(cgroups)) };
+    return ANSWER_YES;
+}
+
+void first_process_close(struct first_process *p)
+{
+    if (p->fd) close(p->fd);
+    if (p->memory_fd) close(p->memory_fd);
+    *p = (struct first_process){ 0 };
+}
+
+bool first_process_is_alive(const struct first_process *p)
+{
+    return p->fd && poll(&(struct pollfd){ .fd = p->fd, .events = POLLIN }, 1, 0) <= 0;
+}
+
+bool first_process_signal(const struct first_process *p, int signo)
+{
+    return p->fd && signo && pidfd_send_signal(p->fd, signo, NULL, 0) == 0;
+}
+
+uint32_t first_process_memory_kills(const struct first_process *p)
+{
+    static const char field[] = "\noom_kill ";
+    char text[KERNEL_FILE_BYTES];
+    const char *found = p->memory_fd ? strstr(read_text(p->memory_fd, text), field) : NULL;
+    return found ? (uint32_t)strtoul(found + strlen(field), NULL, 10) : 0;
+}
+
+void first_process_widen_output(pid_t pid)
+{
+    for (int stream = STDOUT_FILENO; stream <= STDERR_FILENO; stream++) {
+        /* The process chooses what its descriptors lead to, so only a pipe is really opened. */
+        char path[64];
+        (void)snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, stream);
+        int handle = open(path, O_PATH | O_CLOEXEC);
+        if (handle < 0) continue;
+
+        struct stat file;
+        bool is_pipe = fstat(handle, &file) == 0 && S_ISFIFO(file.st_mode);
+        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", handle);
+        int fd = is_pipe ? open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+        close(handle);
+        if (fd < 0) continue;
+
+        if (fcntl(fd, F_GETPIPE_SZ) < OUTPUT_PIPE_BYTES) (void)fcntl(fd, F_SETPIPE_SZ, OUTPUT_PIPE_BYTES);
+        close(fd);
+    }
+}
+
+int signal_number(const char *name)
+{
+    if (strncasecmp(name, "SIG", strlen("SIG")) == 0) name += strlen("SIG");
+    for (int signo = 1; signo < NSIG; signo++)
+        if (sigabbrev_np(signo) && strcasecmp(name, sigabbrev_np(signo)) == 0) return signo;
+
+    long base = 0;
+    if (strncasecmp(name, "RTMIN", strlen("RTMIN")) == 0) base = FIRST_REALTIME_SIGNAL;
+    if (strncasecmp(name, "RTMAX", strlen("RTMAX")) == 0) base = SIGRTMAX;
+    char *end;
+    long offset = strtol(base ? name + strlen("RTMIN") : name, &end, 10);
+    return !*end && offset > -base && offset < NSIG - base ? (int)(base + offset) : 0;
+}
