@@ -24,6 +24,7 @@
 #include "core/restart/restart.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/agent_problems.h"
+#include "core/status/memory_kills.h"
 #include "core/status/notices.h"
 #include "core/status/problems.h"
 #include "core/status/secret_watch.h"
@@ -97,6 +98,7 @@ const struct sched_feature *const sched_features[] = {
     &destruction_feature,
     &problems_feature,
     &agent_problems_feature,
+    &memory_kills_feature,
     NULL,
 };
 /* clang-format on */

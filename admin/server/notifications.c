@@ -15,6 +15,7 @@ static bool can_run_tasks(void *app)
     if (!problems_are_complete(a->sched, PROBLEM_NO_USABLE_AGENT, (int64_t)uv_now(a->loop))) return false;
     if (problems_count(a->sched, PROBLEM_NO_USABLE_AGENT) || problems_count(a->sched, PROBLEM_DATA_DISK_MISSING))
         return false;
+    if (problems_count(a->sched, PROBLEM_DOCKER_DOWN)) return false;
 
     /* A master that hangs keeps its connection, but does not respond to the survey. */
     return driver_connected(a->driver) && survey_results(a->survey)->master.outcome != SURVEY_UNREACHABLE;

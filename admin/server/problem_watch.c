@@ -60,6 +60,20 @@ static struct str find_no_master(const struct problem_watch *w, struct arena *a)
                          "unknown which still run.");
 }
 
+static struct str find_dead_docker(const struct problem_watch *w, struct arena *a)
+{
+    const char *service = survey_results(w->app->survey)->dead_service;
+    if (!service) return NO_PROBLEM;
+
+    /* A containerd that hangs makes Docker hang too. */
+    bool is_docker = strcmp(service, "docker") == 0;
+    return arena_strf(a,
+                      "%s is not responding. No container can start, and health check commands in containers do not "
+                      "run. Run 'sudo systemctl restart %s'; 'journalctl -u %s' may say why.",
+                      is_docker ? "Docker" : "Docker's containerd", is_docker ? "containerd docker" : "containerd",
+                      service);
+}
+
 static struct str find_missing_data_disk(const struct problem_watch *w, struct arena *a)
 {
     /* A disk that has failed gives EIO. A lack of permission says nothing about the disk. */
@@ -271,6 +285,7 @@ static void measure_disk(struct problem_watch *w)
 /* Each returns the reason. Only those about this scheduler work on a standby. */
 static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w, struct arena *a) = {
     [PROBLEM_NO_MASTER] = find_no_master,
+    [PROBLEM_DOCKER_DOWN] = find_dead_docker,
     [PROBLEM_DATA_DISK_MISSING] = find_missing_data_disk,
     [PROBLEM_MASS_FAILURE] = find_mass_failure,
     [PROBLEM_DATA_AWAITED] = find_awaited_data,

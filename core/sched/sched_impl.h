@@ -170,6 +170,7 @@ struct sched {
     struct black_holes *black_holes;
     struct brake *brake;
     struct full_disks *full_disks;
+    struct memory_kills *memory_kills;
     struct records *records;
     struct routes *routes;
     struct edges *edges;

@@ -1,5 +1,6 @@
 #include "core/status/job_problems.h"
 
+#include "core/base/text.h"
 #include "core/gate/gate.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/placement.h"
@@ -10,6 +11,7 @@
 #include "core/store/job_records.h"
 #include "core/store/update_status.h"
 #include "core/tasks/status.h"
+#include "core/tasks/status_message.h"
 #include "core/tasks/unconfirmed.h"
 #include "core/thrift/task_messages.h"
 #include "core/traffic/traffic.h"
@@ -52,6 +54,19 @@ static bool has_reached(const struct inquiry *q, int64_t age_ms, int64_t limit_m
     return age_ms >= limit_ms;
 }
 
+/* Takes only the limit from a message of status_message(). NULL if it is another one. */
+static const char *memory_words(const char *message, struct arena *a)
+{
+    const char *found = message ? strstr(message, MESSAGE_OUT_OF_MEMORY) : NULL;
+    if (!found) return NULL;
+
+    struct str rest = str_c(found + strlen(MESSAGE_OUT_OF_MEMORY));
+    const char *field = str_eq(str_cut(&rest, ' '), STR("limits.ram:")) ? "limits.ram" : "ram";
+    int64_t mb;
+    if (!text_parse_i64(str_cut(&rest, ' '), &mb)) return NULL;
+    return arena_strf(a, "ran out of memory; raise \"%s\", which is %lld MB", field, (long long)mb).p;
+}
+
 /* Completes "instance N ...". The message itself may quote the task's output or the URL of a download. */
 static const char *exit_words(const struct api_task_exit *e, struct arena *a)
 {
@@ -71,6 +86,9 @@ static const char *exit_words(const struct api_task_exit *e, struct arena *a)
         { "Failed to launch", "could not be launched" },
         { "terminated with signal", "was terminated by a signal" },
     };
+    const char *memory = memory_words(e->message.p, a);
+    if (memory) return memory;
+
     for (size_t i = 0; e->message.p && i < sizeof(causes) / sizeof(*causes); i++)
         if (strstr(e->message.p, causes[i].phrase)) return causes[i].words;
 

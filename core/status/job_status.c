@@ -221,13 +221,13 @@ static void add_remarks(struct inquiry *q, const struct api_job_record *record)
     struct str problem = j && !q->pending ? secret_watch_problem(q->s, j->text) : (struct str){ 0 };
     if (problem.p) r->summary = arena_strf(q->a, "%s %s", r->summary.p, problem.p);
 
-    for (enum problem_kind kind = PROBLEM_VOLUME_NEARLY_FULL; j && kind <= PROBLEM_VOLUME_NOT_GROWN; kind++) {
-        const struct problem *of_volume = problem_of(q->s, kind, j->text);
-        if (!of_volume) continue;
+    for (enum problem_kind kind = PROBLEM_JOB_OUT_OF_MEMORY; j && kind <= PROBLEM_VOLUME_NOT_GROWN; kind++) {
+        const struct problem *of_room = problem_of(q->s, kind, j->text);
+        if (!of_room) continue;
 
         /* A summary may end with Mesos's message, which has no period. */
         const char *period = r->summary.n && r->summary.p[r->summary.n - 1] != '.' ? "." : "";
-        r->summary = arena_strf(q->a, "%s%s %.*s", r->summary.p, period, STR_ARG(of_volume->reason));
+        r->summary = arena_strf(q->a, "%s%s %.*s", r->summary.p, period, STR_ARG(of_room->reason));
     }
 
     const struct api_task_config *task = j && job_follows_agents(j) ? record_job(q->s, record).task_config : NULL;

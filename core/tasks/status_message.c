@@ -5,6 +5,7 @@
 #include "core/launch/plan.h"
 #include "core/launch/task_group.h"
 #include "core/tasks/launch_failures.h"
+#include "core/tasks/status.h"
 #include "core/thrift/task_messages.h"
 
 #include <assert.h>
@@ -14,8 +15,12 @@ static bool ends_with(struct str text, struct str end)
     return text.n >= end.n && memcmp(text.p + text.n - end.n, end.p, end.n) == 0;
 }
 
-/* Mesos reports the container's limit, which includes the executor's share, and appends all of memory.stat. */
-static struct str out_of_memory(const struct task *t, struct str sidecar, struct arena *a)
+bool status_reports_memory_kill(const struct status_update *u)
+{
+    return str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
+}
+
+struct memory_limit task_memory_limit(const struct task *t, struct str sidecar)
 {
     const struct launch_plan *plan = config_plan(t->config);
     const struct api_command_task *c = launch_command(plan);
@@ -23,8 +28,21 @@ static struct str out_of_memory(const struct task *t, struct str sidecar, struct
     int64_t ram_mb = has_limit ? c->limits->ram_mb : group_main_share(plan->task, c).ram_mb;
     for (uint32_t i = 0; i < c->n_sidecars; i++)
         if (str_eq(c->sidecars[i].name, sidecar)) ram_mb = c->sidecars[i].ram_mb;
-    return arena_strf(a, "Memory limit exceeded: the task ran out of memory (%s: %lld MB).",
-                      has_limit ? "limits.ram" : "ram", (long long)ram_mb);
+    return (struct memory_limit){ has_limit ? "limits.ram" : "ram", ram_mb };
+}
+
+/* Mesos reports the container's limit, which includes the executor's share, and appends all of memory.stat. */
+static struct str out_of_memory(const struct status_update *u, const struct task *t, struct str sidecar,
+                                struct arena *a)
+{
+    struct memory_limit limit = task_memory_limit(t, sidecar);
+    struct str text = arena_strf(a, MESSAGE_OUT_OF_MEMORY "%s: %lld MB).", limit.field, (long long)limit.mb);
+
+    /* mesos-local adds the status of a Docker task, which task_exit() needs. */
+    struct str exit = u->message;
+    (void)str_cut(&exit, '.');
+    if (!str_has_prefix(exit, " Container exited with status ")) return text;
+    return utf8_cut(arena_strf(a, "%s%.*s", text.p, STR_ARG(exit)), LIMIT_STATUS_MESSAGE_BYTES);
 }
 
 /* mesos-local names the place in its message. */
@@ -38,9 +56,12 @@ struct str status_message(const struct status_update *u, const struct task *t, s
                           struct arena *a)
 {
     assert(str_eq(u->task_id, t->id));
-    bool is_out_of_memory = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
+    bool is_out_of_memory = status_reports_memory_kill(u);
     bool is_out_of_disk = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK"));
     if (str_eq(u->reason_name, STR("REASON_EXECUTOR_UNREGISTERED"))) return (struct str){ 0 };
+
+    /* A task that has only lost a process runs on: core/status/memory_kills.h. */
+    if (is_out_of_memory && u->state == MESOS_RUNNING) return (struct str){ 0 };
 
     /* Aurora's texts for updates without a message. */
     if (!u->message.p && is_out_of_memory) return STR("Task used more memory than requested.");
@@ -59,9 +80,9 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 
     struct str isolator_words = STR("Memory limit exceeded");
     if (is_out_of_memory && str_eq(utf8_cut(u->message, isolator_words.n), isolator_words))
-        return out_of_memory(t, sidecar, a);
+        return out_of_memory(u, t, sidecar, a);
     /* The executor of a group puts the exit status first. */
-    if (is_out_of_memory && task_is_extended(t->config->api)) return out_of_memory(t, sidecar, a);
+    if (is_out_of_memory && task_is_extended(t->config->api)) return out_of_memory(u, t, sidecar, a);
 
     if (is_out_of_disk && has_overfilled_volume(u)) {
         struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);

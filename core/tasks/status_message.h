@@ -11,4 +11,17 @@
 struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
                           struct arena *a);
 
+/* Begins the message of a task that was killed for memory. "FIELD: N MB)." follows. */
+#define MESSAGE_OUT_OF_MEMORY "Memory limit exceeded: the task ran out of memory ("
+
+/* The memory that a process of a task may use, and the field of the job that sets it. */
+struct memory_limit {
+    const char *field;
+    int64_t mb;
+};
+/* `sidecar` is unset for the main process. */
+struct memory_limit task_memory_limit(const struct task *t, struct str sidecar);
+/* Of the task, or with TASK_RUNNING of one of its processes. */
+bool status_reports_memory_kill(const struct status_update *u);
+
 #endif

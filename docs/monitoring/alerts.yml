@@ -126,6 +126,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An edge cannot connect to {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }}. See `aurora status`."
+      - alert: AuroraJobOutOfMemory
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind="job_out_of_memory"}[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A process of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} was killed for memory. See `aurora status`."
       - alert: AuroraJobBlocked
         expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"successor_blocked|update_stuck|lock_wait"}[3m])) > 0
         for: 10m
@@ -195,6 +201,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No agent can take a task. See `aurora status`."
+      - alert: AuroraDockerDown
+        expr: max without (instance) (max_over_time(aurora_problems{kind="docker_down"}[3m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Docker or containerd is not responding. See `aurora status`."
       - alert: AuroraManyProblems
         expr: max without (instance) (max_over_time(aurora_problems[3m])) > 100
         for: 10m

@@ -473,7 +473,7 @@ static void on_master_flags(struct http_call *c, int err)
     finish_master(s, outcome);
 }
 
-static struct agent_facts read_version(struct str response)
+static struct agent_facts read_version(struct str response, const char **ret_dead_service)
 {
     struct arena a = { 0 };
     const char *at, *why;
@@ -487,6 +487,10 @@ static struct agent_facts read_version(struct str response)
     for (const struct node *name = features ? features->first : NULL; name; name = name->next)
         for (uint32_t id = 0; id < N_FEATURES; id++)
             if (str_eq(name->string, str_c(agent_features[id].name))) facts.server_features |= 1u << id;
+
+    const struct node *dead = node_member(root, "not_responding");
+    *ret_dead_service = NULL;
+    if (dead) *ret_dead_service = str_eq(dead->string, STR("containerd")) ? "containerd" : "docker";
     arena_release(&a);
     return facts;
 }
@@ -511,7 +515,7 @@ static void on_master_version(struct http_call *c, int err)
     if (s->is_closing) return;
 
     enum survey_outcome outcome = outcome_of(c, err);
-    if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body);
+    if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body, &s->results.dead_service);
     if (outcome == SURVEY_READ && s->results.master.facts.program == PROGRAM_LOCAL &&
         send_request(s, &s->visits[0], MACHINE_REPORT_WITH_VOLUMES_TARGET, on_local_report))
         return;

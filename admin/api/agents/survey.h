@@ -41,6 +41,7 @@ struct survey_results {
     char master_address[64]; /* "": no master is known */
     struct surveyed master;
     const char *master_problem; /* master_flags_problem() */
+    const char *dead_service;   /* on one server, "docker" or "containerd" if it has long stopped responding */
 
     /* Over all agents, so that most jobs are judged without visiting each: an agent that is as bad as any of them. */
     struct agent_facts worst;

@@ -1,6 +1,7 @@
 /* When the problems of jobs and agents begin and end, on virtual time. */
 #include "core/base/limits.h"
 #include "core/sched/sched_impl.h"
+#include "core/status/memory_kills.h"
 #include "core/status/problems.h"
 #include "test/lib/update_rig.h"
 
@@ -294,6 +295,40 @@ static void failed_launches_count_only_if_the_job_is_not_at_fault(void **state)
     assert_string_equal(kinds_after(r, 0), "job_crashing");
 }
 
+static void kill_for_memory(struct rig *r, int state, uint8_t uuid, const char *message)
+{
+    report(r, (struct status_update){ .state = state,
+                                      .source = SOURCE_SLAVE,
+                                      .reason_name = STR("REASON_CONTAINER_LIMITATION_MEMORY"),
+                                      .message = str_c(message),
+                                      .has_uuid = true,
+                                      .uuid = { uuid } });
+}
+
+static void a_worker_that_is_killed_for_memory(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "web", 1, SERVICE);
+    start(r);
+    uint32_t n_events = instance(r)->n_events;
+    kill_for_memory(r, RIG_RUNNING, 1, NULL);
+    kill_for_memory(r, RIG_RUNNING, 1, NULL);
+    assert_int_equal(memory_kills_of_job(r->s, STR("role/prod/web")), 1);
+    assert_int_equal(instance(r)->n_events, n_events);
+    assert_string_equal(kinds_after(r, 50 * MINUTE), "job_out_of_memory");
+    assert_non_null(
+        strstr(status(r, "{}")->problems[0].reason.p, "instance 0 ran out of memory, and was killed; raise \"ram\""));
+
+    kill_for_memory(r, RIG_RUNNING, 2, NULL);
+    assert_string_equal(kinds_after(r, 50 * MINUTE), "job_out_of_memory");
+    assert_string_equal(kinds_after(r, 11 * MINUTE), "");
+
+    kill_for_memory(r, RIG_RUNNING, 3, NULL);
+    call(r, "killTasks", JOB);
+    report(r, (struct status_update){ .state = RIG_KILLED });
+    assert_string_equal(kinds_after(r, 2 * SECOND), "");
+}
+
 /* ---------------- sizes. The rig fails a step that does too much. ---------------- */
 
 static void count_series(const struct stat_view *v, void *n)
@@ -350,6 +385,7 @@ int main(void)
         RIG_TEST(lost_agent_outlasts_a_failover_but_not_a_day),
         RIG_TEST(blocked_drain),
         RIG_TEST(failed_launches_count_only_if_the_job_is_not_at_fault),
+        RIG_TEST(a_worker_that_is_killed_for_memory),
         RIG_TEST(many_problems_have_few_series),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,130 @@
+#include "core/status/memory_kills.h"
+
+#include "core/base/logline.h"
+#include "core/base/map.h"
+#include "core/launch/task_members.h"
+#include "core/status/problems.h"
+#include "core/tasks/status.h"
+#include "core/tasks/status_message.h"
+#include "core/tasks/stop_cause.h"
+
+enum { KEPT_MS = 3600 * 1000 };
+
+struct job_kills {
+    struct map_link by_job; /* first member */
+    struct sched_timer expiry;
+    uint32_t n;
+    uint8_t last_uuid[16]; /* Mesos repeats an update until it is acknowledged */
+    struct buf sidecar;    /* this and the next are those of the problem */
+    int64_t limit_mb;
+    char job[];
+};
+
+struct memory_kills {
+    struct map jobs;
+};
+
+static struct job_kills *kills_of(const struct sched *s, struct str job_text)
+{
+    return (struct job_kills *)map_find(&s->memory_kills->jobs, job_text);
+}
+
+uint32_t memory_kills_of_job(const struct sched *s, struct str job_text)
+{
+    const struct job_kills *k = kills_of(s, job_text);
+    return k ? k->n : 0;
+}
+
+static void free_kills(struct sched *s, struct job_kills *k)
+{
+    sched_timer_cancel(s, &k->expiry);
+    map_remove(&s->memory_kills->jobs, &k->by_job);
+    buf_release(&k->sidecar);
+    free(k);
+}
+
+static void expire(struct sched *s, struct sched_timer *t)
+{
+    struct job_kills *k = container_of(t, struct job_kills, expiry);
+    problem_end(s, PROBLEM_JOB_OUT_OF_MEMORY, k->by_job.key);
+    free_kills(s, k);
+}
+
+static void report_lost_process(struct sched *s, struct job_kills *k, const struct task *t, struct str sidecar)
+{
+    struct arena *a = &s->step.scratch;
+    struct memory_limit limit = task_memory_limit(t, sidecar);
+    k->limit_mb = limit.mb;
+    buf_reset(&k->sidecar);
+    buf_add_str(&k->sidecar, sidecar);
+
+    const char *whose = sidecar.n ? arena_strf(a, "the sidecar %.*s of ", STR_ARG(sidecar)).p : "";
+    problem_set(
+        s, PROBLEM_JOB_OUT_OF_MEMORY, k->by_job.key, s->wall_ms,
+        arena_strf(a, "A process of %sinstance %d ran out of memory, and was killed; raise \"%s\", which is %lld MB.",
+                   whose, t->instance_id, limit.field, (long long)limit.mb));
+}
+
+static void note_kill(struct sched *s, const struct status_update *u)
+{
+    struct str sidecar;
+    const struct task *t = store_task(s->store, member_id_split(u->task_id, &sidecar));
+    if (!t || !u->has_uuid) return;
+
+    struct str job = store_job_of(t)->text;
+    struct job_kills *k = kills_of(s, job);
+    if (k && memcmp(k->last_uuid, u->uuid, sizeof(u->uuid)) == 0) return;
+    if (!k) {
+        k = xcalloc(1, sizeof(*k) + job.n + 1);
+        map_add(&s->memory_kills->jobs, &k->by_job, (struct str){ memcpy(k->job, job.p, job.n), job.n });
+    }
+    k->n++;
+    memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
+    sched_timer_set(s, &k->expiry, TIMER_NEEDS_NOTHING, KEPT_MS, expire);
+
+    if (u->state != MESOS_RUNNING) return;
+    logline(LOG_WARN, "process-out-of-memory", "task=%s", log_value(u->task_id).text);
+    report_lost_process(s, k, t, sidecar);
+}
+
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    for (uint32_t i = 0; ev->type == EV_STATUS && i < s->step.update->statuses_taken; i++)
+        if (status_reports_memory_kill(&ev->status.v[i])) note_kill(s, &ev->status.v[i]);
+}
+
+/* The problem ends early when its advice has been followed, or a user has stopped the job. */
+static void on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    const struct task *t = c->task;
+    if (c->deleted || !problems_count(s, PROBLEM_JOB_OUT_OF_MEMORY)) return;
+    const struct job *j = store_job(s->store, task_job(t));
+    struct job_kills *k = j ? kills_of(s, j->text) : NULL;
+    if (!k) return;
+
+    struct str sidecar = k->sidecar.len ? str_c(buf_cstr(&k->sidecar)) : (struct str){ 0 };
+    bool has_more = t->status == API_SCHEDULE_STATUS_RUNNING && task_memory_limit(t, sidecar).mb > k->limit_mb;
+    bool is_stopped = j->n_tasks == j->n_terminal && task_stop_cause(t) == STOP_USER;
+    if (has_more || is_stopped) problem_end(s, PROBLEM_JOB_OUT_OF_MEMORY, j->text);
+}
+
+static void init(struct sched *s)
+{
+    s->memory_kills = xcalloc(1, sizeof(*s->memory_kills));
+}
+
+static void release(struct sched *s)
+{
+    for (struct map_link *l = s->memory_kills->jobs.first, *next; l; l = next) {
+        next = l->next;
+        free_kills(s, (struct job_kills *)l);
+    }
+    free(s->memory_kills);
+}
+
+const struct sched_feature memory_kills_feature = {
+    .init = init,
+    .release = release,
+    .on_event = on_event,
+    .on_task_changed = on_task_changed,
+};
