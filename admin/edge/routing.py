@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .config import HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
+from .containers import nearest_place
 from .hold import HOLDS_MAP
 from .state import Route, State
 
@@ -85,7 +86,8 @@ def wanted_servers(state: State) -> dict[Target, set[Server]]:
     wanted = {}
     for key, job in state.jobs.items():
         for target in {target_of(key, route) for route in job.routes if not route.redirect}:
-            wanted[target] = {Server(e.task_id, e.instance, state.addresses[e.agent], e.ports[target.port])
+            wanted[target] = {Server(e.task_id, e.instance,
+                                     *nearest_place(state.containers, state.addresses[e.agent], e.ports[target.port]))
                               for e in job.endpoints if e.agent in state.addresses and target.port in e.ports}
     return wanted
 

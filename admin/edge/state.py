@@ -6,6 +6,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
+from .containers import Containers, read_containers
 from .files import replace_file
 
 HOST = re.compile(r"(\*\.)?[a-z0-9][a-z0-9.-]{0,252}")
@@ -48,6 +49,7 @@ class State:
     jobs: dict[str, Job] = field(default_factory=dict)
     addresses: dict[str, str] = field(default_factory=dict)  # of agents, by name
     framework_id: str = ""  # of the scheduler that has sent the jobs
+    containers: Containers = field(default_factory=dict)  # of this machine; they are not stored
 
 
 def checked(pattern: re.Pattern[str], value: Any) -> str:
@@ -94,7 +96,8 @@ def load_state(path: Path) -> State:
     if stored["version"] != FILE_VERSION:
         raise ValueError("a later release has written it")
     return State({job["job"]: read_job(job) for job in stored["jobs"]},
-                 {name: plain_address(address) for name, address in stored["addresses"].items()}, stored["frameworkId"])
+                 {name: plain_address(address) for name, address in stored["addresses"].items()}, stored["frameworkId"],
+                 read_containers())
 
 
 def save_state(path: Path, state: State) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from .addresses import Addresses
+from .containers import read_containers
 from .edge import Edge
 from .routing import idle_tasks
 from .scheduler import SchedulerError
@@ -89,7 +90,7 @@ class Watcher:
 
     def state_of(self, jobs: dict[str, Job]) -> State:
         agents = {endpoint.agent for job in jobs.values() for endpoint in job.endpoints}
-        state = State(jobs, self.addresses.resolve(agents), self.framework_id)
+        state = State(jobs, self.addresses.resolve(agents), self.framework_id, read_containers())
         unknown = agents - state.addresses.keys()
         self.edge.report("agents", f"the name of the agent {min(unknown)!r} does not resolve" if unknown else None)
         return state
