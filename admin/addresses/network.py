@@ -7,6 +7,8 @@ import subprocess
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from edge.containers import ALL_ADDRESSES, read_containers
+
 from .rules import BRIDGES, DOCKER_BRIDGE, Port, Shortcuts, own_address
 
 LINK = "aurora0"
@@ -102,4 +104,9 @@ def find_containers(own: str) -> tuple[Shortcuts, Shortcuts]:
             every[host] = Port(to_address, protocol, int(to_port))
             if bridge:
                 on_bridge[host] = every[host]
+
+    # Docker removes its rules for a moment whenever it starts.
+    for (protocol, (published, number)), container in read_containers().items():
+        host = Port(own if published == ALL_ADDRESSES else published, protocol, number)
+        every[host] = on_bridge[host] = Port(container[0], protocol, container[1])
     return every, on_bridge
