@@ -254,7 +254,9 @@ struct container_progress stored_run_container_progress(const Mesos__Stored__Pro
                                      .has_exited = progress->has_exit_status,
                                      .status = progress->exit_status,
                                      .out_of_memory = progress->out_of_memory,
- .pid = progress->pid, .stop_signal = progress->stop_signal, .memory_kills = progress->memory_kills };
+                                     .pid = progress->pid,
+                                     .stop_signal = progress->stop_signal,
+                                     .memory_kills = progress->memory_kills };
     if (progress->container_id) (void)snprintf(to.id, sizeof(to.id), "%s", progress->container_id);
     for (size_t i = 0; i < progress->n_output && i < OUTPUT_STREAMS; i++)
         to.output[i] = (struct output_position){ progress->output[i]->time_ns, progress->output[i]->count };

@@ -113,7 +113,8 @@ void container_remove(struct container *c)
 
 void container_look_at_process(struct container *c)
 {
-    bool is_gone = c->progress.pid ? !first_process_is_alive(&c->process) : c->pid && kill(c->pid, 0) != 0 && errno == ESRCH;
+    bool is_gone =
+        c->progress.pid ? !first_process_is_alive(&c->process) : c->pid && kill(c->pid, 0) != 0 && errno == ESRCH;
     if (!is_gone) return;
 
     /* A stop is complete without the status. Any other end has to wait for it. */
@@ -153,7 +154,8 @@ static void take_process(struct container *c, const cJSON *json, pid_t pid)
     uv_timer_start(&c->poll_timer, on_poll, PROCESS_POLL_MS, PROCESS_POLL_MS);
     if (!engine_keeps_containers(c->config.engine)) return;
     first_process_widen_output(pid);
-    port_file_write(c->name, pid, container_json_text(first_network, "IPAddress"), cJSON_GetObjectItem(network, "Ports"));
+    port_file_write(c->name, pid, container_json_text(first_network, "IPAddress"),
+                    cJSON_GetObjectItem(network, "Ports"));
 }
 
 static void note_started(struct container *c, const cJSON *json)
@@ -411,7 +413,8 @@ pid_t container_pid(const struct container *c)
     return c->pid;
 }
 
-void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable, struct words *out)
+void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable,
+                          struct words *out)
 {
     assert(c->config.engine->program);
     WORDS_ADD(out, c->config.engine->program, "exec");

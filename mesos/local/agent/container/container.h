@@ -49,13 +49,13 @@ struct container_progress {
 };
 
 struct container_end {
-    const char *failure; /* why it could not run; NULL if it has run, or was killed before */
+    const char *failure;    /* why it could not run; NULL if it has run, or was killed before */
     bool has_engine_failed; /* with a failure: Docker did not work during the launch */
     bool has_run;
-    bool is_missing; /* the engine no longer has it, and its status is unknown */
-    bool has_exited_unseen; /* at its stop signal, while Docker was down; its status is unknown too */
-    int status;      /* 128 + N also after signal N */
-    bool out_of_memory; /* the kernel has killed one of its processes, at any time */
+    bool is_missing;          /* the engine no longer has it, and its status is unknown */
+    bool has_exited_unseen;   /* at its stop signal, while Docker was down; its status is unknown too */
+    int status;               /* 128 + N also after signal N */
+    bool out_of_memory;       /* the kernel has killed one of its processes, at any time */
     bool has_new_memory_kill; /* on_memory_kill has not reported that, or its status shows another one */
 };
 
@@ -77,10 +77,10 @@ struct container_config {
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
     /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */
     void (*on_running)(void *arg);
-    void (*on_progress)(void *arg); /* optional: it is about to be created, or its progress has changed */
-    void (*on_vanished)(void *arg); /* optional: its process is gone while Docker is down; on_end waits for Docker */
+    void (*on_progress)(void *arg);    /* optional: it is about to be created, or its progress has changed */
+    void (*on_vanished)(void *arg);    /* optional: its process is gone while Docker is down; on_end waits for Docker */
     void (*on_memory_kill)(void *arg); /* optional: the kernel has killed processes of it, and it runs on */
-    void (*on_exit)(void *arg);     /* optional: it has exited by itself, and now stays until container_kill() */
+    void (*on_exit)(void *arg);        /* optional: it has exited by itself, and now stays until container_kill() */
     /* The container has been removed, and is freed after the call. */
     void (*on_end)(const struct container_end *end, void *arg);
     void *arg;
@@ -107,7 +107,8 @@ enum answer container_is_alive(const struct container *c);
 pid_t container_pid(const struct container *c);
 /* Appends the words that precede a command to run it in the container, with its user, directory and variables. They
  * must be run with the user and the environment of mesos-local. `variable` is a further NAME=value, or NULL. */
-void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable, struct words *out);
+void container_exec_words(const struct container *c, bool has_input, bool has_terminal, const char *variable,
+                          struct words *out);
 const struct engine *container_engine(const struct container *c);
 /* How a program of the host reaches the ports of a running container: appends the words that precede it, if any, and
  * returns the address to connect to. These words need the user of mesos-local, and switch to the sandbox's. */

@@ -48,7 +48,8 @@ static void on_monitor(uv_timer_t *timer)
 
 static void note_fault(struct docker_daemon *d, enum docker_fault fault, uint64_t since_ms)
 {
-    if (fault == DOCKER_WITHOUT_CONTAINERD && d->fault != fault) logline(LOG_WARN, "containerd-down", "socket=%s", d->socket_path);
+    if (fault == DOCKER_WITHOUT_CONTAINERD && d->fault != fault)
+        logline(LOG_WARN, "containerd-down", "socket=%s", d->socket_path);
     if (d->fault == DOCKER_WORKS) d->first_fault_ms = since_ms;
     d->fault = fault;
     if (fault != DOCKER_WORKS) d->last_fault_ms = uv_now(d->monitor.loop);

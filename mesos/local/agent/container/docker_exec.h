@@ -15,11 +15,11 @@ enum exec_end {
 
 struct docker_exec_config {
     const struct engine *engine;
-    const char *container;    /* its name; only read by docker_exec_start(), as are the next two */
+    const char *container; /* its name; only read by docker_exec_start(), as are the next two */
     const struct words *argv;
-    const char *variable;     /* NAME=value, in addition to the container's */
-    bool sees_processes;      /* Docker's process ids are ours */
-    int output_fd;            /* for both streams; it is closed at the end; -1: none */
+    const char *variable; /* NAME=value, in addition to the container's */
+    bool sees_processes;  /* Docker's process ids are ours */
+    int output_fd;        /* for both streams; it is closed at the end; -1: none */
     /* Called once, from the loop. The exec has been freed. The status counts with EXEC_EXITED. */
     void (*on_end)(enum exec_end end, int status, void *arg);
     void *arg;

@@ -16,8 +16,7 @@ enum { FRAME_BYTES = 2 << 20, LINE_PART_BYTES = 16 << 10 };
 enum { DISORDER_SECONDS = 60 };
 /* More than the 32 MB of a log can have. */
 enum { TOO_MANY_RECORDS = 1 << 21 };
-/* The year 2200. Docker reads the records, and sends none. */
-#define SINCE_NEVER INT64_C(7258118400)
+enum { MAX_WIDENINGS = 12 };
 
 uint32_t frame_length(const uint8_t head[FRAME_HEAD_BYTES])
 {
@@ -78,7 +77,9 @@ static bool take_frames(struct output_copy *o)
         if ((head[0] != FRAME_STDOUT && head[0] != FRAME_STDERR) || n > FRAME_BYTES) return false;
         if (o->input.len - at - FRAME_HEAD_BYTES < n) break;
 
-        if (o->step != OUTPUT_SEARCHING) take_message(o, head[0] - FRAME_STDOUT, (struct str){ (const char *)head + FRAME_HEAD_BYTES, n });
+        o->has_got_message = true;
+        if (o->step != OUTPUT_SEARCHING)
+            take_message(o, head[0] - FRAME_STDOUT, (struct str){ (const char *)head + FRAME_HEAD_BYTES, n });
         at += FRAME_HEAD_BYTES + n;
     }
     buf_consume(&o->input, at);
@@ -109,9 +110,8 @@ static void on_data(struct http_call *call, struct str part)
     bool is_readable = take_frames(o);
     if (!o->input.len) buf_release(&o->input);
     write_pending(o);
-    if (is_readable) return;
-    o->has_met_corruption = o->has_log;
-    http_client_cancel(call);
+    o->has_got_error = !is_readable;
+    if (o->has_got_error || (o->step == OUTPUT_SEARCHING && o->has_got_message)) http_client_cancel(call);
 }
 
 static void send_request(struct output_copy *o);
@@ -121,17 +121,21 @@ static uint32_t next_guess(const struct output_copy *o)
     return o->readable + (o->unreadable - o->readable) / 2;
 }
 
-/* Takes the result of a request that has met a corrupt record, or was part of the search for one. */
+/* Takes the result of a request that has met a corrupt record, or was part of the search for one. Docker sometimes
+ * omits its error, so only a message shows that a tail is readable. */
 static void search_on(struct output_copy *o)
 {
     if (o->step == OUTPUT_FROM_START) {
-        logline(LOG_WARN, "container-log-unreadable", "name=%s", o->name);
-        o->readable = 0;
+        o->readable = o->n_widenings = 0;
         o->unreadable = TOO_MANY_RECORDS;
-    } else if (o->has_met_corruption) {
+    } else if (!o->has_got_message) {
         o->unreadable = next_guess(o);
     } else {
         o->readable = next_guess(o);
+
+        /* The log grows meanwhile, so an upper bound counts only if the last request has shown it. */
+        bool may_widen = o->n_widenings < MAX_WIDENINGS && o->unreadable < TOO_MANY_RECORDS;
+        if (o->unreadable - o->readable == 1 && may_widen) o->unreadable += 1u << o->n_widenings++;
     }
     o->step = o->unreadable - o->readable > 1 ? OUTPUT_SEARCHING : OUTPUT_FROM_TAIL;
     send_request(o);
@@ -141,10 +145,13 @@ static void on_call_end(struct http_call *call, int err)
 {
     struct output_copy *o = call->data;
     if (!o->is_calling) return; /* output_copy_cancel() */
-    if (!err && call->status == 500) o->has_met_corruption = o->has_log;
+    if (o->has_log && !o->is_corrupt && (o->has_got_error || (!err && call->status == 500))) {
+        logline(LOG_WARN, "container-log-unreadable", "name=%s", o->name);
+        o->is_corrupt = true;
+    }
 
-    bool is_answered = !err || o->has_met_corruption;
-    if (o->step == OUTPUT_SEARCHING ? is_answered : o->step == OUTPUT_FROM_START && o->has_met_corruption) {
+    bool is_answered = !err || o->has_got_error || (o->step == OUTPUT_SEARCHING && o->has_got_message);
+    if (is_answered && o->is_corrupt && o->step != OUTPUT_FROM_TAIL) {
         search_on(o);
         return;
     }
@@ -168,7 +175,7 @@ static void send_request(struct output_copy *o)
     if (!o->has_log)
         buf_adds(&o->target, "&stream=1");
     else if (o->step == OUTPUT_SEARCHING)
-        buf_addf(&o->target, "&since=%lld&tail=%u", (long long)SINCE_NEVER, next_guess(o));
+        buf_addf(&o->target, "&tail=%u", next_guess(o));
     else
         buf_addf(&o->target, "&timestamps=1&follow=%d&since=%lld", o->follows, (long long)since_seconds);
     if (o->step == OUTPUT_FROM_TAIL) buf_addf(&o->target, "&tail=%u", o->readable);
@@ -178,7 +185,7 @@ static void send_request(struct output_copy *o)
                                   .on_data = on_data,
                                   .method = o->has_log ? "GET" : "POST",
                                   .target = buf_cstr(&o->target) };
-    o->has_met_corruption = false;
+    o->has_got_message = o->has_got_error = false;
     docker_daemon_call(o->daemon, &o->call);
 }
 

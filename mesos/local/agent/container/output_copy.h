@@ -5,7 +5,8 @@
  * Without a log, the copy attaches to the container, and gets what that writes from then on.
  *
  * A full disk leaves half a record in the log. Docker cannot read past it, but can read the log's last N records if
- * all of them follow it. So the copy searches for the largest such N, and goes on from there. */
+ * all of them follow it. So the copy searches for the largest such N, and goes on from there. Records that
+ * are added between its last two requests shift the tail, and as many of the first ones are lost. */
 #ifndef AURORA_MESOS_LOCAL_OUTPUT_COPY_H
 #define AURORA_MESOS_LOCAL_OUTPUT_COPY_H
 
@@ -31,7 +32,7 @@ struct output_copy {
     const struct sandbox *sandbox;
     struct output_position *positions; /* one for each stream; they are advanced */
     bool has_log;
-    void (*on_begin)(void *arg);       /* Docker has accepted the request */
+    void (*on_begin)(void *arg); /* Docker has accepted the request */
     void (*on_advance)(void *arg);
     /* The request has ended. is_complete: Docker has sent all that it has. */
     void (*on_end)(bool is_complete, void *arg);
@@ -45,8 +46,10 @@ struct output_copy {
     struct buf target, input;
     bool follows;
     enum output_step { OUTPUT_FROM_START, OUTPUT_SEARCHING, OUTPUT_FROM_TAIL } step;
-    bool has_met_corruption;          /* in the present request */
-    uint32_t readable, unreadable;    /* numbers of last records, between which it searches */
+    bool is_corrupt;
+    bool has_got_message, has_got_error; /* in the present request */
+    uint32_t readable, unreadable;       /* numbers of last records, between which it searches */
+    uint32_t n_widenings;
     struct output_stream {
         int fd; /* 0: not open */
         bool is_catching_up;

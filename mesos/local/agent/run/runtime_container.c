@@ -71,7 +71,8 @@ static void note_last_memory_kill(struct run *run, int status)
     char text[64];
     (void)snprintf(text, sizeof(text), "Memory limit exceeded. Container exited with status %d", status);
     run_complain(run, "mesos-local", "the container has exceeded its memory limit");
-    run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY, text);
+    run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
+                    text);
 }
 
 static void on_container_end(const struct container_end *end, void *arg)
@@ -94,7 +95,8 @@ static void on_container_end(const struct container_end *end, void *arg)
     if (is_docker && end->has_new_memory_kill) note_last_memory_kill(run, end->status);
     if (end->out_of_memory && !is_docker && !run_is_killed(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
     if (end->has_exited_unseen)
-        run_set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, -1, "Container exited while Docker was down, so its status is unknown");
+        run_set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, -1,
+                        "Container exited while Docker was down, so its status is unknown");
 
     /* An engine does not distinguish a signal from a status. These two are taken for the signals that we have sent. */
     int signo = end->status - STATUS_SIGNAL;
@@ -126,7 +128,7 @@ static struct container_config container_config_of(struct run *run)
                                       .on_running = on_container_running,
                                       .on_progress = on_container_progress,
                                       .on_vanished = on_container_vanished,
- .on_memory_kill = on_memory_kill,
+                                      .on_memory_kill = on_memory_kill,
                                       .on_end = on_container_end,
                                       .arg = run };
 }

@@ -57,7 +57,8 @@ void run_set_launch_failure(struct run *run, const char *why)
 void run_set_engine_failure(struct run *run, const char *why)
 {
     struct buf text = { 0 };
-    buf_addf(&text, "Docker is not working, so the task could not start; see 'systemctl status docker containerd'. %s", why);
+    buf_addf(&text, "Docker is not working, so the task could not start; see 'systemctl status docker containerd'. %s",
+             why);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, buf_cstr(&text));
     buf_release(&text);
 }
