@@ -23,11 +23,12 @@ from guest_machine import add_guest  # noqa: E402
 from machines import Machines, lasting_boot  # noqa: E402
 from one_server import ALL_UNITS, OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
 from package import with_version  # noqa: E402
-from production import ACME, ORDER, SITE, Docker, ProductionTest  # noqa: E402
+from production import ACME, ORDER, SITE, Docker, ProductionTest, put  # noqa: E402
 from releases import RELEASES, build_release  # noqa: E402
 from test_docs import Command, steps  # noqa: E402
 
 PUBLIC_PORTS = {22, 80, 443, 8443}
+CONTAINERS = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort"
 FAST_CLOCK = f"""[Service]
 Environment=LD_PRELOAD={LIBRARY} FAKETIME_TIMESTAMP_FILE=/etc/%N.clock FAKETIME_NO_CACHE=1
 Environment=FAKETIME_DONT_FAKE_MONOTONIC=0
@@ -35,26 +36,21 @@ Environment=FAKETIME_DONT_FAKE_MONOTONIC=0
 
 
 def restart_under_requests(test: ServerTest, url: str, units: tuple[str, ...]) -> None:
-    """No request of the other machine fails, and no container restarts. Last, Docker restarts, which closes the ports
-    that it publishes for a moment."""
+    """No request of the other machine fails, and no container restarts."""
     def statuses() -> list[str]:
         return test.outside.run("cat /srv/statuses").stdout.split()
 
-    containers = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort"
-    before = test.server.run(containers).stdout, test.running("shop")
+    before = test.server.run(CONTAINERS).stdout, test.running("shop")
     test.outside.run("rm -f /srv/statuses; systemd-run -q --unit=visitor -p StandardError=file:/srv/statuses "
                      f"curl -s -m 60 --rate 5/s -w '%{{stderr}}%{{http_code}}\\n' '{url}?[1-99999]'")
-    for unit in units:
+    for unit in *units, "docker":
         test.server.run(f"systemctl restart {unit}")
         n = len(statuses())
         test.until(f"requests after the restart of {unit}", lambda n=n: len(statuses()) > n + 25)
         test.assertEqual(set(statuses()), {"200"}, unit)
     test.outside.run("systemctl stop visitor")
-    print(f"{len(statuses())} requests have succeeded while {', '.join(units)} restarted", flush=True)
-
-    test.server.run("systemctl restart docker")
-    test.until("the site responds", lambda: test.outside.run(f"curl -sf -m 30 {url}", check=False).returncode == 0)
-    test.assertEqual((test.server.run(containers).stdout, test.running("shop")), before)
+    print(f"{len(statuses())} requests have succeeded while {', '.join(units)} and docker restarted", flush=True)
+    test.assertEqual((test.server.run(CONTAINERS).stdout, test.running("shop")), before)
 
 
 class LifeTest(ProductionTest):
@@ -124,13 +120,51 @@ class LifeTest(ProductionTest):
         self.server.run("systemctl restart aurora-firewall")
 
     def kill_each_part(self) -> None:
-        for unit in *UNITS, "containerd", "docker":
+        for unit in UNITS:
             tasks, (pid,) = self.running("shop"), self.pids(unit)
             self.assertNotEqual(pid, "0", unit)
             self.server.run(f"kill -9 {pid}")
             self.until(f"{unit} is back", lambda unit=unit, pid=pid: self.pids(unit)[0] not in ("0", pid))
             self.sells(f"kill -9 of {unit}")
             self.assertEqual(self.running("shop"), tasks)
+
+    def outlast_docker(self) -> None:
+        """A visitor places orders all the time. None fails, no container restarts, and only a long outage is a problem."""
+        def results() -> list[str]:
+            return self.outside.run("cat /srv/results").stdout.split()
+
+        def problems() -> list[str]:
+            found = json.loads(self.type("aurora status --json", None)).get("problems", [])
+            return [problem["kind"] for problem in found]
+
+        def goes_on(after: str) -> None:
+            self.until(f"Docker works after {after}", lambda: "containerd" in self.server.run("docker version", check=False).stdout)
+            n = len(results())
+            self.until(f"orders after {after}", lambda: len(results()) > n + 25)
+            self.assertEqual(set(results()), {"0"}, after)
+
+        before, usual = (self.server.run(CONTAINERS).stdout, self.running("shop")), problems()
+        put(self.outside, "/srv/buyer", f"until [ -e /srv/enough ]; do {ORDER} >/dev/null; echo $? >>/srv/results; sleep 0.2; done")
+        self.outside.run("touch /srv/results; systemd-run -q --unit=buyer sh /srv/buyer")
+        for fault in "restart docker", "kill -s KILL --kill-who=main docker", "kill -s KILL --kill-who=main containerd":
+            self.server.run(f"systemctl {fault}")
+            goes_on(fault)
+            self.assertEqual(problems(), usual)
+
+        self.server.run("systemctl stop docker.socket docker")
+        time.sleep(120)
+        self.assertCountEqual(problems(), [*usual, "docker_down"])
+        self.assertIn("systemctl restart containerd docker", self.type("aurora_admin check", 2))
+        self.server.run("systemctl restart containerd docker")
+        goes_on("two minutes without Docker")
+        self.until("the problem has ended", lambda: problems() == usual)
+
+        self.outside.run("touch /srv/enough; while systemctl -q is-active buyer; do sleep 0.2; done")
+        self.assertEqual(set(results()), {"0"})
+        print(f"{len(results())} orders have succeeded while Docker failed", flush=True)
+        self.orders += len(results())
+        self.sells("the failures of Docker")
+        self.assertEqual((self.server.run(CONTAINERS).stdout, self.running("shop")), before)
 
     def upgrade(self) -> None:
         for deb in set(BUILD.glob("aurora-*.deb")) - set(BUILD.glob("*-dbgsym_*")):
@@ -188,6 +222,7 @@ class LifeTest(ProductionTest):
         self.server.reboot()
         self.sells("a reboot")
         self.kill_each_part()
+        self.outlast_docker()
         self.check_ports()
 
         self.upgrade()

@@ -439,7 +439,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .guard = guard,
                                   .on_event = on_task_event,
                                   .on_health = on_task_health,
-.on_memory_kill = on_memory_kill,
+                                  .on_memory_kill = on_memory_kill,
                                   .arg = w };
     if (!err && !o->simulate) err = runner_new(&rcfg, &w->runner);
     if (!err && o->private_file)

@@ -2,7 +2,9 @@
 
 import contextlib
 import itertools
+import json
 import os
+import re
 import signal
 import subprocess
 import unittest
@@ -12,7 +14,7 @@ from cluster import wait_until
 from docker_proxy import DockerProxy
 from engines import BUSYBOX, Engine
 from local_server import SupervisedServer
-from task_client import DEADLINE_S, processes_with
+from task_client import DEADLINE_S, processes_with, unique_sleep
 from test_local_containers import page
 from test_local_server import Case
 from tiers import in_ci
@@ -151,6 +153,29 @@ class Detached(Supervised):
         wait_until(lambda: "again" in self.output(task), DEADLINE_S)
         self.assertEqual(self.running("web"), {task})
 
+    def test_output_goes_on_after_half_a_record_in_the_log(self):
+        task = self.start("count", COUNT, docker=DOCKER)
+        (log,) = Path("/run/docker-data/containers").glob(f"{ENGINE.run('ps', '-lq').strip()}*/local-logs/container.log")
+        name = self.container_name()
+
+        def has_copied_all():
+            return re.findall(rb"\x1a[\1-\4](\d+)", log.read_bytes())[-1].decode() == self.output(task).split()[-1]
+
+        for _ in range(2):
+            self.assert_counts_on(task)
+            ENGINE.run("pause", name)
+            wait_until(has_copied_all, DEADLINE_S)
+            with self.c.mesos_down(signal.SIGKILL):
+                with log.open("ab") as f:
+                    f.write(b"\0\0\0\x40\n\x06stdout")
+                size = log.stat().st_size
+                ENGINE.run("unpause", name)
+                wait_until(lambda size=size: log.stat().st_size > size + 500, DEADLINE_S)
+                ENGINE.run("pause", name)
+            wait_until(has_copied_all, DEADLINE_S)
+            ENGINE.run("unpause", name)
+        self.assert_counts_on(task)
+
     def test_a_container_that_fills_its_own_layer_is_named(self):
         def notice():
             return self.aurora("status", status=None).stdout.decode()
@@ -159,6 +184,77 @@ class Detached(Supervised):
         wait_until(lambda: "/tmp/ 28." in notice(), 3 * DEADLINE_S, pause=1)  # an earlier survey may see a part
         self.assertRegex(notice(), r"www-data/prod/hog exceeds its .* of 16 MB.*/tmp/ 28\.\d MB")
         self.assertEqual(self.running("hog"), {task})
+
+
+class Outages(Supervised):
+    def problems(self):
+        found = json.loads(self.aurora("status", "--json", status=None).stdout).get("problems", [])
+        return {problem["kind"]: problem["reason"] for problem in found}
+
+    def health_events(self, task):
+        (found,) = self.c.tasks(taskIds=[task])
+        return [event["message"] for event in found["taskEvents"] if "Health" in event.get("message", "")]
+
+    @in_ci
+    def test_checks_wait_for_docker_and_stops_do_not(self):
+        check = 'exec >/dev/null 2>&1; sleep 0.3; test ! -e "$MESOS_SANDBOX/go"'
+        checked = self.start("checked", docker=DOCKER, health={"command": check, "every": "0.1s", "timeout": "1m", "failures": 1})
+        polite = self.start("polite", f'trap "sleep 1; touch $MESOS_SANDBOX/saved; exit" INT; {IDLE}', docker=DOCKER,
+                            stop_signal="SIGINT", stop="5m")
+        sleep = unique_sleep()
+        deaf = self.start("deaf", f"trap '' TERM; echo ready; sleep {sleep}; :", docker=DOCKER, stop="1s")
+        with docker_down():
+            self.c.rpc("killTasks", job=self.key("deaf"), instances=[0])
+            self.assertRegex(" ".join(self.end(deaf)), "^KILLED Killed with SIGKILL after 1 s")
+            self.assertFalse(processes_with(sleep))
+
+            with self.c.mesos_down(signal.SIGKILL):
+                pass
+            self.c.rpc("killTasks", job=self.key("polite"), instances=[0])
+            self.assertRegex(" ".join(self.end(polite)), "^KILLED .*status is unknown")
+            self.assertTrue((self.sandbox(polite) / "saved").exists())
+
+        wait_until(lambda: not self.problems() and len(ENGINE.run("ps", "-aq", "--filter=status=exited")) == 0, DEADLINE_S, pause=0.5)
+        self.assertEqual((self.running("checked"), self.health_events(checked)), ({checked}, []))
+        self.go(checked)
+        self.assertIn("health checks failed", self.end(checked)[1])
+
+    def test_a_long_outage_is_a_problem_and_no_crash(self):
+        self.start("first", docker=DOCKER)
+        loud = self.start("loud", f'{AWAIT_GO}; seq 100000; touch "$MESOS_SANDBOX/done"; {IDLE}', docker=DOCKER)
+        with docker_down():
+            self.go(loud)
+            wait_until((self.sandbox(loud) / "done").exists, DEADLINE_S)
+            self.addCleanup(self.aurora, "job", "killall", f"{self.ROLE}/prod/late")
+            self.c.rpc("applyJob", job=f"{self.ROLE}/prod/late", command=IDLE, docker=DOCKER, cpus=0.05, ram=64, stop="0s")
+            self.assertIn("systemctl restart", wait_until(lambda: self.problems().get("docker_down"), DEADLINE_S, pause=1))
+            (lost,) = wait_until(lambda: self.c.tasks(jobName="late", statuses=["LOST", "FAILED"]), 2 * DEADLINE_S, pause=1)
+            self.assertRegex(" ".join(self.end(lost["assignedTask"]["taskId"])), "^LOST Docker is not working")
+        wait_until(lambda: self.running("late") and not self.problems(), 2 * DEADLINE_S, pause=1)
+        wait_until(lambda: self.output(loud).split()[1:-1] == [str(n + 1) for n in range(100000)], DEADLINE_S)
+
+    def test_a_check_that_times_out_is_ended(self):
+        sleep = unique_sleep()
+        health = {"command": f'test ! -e "$MESOS_SANDBOX/go" || sleep {sleep}', "every": "0.2s", "timeout": "2s", "failures": "unlimited"}
+        task = self.start("stuck", docker=DOCKER, health=health)
+        self.go(task)
+        wait_until(lambda: not self.available("stuck"), DEADLINE_S, pause=0.2)
+        (self.sandbox(task) / "go").unlink()
+        wait_until(lambda: self.available("stuck") and not processes_with(sleep), DEADLINE_S, pause=0.2)
+
+    def test_kills_for_memory_are_named(self):
+        hog = """awk 'BEGIN { s = "x"; while (1) s = s s }'"""
+        task = self.start("pool", f"{AWAIT_GO}; {hog}; {IDLE}", docker=DOCKER, ram="32 MB", limits={"ram": "48 MB"})
+        self.go(task)
+        advice = wait_until(lambda: self.problems().get("job_out_of_memory"), DEADLINE_S, pause=0.5)
+        self.assertIn('raise "limits.ram", which is 48 MB', advice)
+        self.assertIn(advice, " ".join(self.aurora("job", "status", f"{self.ROLE}/prod/pool").stdout.decode().split()))
+        self.assertEqual(self.running("pool"), {task})
+
+        task = self.start("single", f"{AWAIT_GO}; exec {hog}", docker=DOCKER, ram="32 MB", service=False)
+        self.go(task)
+        self.assertRegex(self.end(task)[1], r"ran out of memory \(ram: 32 MB\)\. Container exited with status 137$")
+        self.assertIn('raise "ram", which is 32 MB', wait_until(lambda: self.problems().get("run_failed"), DEADLINE_S, pause=0.5))
 
 
 class Stops(Supervised):
@@ -317,7 +413,7 @@ class Crashes(Supervised):
         self.assertEqual(self.running("first"), {first})
 
     def test_at_each_step_of_a_stop(self):
-        for n, (request, is_done) in enumerate(itertools.product(("POST .*/kill", "DELETE "), (False, True))):
+        for n, (request, is_done) in enumerate(itertools.product(("GET .*/json", "DELETE "), (False, True))):
             with self.subTest(request=request, is_done=is_done):
                 task = self.start(f"s{n}", f"trap 'echo saved; exit 5' TERM; {IDLE}", docker=DOCKER, stop="1m")
                 key = self.key(f"s{n}")
