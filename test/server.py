@@ -129,7 +129,7 @@ class LifeTest(ProductionTest):
             self.assertEqual(self.running("shop"), tasks)
 
     def outlast_docker(self) -> None:
-        """A visitor places orders all the time. None fails, no container restarts, and only a long outage is a problem."""
+        """A visitor places orders all the time. None fails, no container restarts, and a long outage is reported."""
         def results() -> list[str]:
             return self.outside.run("cat /srv/results").stdout.split()
 
@@ -138,13 +138,15 @@ class LifeTest(ProductionTest):
             return [problem["kind"] for problem in found]
 
         def goes_on(after: str) -> None:
-            self.until(f"Docker works after {after}", lambda: "containerd" in self.server.run("docker version", check=False).stdout)
+            self.until(f"Docker works after {after}",
+                       lambda: "containerd" in self.server.run("docker version", check=False).stdout)
             n = len(results())
             self.until(f"orders after {after}", lambda: len(results()) > n + 25)
             self.assertEqual(set(results()), {"0"}, after)
 
         before, usual = (self.server.run(CONTAINERS).stdout, self.running("shop")), problems()
-        put(self.outside, "/srv/buyer", f"until [ -e /srv/enough ]; do {ORDER} >/dev/null; echo $? >>/srv/results; sleep 0.2; done")
+        put(self.outside, "/srv/buyer",
+            f"until [ -e /srv/enough ]; do {ORDER} >/dev/null; echo $? >>/srv/results; sleep 0.2; done")
         self.outside.run("touch /srv/results; systemd-run -q --unit=buyer sh /srv/buyer")
         for fault in "restart docker", "kill -s KILL --kill-who=main docker", "kill -s KILL --kill-who=main containerd":
             self.server.run(f"systemctl {fault}")

@@ -155,7 +155,8 @@ class Detached(Supervised):
 
     def test_output_goes_on_after_half_a_record_in_the_log(self):
         task = self.start("count", COUNT, docker=DOCKER)
-        (log,) = Path("/run/docker-data/containers").glob(f"{ENGINE.run('ps', '-lq').strip()}*/local-logs/container.log")
+        short_id = ENGINE.run("ps", "--latest", "--quiet").strip()
+        (log,) = Path("/run/docker-data/containers").glob(f"{short_id}*/local-logs/container.log")
         name = self.container_name()
 
         def has_copied_all():
@@ -191,6 +192,9 @@ class Outages(Supervised):
         found = json.loads(self.aurora("status", "--json", status=None).stdout).get("problems", [])
         return {problem["kind"]: problem["reason"] for problem in found}
 
+    def await_problem(self, kind):
+        return wait_until(lambda: self.problems().get(kind), DEADLINE_S, pause=0.5)
+
     def health_events(self, task):
         (found,) = self.c.tasks(taskIds=[task])
         return [event["message"] for event in found["taskEvents"] if "Health" in event.get("message", "")]
@@ -198,7 +202,8 @@ class Outages(Supervised):
     @in_ci
     def test_checks_wait_for_docker_and_stops_do_not(self):
         check = 'exec >/dev/null 2>&1; sleep 0.3; test ! -e "$MESOS_SANDBOX/go"'
-        checked = self.start("checked", docker=DOCKER, health={"command": check, "every": "0.1s", "timeout": "1m", "failures": 1})
+        checked = self.start("checked", docker=DOCKER,
+                             health={"command": check, "every": "0.1s", "timeout": "1m", "failures": 1})
         polite = self.start("polite", f'trap "sleep 1; touch $MESOS_SANDBOX/saved; exit" INT; {IDLE}', docker=DOCKER,
                             stop_signal="SIGINT", stop="5m")
         sleep = unique_sleep()
@@ -214,7 +219,7 @@ class Outages(Supervised):
             self.assertRegex(" ".join(self.end(polite)), "^KILLED .*status is unknown")
             self.assertTrue((self.sandbox(polite) / "saved").exists())
 
-        wait_until(lambda: not self.problems() and len(ENGINE.run("ps", "-aq", "--filter=status=exited")) == 0, DEADLINE_S, pause=0.5)
+        wait_until(lambda: not ENGINE.run("ps", "-aq", "--filter=status=exited"), DEADLINE_S, pause=0.5)
         self.assertEqual((self.running("checked"), self.health_events(checked)), ({checked}, []))
         self.go(checked)
         self.assertIn("health checks failed", self.end(checked)[1])
@@ -226,16 +231,18 @@ class Outages(Supervised):
             self.go(loud)
             wait_until((self.sandbox(loud) / "done").exists, DEADLINE_S)
             self.addCleanup(self.aurora, "job", "killall", f"{self.ROLE}/prod/late")
-            self.c.rpc("applyJob", job=f"{self.ROLE}/prod/late", command=IDLE, docker=DOCKER, cpus=0.05, ram=64, stop="0s")
-            self.assertIn("systemctl restart", wait_until(lambda: self.problems().get("docker_down"), DEADLINE_S, pause=1))
-            (lost,) = wait_until(lambda: self.c.tasks(jobName="late", statuses=["LOST", "FAILED"]), 2 * DEADLINE_S, pause=1)
+            self.c.rpc("applyJob", job=f"{self.ROLE}/prod/late", command=IDLE, docker=DOCKER, cpus=0.05, ram=64)
+            self.assertIn("systemctl restart", self.await_problem("docker_down"))
+            (lost,) = wait_until(lambda: self.c.tasks(jobName="late", statuses=["LOST", "FAILED"]), 2 * DEADLINE_S,
+                                 pause=1)
             self.assertRegex(" ".join(self.end(lost["assignedTask"]["taskId"])), "^LOST Docker is not working")
         wait_until(lambda: self.running("late") and not self.problems(), 2 * DEADLINE_S, pause=1)
         wait_until(lambda: self.output(loud).split()[1:-1] == [str(n + 1) for n in range(100000)], DEADLINE_S)
 
     def test_a_check_that_times_out_is_ended(self):
         sleep = unique_sleep()
-        health = {"command": f'test ! -e "$MESOS_SANDBOX/go" || sleep {sleep}', "every": "0.2s", "timeout": "2s", "failures": "unlimited"}
+        health = {"command": f'test ! -e "$MESOS_SANDBOX/go" || sleep {sleep}', "every": "0.2s", "timeout": "2s",
+                  "failures": "unlimited"}
         task = self.start("stuck", docker=DOCKER, health=health)
         self.go(task)
         wait_until(lambda: not self.available("stuck"), DEADLINE_S, pause=0.2)
@@ -246,7 +253,7 @@ class Outages(Supervised):
         hog = """awk 'BEGIN { s = "x"; while (1) s = s s }'"""
         task = self.start("pool", f"{AWAIT_GO}; {hog}; {IDLE}", docker=DOCKER, ram="32 MB", limits={"ram": "48 MB"})
         self.go(task)
-        advice = wait_until(lambda: self.problems().get("job_out_of_memory"), DEADLINE_S, pause=0.5)
+        advice = self.await_problem("job_out_of_memory")
         self.assertIn('raise "limits.ram", which is 48 MB', advice)
         self.assertIn(advice, " ".join(self.aurora("job", "status", f"{self.ROLE}/prod/pool").stdout.decode().split()))
         self.assertEqual(self.running("pool"), {task})
@@ -254,7 +261,7 @@ class Outages(Supervised):
         task = self.start("single", f"{AWAIT_GO}; exec {hog}", docker=DOCKER, ram="32 MB", service=False)
         self.go(task)
         self.assertRegex(self.end(task)[1], r"ran out of memory \(ram: 32 MB\)\. Container exited with status 137$")
-        self.assertIn('raise "ram", which is 32 MB', wait_until(lambda: self.problems().get("run_failed"), DEADLINE_S, pause=0.5))
+        self.assertIn('raise "ram", which is 32 MB', self.await_problem("run_failed"))
 
 
 class Stops(Supervised):
@@ -413,7 +420,8 @@ class Crashes(Supervised):
         self.assertEqual(self.running("first"), {first})
 
     def test_at_each_step_of_a_stop(self):
-        for n, (request, is_done) in enumerate(itertools.product(("GET .*/json", "DELETE "), (False, True))):
+        steps = "GET .*/logs.*follow=0", "DELETE "
+        for n, (request, is_done) in enumerate(itertools.product(steps, (False, True))):
             with self.subTest(request=request, is_done=is_done):
                 task = self.start(f"s{n}", f"trap 'echo saved; exit 5' TERM; {IDLE}", docker=DOCKER, stop="1m")
                 key = self.key(f"s{n}")

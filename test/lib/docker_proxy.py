@@ -25,7 +25,7 @@ class DockerProxy(socketserver.ThreadingUnixStreamServer):
     def kill_at(self, request: str, is_done: bool, pid: int) -> None:
         """At the next request about a task's container that matches the pattern: before Docker gets it, or when Docker
         begins to respond. Only a stop concerns a container that exists already."""
-        self.spared = set() if re.match("POST .*kill|DELETE", request) else set(self.known)
+        self.spared = set() if re.search("kill|follow=0|DELETE", request) else set(self.known)
         self.trap = request, is_done, pid
 
     def take_trap(self, data: bytes) -> tuple[str, bool, int] | None:

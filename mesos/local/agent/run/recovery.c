@@ -7,9 +7,12 @@
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/stored_run.h"
 
+#include <assert.h>
+
 static void adopt(struct run *run, struct stored_task stored)
 {
     const Mesos__Stored__Place *place = stored.launch->place;
+    assert(place && run->state == RUN_RECOVERED);
     stored_run_restore_place(run, place);
     run->reported = MESOS__TASK_STATE__TASK_STARTING;
     run->checks.was_healthy = stored.progress->was_healthy;
