@@ -284,12 +284,12 @@ class BadDaysTest(ServerTest):
         self.await_all()
 
     def upgrade(self) -> None:
-        """The containers of the last release cannot be adopted, so its restart still replaces them."""
+        """The containers of the last release are adopted."""
         before = self.running("shop")
         install_build(self.server)
         self.server.run("aurora-setup upgrade && grep live-restore /etc/docker/daemon.json")
-        self.until("the tasks are replaced", lambda: not before & self.running("shop"))
         self.await_all()
+        self.assertEqual(self.running("shop"), before)
 
     def fill_the_disk(self) -> None:
         before = self.running("shop")
@@ -320,7 +320,7 @@ class BadDaysTest(ServerTest):
         output = self.server.run(f"cat {executors}/*{worker}/runs/latest/stdout")
         self.assertEqual(output.stdout.split()[-2:], ["start", "stored"])
         notes = self.server.run("cat /var/lib/aurora-local/volumes/1/roles/*/*/notes").stdout
-        self.assertEqual(notes.split()[:4], ["start", "db"] * 2)
+        self.assertEqual(notes.split()[:3], ["start", "db", "start"])
 
     def test_an_upgrade_restarts_a_full_disk_and_a_shutdown(self) -> None:
         self.set_up_last_release()
