@@ -7,6 +7,14 @@
 
 struct command;
 
+/* Which grant of a token allows a method, besides --admin. */
+enum method_grant {
+    BY_PERMISSION, /* only a --permission that covers it */
+    BY_DEPLOY,
+    BY_DESTROY,
+    BY_EDGE, /* it is for edges, which get private keys, so no --permission allows it */
+};
+
 struct method {
     const struct tmethod *idl; /* name, service, arguments */
     bool writes;               /* changes the cluster, the log or a backup */
@@ -20,6 +28,8 @@ struct method {
     bool checks_in_steps;  /* a write that first reads in batches, so that a dry run may take several steps too */
     const char *optional;  /* otherwise: the arguments that may be left out, besides "message", between spaces */
     const char *also_for;  /* another method, whose permission allows this one too; NULL: none */
+    /* Not for ReadOnlyScheduler, whose methods need the permission to read their job. */
+    enum method_grant grant;
     /* Its `job` is an application, which may have any job of its environment. It needs the permission for them all. */
     bool is_for_application;
     /* Where the arguments name what the call is about, as a path of members ("description.key"); NULL: they do not. */

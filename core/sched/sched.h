@@ -234,6 +234,7 @@ struct launch_task {
     const struct carve *volume; /* the persistent volume, whole; NULL: none */
     bool pulls;                 /* its image, whatever its config says */
     bool is_released;           /* its job belongs to an application, so a revert may need its image again */
+    struct str wall_address;    /* with -closed_environments, that of the job; empty if it has none yet */
 };
 
 struct volume_operation {

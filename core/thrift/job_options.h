@@ -27,6 +27,8 @@
 /* In TaskConfig.metadata: who owns the sandbox and the volume of a Docker task. Without it, the role does. */
 #define OPTION_DOCKER_OWNER "aurora.docker.owner"
 #define DOCKER_OWNER_EXECUTOR_USER "EXECUTOR_USER"
+/* In TaskConfig.metadata: the patterns of the field `allow`, with commas between them. */
+#define OPTION_ALLOW "aurora.allow"
 /* In JobUpdateRequest.metadata: the number of updated instances after which the update waits for its promotion. */
 #define OPTION_CANARY "aurora.canary"
 /* In JobUpdateRequest.metadata: how many of a million requests the new version may fail. */

@@ -1673,6 +1673,8 @@ struct JobStatusResult {
   32: optional string restartSummary
   /** If the call has `wait`: why to stop waiting, once new instances or a rollback have missed the deadline. */
   33: optional string overdue
+  /** Whose call to the job closed environments have last refused, if that was within an hour. */
+  70: optional string refusedCall
 }
 
 /** The jobs of an application, to be deployed as one release. Give either `file`, or `application` and `jobs`. */
@@ -2215,6 +2217,15 @@ struct Route {
   7: optional string secret
   /** How long a request waits for an instance that is on its way. Default: 30 seconds */
   8: optional i32 holdMs
+  /** A stored secret with lines of user:password, one of which visitors must send. */
+  9: optional string passwordSecret
+  /** The environments in which the route needs no password. */
+  10: optional list<string> openEnvironments
+  /** How many requests one visitor may make in ratePeriodSecs. */
+  11: optional i32 rateRequests
+  12: optional i32 ratePeriodSecs
+  /** Edges get it in place of `port` if the route needs a password, so that those of 0.8.0 let no visitor in. */
+  13: optional string protectedPort
 }
 
 enum CertificateSource {
@@ -2243,12 +2254,25 @@ struct EdgeCertificate {
   4: optional bool needsProbe
 }
 
+/** The logins in the password secret of a job's routes. */
+struct RouteLogins {
+  /** role/environment/name */
+  1: string job
+  2: string secret
+  /** Unset, like the hashes, in a request, and if the secret is missing. */
+  3: optional string salt
+  /** For each line, the SHA-256 of the salt and the line, in hex. */
+  4: optional list<string> hashes
+}
+
 struct EdgeCertificates {
   1: list<EdgeCertificate> certificates
   /** The argument for the next page; unset on the last. */
   2: optional string after
   /** Of the ACME account, to answer its challenges. */
   3: optional string thumbprint
+  /** In place of certificates, if the call has asked for them. */
+  4: optional list<RouteLogins> logins
 }
 
 struct RouteCa {
@@ -2354,6 +2378,14 @@ struct AddressedMachine {
   2: optional string address
 }
 
+/** A call that closed environments have refused. */
+struct RefusedCall {
+  /** The called job, as role/environment/name. */
+  1: string job
+  /** role/environment; only the role for a command */
+  2: string caller
+}
+
 struct AddressRequest {
   1: AddressedMachine machine
   /** That of the last response. Without it, everything is sent. */
@@ -2362,6 +2394,12 @@ struct AddressRequest {
   3: optional i32 waitMs
   /** What the machine could not apply. */
   4: optional string error
+  /** What is wrong on the machine, although it has applied everything. */
+  5: optional string warning
+  /** The machine has closed the environments. */
+  6: optional bool isClosed
+  /** Those since the machine's last report. */
+  7: optional list<RefusedCall> refusals
 }
 
 struct AddressPort {
@@ -2380,7 +2418,7 @@ struct AddressEndpoint {
 }
 
 struct AddressedJob {
-  /** role/environment/name */
+  /** role/environment/name; for the address of one instance, role/environment/name/instance */
   1: string job
   /** Unset, like the other fields, if the job has none any more. */
   2: optional string address
@@ -2390,6 +2428,10 @@ struct AddressedJob {
   4: optional list<AddressEndpoint> endpoints
   /** The host ports of all its instances on agents with loopback addresses, which containers cannot reach directly. */
   5: optional list<AddressEndpoint> loopbackEndpoints
+  /** With closed environments: the job field `allow`. */
+  6: optional list<string> allow
+  /** With closed environments: its tasks run as the role's account, in the network of the agent. */
+  7: optional bool runsAsRole
 }
 
 struct AddressState {
@@ -2405,6 +2447,12 @@ struct AddressState {
   6: optional string range
   /** It differs after the scheduler has lost its log. */
   7: string frameworkId
+  /** The leader accepts the fields of AddressRequest from `warning` on. */
+  8: optional bool takesReports
+  /** The value of -closed_environments. */
+  9: optional bool isClosed
+  /** The value of -allowed_host_ports. */
+  10: optional string allowedHostPorts
 }
 
 /** Not in Aurora. */
@@ -2794,7 +2842,8 @@ service AuroraAdmin extends AuroraSchedulerManager {
    * `thumbprint` is the one with which the edge answers challenges. `arrived` has the hosts with needsProbe whose
    * challenges have begun to reach an edge.
    */
-  Response getEdgeCertificates(1: list<string> hosts, 2: string after, 3: string thumbprint, 4: list<string> arrived)
+  Response getEdgeCertificates(1: list<string> hosts, 2: string after, 3: string thumbprint, 4: list<string> arrived,
+                               5: list<RouteLogins> logins)
   /** Stores a token. `hash` is the SHA-256 of its value, in hex. The lifetime is 90 days by default; 0: unlimited. */
   Response createToken(1: string tokenName, 2: string hash, 3: list<Grant> grants, 4: i64 lifetimeSecs)
   /** All tokens, also expired and revoked ones. */

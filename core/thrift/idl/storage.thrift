@@ -55,6 +55,8 @@ struct StoredJobVersion {
   5: optional i32 replaced
   6: optional i32 replacedInstances
   7: optional VersionOrigin origin
+  /** A token that may not deploy to the whole role has made it, so it preempts nothing in other environments. */
+  20: optional bool isConfined
 }
 
 enum JobKind {
@@ -351,6 +353,8 @@ struct StoredAddress {
   2: string address
   /** Since when the job no longer needs it. */
   3: optional i64 freedMs
+  /** Counts only if the key of the record ends with it: the address is that of this instance. */
+  4: optional i32 instance
 }
 
 /** Below 16. */
