@@ -7,9 +7,6 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
-/* They deliver private keys, so only the grants EDGE and ADMIN allow them. */
-static const char *const edge_methods[] = { "getEdgeState", "getEdgeCertificates", "reportTraffic", NULL };
-
 struct permission permission_for(const char *domain, const char *action, struct api_job_key scope)
 {
     return (struct permission){ { str_c(domain), str_c(action), scope.role, scope.environment, scope.name } };
@@ -43,19 +40,28 @@ static bool is_action(const struct permission *p, const char *domain, const char
     return is_word(p->parts[PART_DOMAIN], domain) && is_word(p->parts[PART_ACTION], action);
 }
 
-static bool is_for_edges(const struct permission *p)
+static const char *domain_of(const struct method *m)
 {
-    for (const char *const *name = edge_methods; *name; name++)
-        if (is_action(p, PERMISSION_ADMIN, *name)) return true;
+    if (strcmp(m->idl->service, "AuroraSchedulerManager") == 0) return PERMISSION_JOBS;
+    return strcmp(m->idl->service, "AuroraAdmin") == 0 ? PERMISSION_ADMIN : NULL;
+}
+
+/* Whether it is the permission of a method with this grant. */
+static bool is_granted(const struct permission *p, enum method_grant grant)
+{
+    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+        if (m->grant == grant && is_action(p, domain_of(m), m->idl->name)) return true;
     return false;
 }
 
-/* The methods for volumes copy, replace or delete data, which no release needs. */
+static bool is_for_edges(const struct permission *p)
+{
+    return is_granted(p, BY_EDGE);
+}
+
 static bool is_for_deploying(const struct permission *p)
 {
-    struct str action = p->parts[PART_ACTION];
-    if (!is_word(p->parts[PART_DOMAIN], PERMISSION_JOBS) || !action.p) return false;
-    return !memmem(action.p, action.n, "Volume", strlen("Volume"));
+    return is_action(p, PERMISSION_JOBS, "readJob") || is_granted(p, BY_DEPLOY);
 }
 
 static bool part_matches(struct str pattern, struct str name)
@@ -90,7 +96,7 @@ bool grant_allows(const struct api_grant *g, const struct permission *wanted)
     case API_GRANT_KIND_EXEC:
         return is_action(wanted, "task", "exec") && pattern_covers(g->value, wanted);
     case API_GRANT_KIND_DESTROY:
-        return is_action(wanted, PERMISSION_JOBS, "deleteVolume") && pattern_covers(g->value, wanted);
+        return is_granted(wanted, BY_DESTROY) && pattern_covers(g->value, wanted);
     case API_GRANT_KIND_ADMIN:
         return true;
     case API_GRANT_KIND_EDGE:
@@ -108,7 +114,7 @@ static enum api_grant_kind kind_needed(const struct permission *wanted)
     if (is_for_edges(wanted)) return API_GRANT_KIND_EDGE;
     if (is_action(wanted, PERMISSION_JOBS, "readJob")) return API_GRANT_KIND_READ;
     if (is_action(wanted, "task", "exec")) return API_GRANT_KIND_EXEC;
-    if (is_action(wanted, PERMISSION_JOBS, "deleteVolume")) return API_GRANT_KIND_DESTROY;
+    if (is_granted(wanted, BY_DESTROY)) return API_GRANT_KIND_DESTROY;
     if (is_for_deploying(wanted)) return API_GRANT_KIND_DEPLOY;
     return API_GRANT_KIND_PERMISSION;
 }
@@ -173,6 +179,12 @@ static struct api_job_key scope_of_pattern(struct str pattern)
     return scope;
 }
 
+static void add_methods(struct permissions *all, enum method_grant grant, struct api_job_key scope)
+{
+    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+        if (m->grant == grant) all->v[all->n++] = permission_for(domain_of(m), m->idl->name, scope);
+}
+
 struct permissions grant_permissions(const struct api_grant *g, struct arena *a)
 {
     struct permissions all = { .v = ARENA_ARRAY(a, struct permission, API_METHODS + LIMIT_GRANT_ALTERNATIVES) };
@@ -184,17 +196,13 @@ struct permissions grant_permissions(const struct api_grant *g, struct arena *a)
         all.v[all.n++] = permission_for("task", "exec", scope_of_pattern(g->value));
         break;
     case API_GRANT_KIND_DESTROY:
-        all.v[all.n++] = permission_for(PERMISSION_JOBS, "deleteVolume", scope_of_pattern(g->value));
+        add_methods(&all, BY_DESTROY, scope_of_pattern(g->value));
         break;
     case API_GRANT_KIND_DEPLOY:
-        for (const struct tmethod *m = api_methods; m < api_methods + API_METHODS; m++) {
-            struct permission p = permission_for(PERMISSION_JOBS, m->name, scope_of_pattern(g->value));
-            if (strcmp(m->service, "AuroraSchedulerManager") == 0 && is_for_deploying(&p)) all.v[all.n++] = p;
-        }
+        add_methods(&all, BY_DEPLOY, scope_of_pattern(g->value));
         break;
     case API_GRANT_KIND_EDGE:
-        for (const char *const *name = edge_methods; *name; name++)
-            all.v[all.n++] = permission_for(PERMISSION_ADMIN, *name, (struct api_job_key){ 0 });
+        add_methods(&all, BY_EDGE, (struct api_job_key){ 0 });
         break;
     case API_GRANT_KIND_PERMISSION:
         assert(count_alternatives(g->value) <= LIMIT_GRANT_ALTERNATIVES);
@@ -249,11 +257,8 @@ static bool includes_any_action(const struct permission *p)
     /* The pages are in a higher layer, so any name passes. */
     if (is_word(p->parts[PART_DOMAIN], "http")) return true;
 
-    for (const struct tmethod *m = api_methods; m < api_methods + API_METHODS; m++) {
-        if (includes_action(p, PERMISSION_JOBS, m->name) && strcmp(m->service, "AuroraSchedulerManager") == 0)
-            return true;
-        if (includes_action(p, PERMISSION_ADMIN, m->name) && strcmp(m->service, "AuroraAdmin") == 0) return true;
-    }
+    for (const struct method *m = method_table; m < method_table + API_METHODS; m++)
+        if (domain_of(m) && includes_action(p, domain_of(m), m->idl->name)) return true;
     return includes_action(p, PERMISSION_JOBS, "readJob") || includes_action(p, "task", "exec");
 }
 
