@@ -4,6 +4,8 @@
 #include "core/jobs/docker_owner.h"
 #include "core/jobs/storage_changes.h"
 #include "core/jobs/volume_commands.h"
+#include "core/placement/offers/resources.h"
+#include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/job_versions.h"
@@ -31,8 +33,18 @@ static void add_warnings(struct command *c, const struct validation *v)
     for (uint32_t i = 0; i < v->report.n_warnings; i++) command_warn(c, v->report.warnings[i].text);
 }
 
+static void warn_if_confined(struct command *c, const struct api_task_config *task)
+{
+    struct request request;
+    request_init(&request, task, &c->s->config);
+    if (!command_is_confined(c) || (task->priority <= 0 && request.preemptible)) return;
+    command_warn(c, STR("this token may not deploy to the whole role, so the job's \"priority\" and \"tier\" preempt "
+                        "nothing in other environments"));
+}
+
 static bool features_accept(struct command *c, const struct api_task_config *task)
 {
+    warn_if_confined(c, task);
     if (!storage_accept(c, task) || !data_accept(c, task)) return false;
     for (const struct sched_feature *const *f = sched_features; *f; f++)
         if ((*f)->accepts_config && !(*f)->accepts_config(c, task)) return false;

@@ -99,6 +99,11 @@ void record_update_changed(struct sched *s, const struct api_job_update_details 
 
 /* ---------------- versions: versions.c ---------------- */
 
+/* Whether the command, which deploys a job, comes from a token that may not deploy to the whole role. */
+bool command_is_confined(const struct command *c);
+/* Whether such a command has made the job's version. The job then preempts nothing in other environments. */
+bool job_is_confined(const struct sched *s, const struct api_job_key *key);
+
 /* The version that the command deploys, without its number. It points into the job and the terms. */
 struct api_stored_job_version *version_draft(struct command *c, struct api_job_configuration job,
                                              const struct change_terms *terms);

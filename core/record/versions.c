@@ -7,6 +7,7 @@
 #include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/tokens/tokens.h"
 
 #include <assert.h>
 
@@ -248,6 +249,28 @@ static bool settings_can_be_stored(const struct api_job_update_settings *setting
     return !!how->queue_strategy + !!how->batch_strategy + !!how->var_batch_strategy == 1;
 }
 
+bool command_is_confined(const struct command *c)
+{
+    return !c->deploys_whole_role && c->user.p && token_find(c->s->store, c->user);
+}
+
+/* The rollback of a release acts for the whole role, so a revert also keeps the limit of the version it restores. */
+static bool draft_is_confined(const struct command *c, const struct api_job_key *key, const struct change_terms *terms)
+{
+    if (command_is_confined(c)) return true;
+    if (!terms->reverts_to) return false;
+    const struct api_stored_job_version *restored = store_job_version(c->s->store, key, terms->reverts_to);
+    return restored && restored->is_confined;
+}
+
+bool job_is_confined(const struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !j->record) return false;
+    const struct api_stored_job_version *v = store_job_version(s->store, key, j->record->release);
+    return v && v->is_confined;
+}
+
 struct api_stored_job_version *version_draft(struct command *c, struct api_job_configuration job,
                                              const struct change_terms *terms)
 {
@@ -258,6 +281,7 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
     THRIFT_SET(v->info, timestamp_ms, c->s->wall_ms);
     THRIFT_SET(v, origin, terms->reverts_to ? API_VERSION_ORIGIN_REVERT : API_VERSION_ORIGIN_DEPLOYMENT);
     v->info->user = command_author(c);
+    if (draft_is_confined(c, job.key, terms)) THRIFT_SET(v, is_confined, true);
 
     v->info->message = terms->message;
     v->info->source = terms->source;

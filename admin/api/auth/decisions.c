@@ -317,7 +317,7 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
     return AUTH_ALLOWED;
 }
 
-/* The method whose permission counts when a call admits routes. NULL: it admits none. */
+/* The method whose permission counts when a call deploys a job. NULL: it deploys none. */
 static const struct method *deploying_method(const struct method *m)
 {
     switch (method_id(m)) {
@@ -327,6 +327,8 @@ static const struct method *deploying_method(const struct method *m)
         return &method_table[API_METHOD_START_RELEASE];
     case API_METHOD_APPLY_JOB:
     case API_METHOD_CREATE_JOB:
+    case API_METHOD_SCHEDULE_CRON_JOB:
+    case API_METHOD_REPLACE_CRON_TEMPLATE:
     case API_METHOD_START_JOB_UPDATE:
     case API_METHOD_REVERT_JOB:
     case API_METHOD_START_RELEASE:

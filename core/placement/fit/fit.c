@@ -134,7 +134,7 @@ static enum fate fate_of(const struct room *r, const struct task *t, struct requ
     if (is_replaced || (may_leave && q->leaves(t, q->arg))) return GIVES_WAY;
     if (q->horizon == FIT_SETTLED && status_in(t->status, TASKS_STOPPING)) return STOPS_ANYWAY;
     if (!q->may_preempt || !can_be_preempted(r->s, t)) return STAYS;
-    return may_displace(q, t, ret_used) ? CAN_BE_PREEMPTED : STAYS;
+    return may_displace(r->s, q, t, ret_used) ? CAN_BE_PREEMPTED : STAYS;
 }
 
 static bool frees_its_ports(const struct task *t, void *room)

@@ -405,7 +405,7 @@ static enum fit_force force_against(const struct sched *s, const struct hold *h,
     /* A drain may take retained room, as a rollback may never come, unless it must move a task of that job too. */
     if (h->state == HOLD_RETAINED && is_for_drain(s, q) && !job_must_leave_too(s, h, q)) return TAKES_CLAIMS;
 
-    if (!is_more_important(q->config->api, q->request, h->config->api, &h->request)) return TAKES_ALL;
+    if (!is_more_important(s, q->config->api, q->request, h->config->api, &h->request)) return TAKES_ALL;
     if (h->is_claim && !hold_is_promise(h)) return TAKES_CLAIMS;
     return hold_states[h->state].yields_to;
 }
@@ -420,8 +420,8 @@ static bool precedes_wait(const struct sched *s, const struct hold *h, const str
     const struct room_request *waiting = &h->wait->request;
     if (h->state != HOLD_COLLECTING && !waiting->pending_since) return false;
 
-    if (is_more_important(h->config->api, &h->request, q->config->api, q->request)) return false;
-    if (is_more_important(q->config->api, q->request, h->config->api, &h->request)) return true;
+    if (is_more_important(s, h->config->api, &h->request, q->config->api, q->request)) return false;
+    if (is_more_important(s, q->config->api, q->request, h->config->api, &h->request)) return true;
     if (q->wait) return q->wait->hold->seq < h->seq;
 
     if (waiting->goes_by_share) {
@@ -478,7 +478,7 @@ static bool collects_planned_place(const struct sched *s, const struct hold *h, 
     if (h->state != HOLD_COLLECTING || !h->wait->request.is_drain || !planned_any(s) || !is_for_drain(s, q))
         return false;
 
-    bool may_use_plan = !is_more_important(h->config->api, &h->request, q->config->api, q->request);
+    bool may_use_plan = !is_more_important(s, h->config->api, &h->request, q->config->api, q->request);
     for (const struct hold *place = h->host->holds; place && may_use_plan; place = place->next)
         if (place->state == HOLD_PLANNED && job_key_eq(place->config->api->job, h->config->api->job)) return false;
     return !respects_plans(s, h->host->holds, q, agent, NULL);
@@ -512,7 +512,7 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
      * here. While that hold only collects, this applies only if a wait is asking. */
     bool is_promised = own && hold_is_promise(own);
     if (!is_promised && (q->wait || h->state != HOLD_COLLECTING) &&
-        is_more_important(h->config->api, &h->request, q->config->api, q->request))
+        is_more_important(s, h->config->api, &h->request, q->config->api, q->request))
         return true;
 
     /* A task that has a hold here yields neither to later ones nor to less important claims. */

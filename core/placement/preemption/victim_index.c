@@ -285,7 +285,7 @@ static bool suffices(const milli *missing)
     return true;
 }
 
-/* Whether a task of the group fits if, and only if, all go that it may preempt. */
+/* Whether a task of the group fits if, and only if, all go that it outranks. has_victims() may spare some. */
 static bool makes_room(const struct sched *s, const struct agent_victims *a, const struct group *g, uint64_t role)
 {
     milli missing[RES_KINDS];

@@ -10,6 +10,7 @@
 #include "core/placement/assign/assignment.h"
 #include "core/placement/fit/fixed_ports.h"
 #include "core/placement/placement_impl.h"
+#include "core/record/record.h"
 #include "core/placement/preemption/victims.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
@@ -86,7 +87,7 @@ static bool is_about_to_rise(const struct sched *s, const struct fit_question *q
     for (const struct hold *h = holds_on(s, t->slave_host); h; h = h->next)
         if (h->wait && h->wait->has_preempted && h->instance == t->instance_id &&
             job_key_eq(h->config->api->job, task_job(t)))
-            return is_more_important(h->config->api, &h->request, q->config->api, q->request);
+            return is_more_important(s, h->config->api, &h->request, q->config->api, q->request);
     return false;
 }
 
@@ -102,7 +103,7 @@ static void list_victims(struct sched *s, const struct fit_question *q, struct v
         struct victim v = { .task = tasks.v[i] };
         if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
-        if (!may_displace(q, v.task, &v.request) || is_about_to_rise(s, q, v.task)) continue;
+        if (!may_displace(s, q, v.task, &v.request) || is_about_to_rise(s, q, v.task)) continue;
 
         /* Its room counts as free already. */
         if (q->horizon == FIT_SETTLED && v.task->status == API_SCHEDULE_STATUS_PREEMPTING) continue;
@@ -117,16 +118,27 @@ static void list_victims(struct sched *s, const struct fit_question *q, struct v
 
 /* ---------------- who goes ---------------- */
 
-bool is_more_important(const struct api_task_config *config, const struct request *r,
-                       const struct api_task_config *other, const struct request *other_request)
+static bool outranks(const struct api_task_config *config, const struct request *r, const struct api_task_config *other,
+                     const struct request *other_request)
 {
     if (r->preemptible != other_request->preemptible) return other_request->preemptible;
     return config->priority > other->priority && str_eq(config->job->role, other->job->role);
 }
 
-bool may_displace(const struct fit_question *q, const struct task *t, const struct request *used)
+bool is_more_important(const struct sched *s, const struct api_task_config *config, const struct request *r,
+                       const struct api_task_config *other, const struct request *other_request)
 {
-    if (!is_more_important(q->config->api, q->request, t->config->api, used)) return false;
+    if (!outranks(config, r, other, other_request)) return false;
+
+    /* What a token of one environment has deployed has precedence only there. */
+    const struct api_job_key *own = config->job, *foreign = other->job;
+    if (str_eq(own->role, foreign->role) && str_eq(own->environment, foreign->environment)) return true;
+    return !job_is_confined(s, own);
+}
+
+bool may_displace(const struct sched *s, const struct fit_question *q, const struct task *t, const struct request *used)
+{
+    if (!is_more_important(s, q->config->api, q->request, t->config->api, used)) return false;
 
     /* An update that raises the priority must not get around the job's budget by preempting the old version. */
     return !job_key_eq(task_job(t), q->config->api->job);

@@ -33,10 +33,11 @@ struct victims {
 milli victim_frees(const struct sched *s, const struct request *victim, int kind, bool revocable);
 struct preemption_cost victim_cost(const struct task *t, const struct request *r);
 /* Whether a task with the first config may preempt one with the second. */
-bool is_more_important(const struct api_task_config *config, const struct request *r,
+bool is_more_important(const struct sched *s, const struct api_task_config *config, const struct request *r,
                        const struct api_task_config *other, const struct request *other_request);
 /* The same for the asking task and a running one, which uses these resources. A job never preempts itself. */
-bool may_displace(const struct fit_question *q, const struct task *t, const struct request *used);
+bool may_displace(const struct sched *s, const struct fit_question *q, const struct task *t,
+                  const struct request *used);
 bool can_be_preempted(const struct sched *s, const struct task *t);
 /* Chooses those that must go so that a task of the group fits. False: it does not fit even then, or it fits anyway. */
 bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all);
