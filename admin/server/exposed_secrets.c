@@ -59,8 +59,8 @@ void exposed_secrets_warn(const struct app *a, const struct launch_plan *plan, s
     if (names.len && is_exposed(&search, job))
         buf_addf(lines,
                  "a token of another environment could read the whole role's secrets, of which this job uses %s. Set "
-                 "new values with 'aurora secret set --environment %.*s'\n",
-                 buf_cstr(&names), STR_ARG(job->environment));
+                 "new values with 'aurora secret set %.*s/%.*s/NAME'\n",
+                 buf_cstr(&names), STR_ARG(job->role), STR_ARG(job->environment));
     buf_release(&names);
 }
 

@@ -557,7 +557,7 @@ def main() -> None:
         routes = "are not served with --once" if a.once else run.start_edge()
         run.print_urls()
         say(f"  routes       {routes}")
-        run.say_detail(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/NAME`")
+        run.say_detail(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/ENV/NAME`")
         say("\nCtrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)

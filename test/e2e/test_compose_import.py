@@ -187,7 +187,7 @@ class Import(TaskClientTest):
                 "DERIVED": f"?k={PASSWORD}-2",
             },
         )
-        self.assertEqual(set(re.findall(r"\| aurora secret set --environment prod shop/(\S+)", self.notes)),
+        self.assertEqual(set(re.findall(r"\| aurora secret set shop/prod/(\S+)", self.notes)),
                          set(job["secrets"].values()))
         self.assert_noted("11: readers of the job see the password in OWN_PASSWORD")
 
@@ -227,7 +227,7 @@ class Import(TaskClientTest):
         files = {"a.env": "A=1", "b.env": f"DB_PASSWORD={PASSWORD}", "c.env": "A=${TAG}\nTAG", "raw": "A='$x' #"}
         job = self.job("env_file: [a.env, {path: b.env}, {path: none, required: false}]", **files)
         self.assertEqual(job["env_file"], ["a.env", {"secret": "prod-b-env"}])
-        self.assertIn("aurora secret set --environment prod shop/prod-b-env --file b.env", self.notes)
+        self.assertIn("aurora secret set shop/prod/prod-b-env --file b.env", self.notes)
         self.assert_noted("4: the optional file none")
 
         self.shell = {"TAG": "2"}
@@ -404,8 +404,8 @@ class Import(TaskClientTest):
             },
         )
         self.assertEqual(job["files"]["c"]["text"], "a\nb %secret:prod-value%")
-        self.assertRegex(self.notes, r"secret set --environment prod shop/prod-file --file 'it'\\''s.txt'\n")
-        self.assertIn("  aurora secret set --environment prod shop/tls\n", self.notes)
+        self.assertRegex(self.notes, r"secret set shop/prod/prod-file --file 'it'\\''s.txt'\n")
+        self.assertIn("  aurora secret set shop/prod/tls\n", self.notes)
         self.assertEqual(re.findall(r"(\d+): not translated: (\S+):", self.notes), [("4", "secrets.mode")])
 
     def test_mounted_files_with_passwords(self):

@@ -131,7 +131,7 @@ class OneSchedulerTest(SecretsTest):
     def test_from_missing_to_deleted(self):
         job = f"{self.ROLE}/prod/db"
         self.use("db", until="PENDING", instances=3)
-        self.wait_reason("db", "is missing (set it with 'aurora secret set www-data/db')")
+        self.wait_reason("db", "is missing (set it with 'aurora secret set www-data/prod/db')")
         self.set("db")
         self.wait_value("db", VALUE)
         self.c.wait_statuses(["RUNNING"] * 3, jobName="db")
@@ -268,7 +268,7 @@ class OneSchedulerTest(SecretsTest):
     def test_a_cron_job_warns_of_a_missing_secret(self):
         job = json.dumps({"cron": NOT_DUE, "command": "true", "secrets": {"A": "nightly"}}).encode()
         run = ("job", "run", "www-data/prod/nightly", "-")
-        self.assertIn(b"'aurora secret set www-data/nightly'", self.aurora(*run, stdin=job).stderr)
+        self.assertIn(b"'aurora secret set www-data/prod/nightly'", self.aurora(*run, stdin=job).stderr)
         self.set("nightly")
         self.assertNotIn(b"missing", self.aurora(*run, stdin=job).stderr)
 

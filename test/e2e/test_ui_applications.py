@@ -345,9 +345,9 @@ class LoginTest(Case):
         self.b.press("Set a secret")
         for field, text in (("[name=name]", "db"), ("[name=environment]", "prod"), ("textarea", "of one")):
             self.b.type(f"dialog {field}", text)
-        self.b.wait("aurora secret set --environment prod test/www/db")
+        self.b.wait("aurora secret set test/www/prod/db")
         self.b.press("Set the secret")
-        self.b.find("[aria-label='Delete www/db in prod']").click()
+        self.b.find("[aria-label='Delete www/prod/db']").click()
         self.b.press("Delete the secret")
         self.b.wait("1 stored secret")
         secrets = succeed(self.c, "listSecrets")["result"]["secretsResult"]["secrets"]

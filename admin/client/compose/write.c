@@ -260,9 +260,7 @@ static struct str command_for(const struct project *p, const struct compose_secr
         buf_adds(&command, " | ");
     }
 
-    struct str owner = { p->key.p, p->key.n - p->environment.n - 1 };
-    buf_addf(&command, "aurora secret set --environment %.*s %.*s/%s", STR_ARG(p->environment), STR_ARG(owner),
-             secret->name.p);
+    buf_addf(&command, "aurora secret set %.*s/%s", STR_ARG(p->key), secret->name.p);
     if (secret->path) {
         buf_adds(&command, " --file");
         add_path(&command, secret->path);

@@ -15,6 +15,7 @@
 #include "admin/client/verbs.h"
 #include "core/jobspec/jobspec.h"
 #include "core/store/task_status.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/task_messages.h"
 
 #include <stdio.h>
@@ -409,6 +410,35 @@ static enum status select_outdated(struct cluster *c)
     return STATUS_OK;
 }
 
+static bool is_used_by_job(const struct api_secret_summary *secret)
+{
+    for (uint32_t i = 0; i < secret->n_jobs; i++)
+        if (job_key_eq(&secret->jobs[i], &o.key.job)) return true;
+    return false;
+}
+
+/* Names each new value of a role's secret that the job does not get. A login that may not list those gets no hint. */
+static void warn_of_hidden_secrets(struct cluster *c)
+{
+    struct api_response *r;
+    struct api_list_secrets_args args = { .role = o.key.job.role };
+    if (rpc_call(c, API_METHOD_LIST_SECRETS, &args, RPC_IF_KNOWN, &client.arena, &r)) return;
+    const struct api_secrets_result *all = r->result ? r->result->secrets_result : NULL;
+
+    /* The role's secret precedes those of its environments. */
+    const struct api_secret_summary *of_role = NULL;
+    for (uint32_t i = 0; all && i < all->n_secrets; i++) {
+        const struct api_secret_summary *s = &all->secrets[i];
+        if (!s->environment.p) of_role = s;
+        if (!of_role || !str_eq(s->name, of_role->name) || s->changed_ms >= of_role->changed_ms) continue;
+        if (!is_used_by_job(s)) continue;
+        const char *role = one_line(s->role), *name = one_line(s->name);
+        warn("%s does not get the newer value of %s/%s: the secret of its environment hides it. Change that one with "
+             "'aurora secret set %s/%s/%s'.",
+             o.key.text, role, name, role, one_line(s->environment), name);
+    }
+}
+
 static bool has_given_up;
 
 static enum status restart_job(void)
@@ -426,6 +456,7 @@ static enum status restart_job(void)
     if (!st && o.abort) return rolling_restart_abort(c, &o.key, o.dry_run);
     if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
     if (!st && o.if_outdated) st = select_outdated(c);
+    if (!st && o.if_outdated) warn_of_hidden_secrets(c);
     if (!st && o.if_outdated && !o.key.n_instances) {
         printf(client.json ? "{\"job\":\"%s\",\"failures\":0}\n" : "No instance of %s is outdated\n", o.key.text);
         return STATUS_OK;

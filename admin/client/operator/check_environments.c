@@ -54,9 +54,9 @@ static void find_in_secrets(struct check *c)
         if (!s->exposed_job || ++n > MOST_SHOWN) continue;
         check_add_finding(c, LEVEL_NOTE, NULL,
                           "environments: %s uses the secret %.*s/%.*s, which a token of another environment could "
-                          "read. Set a new value with 'aurora secret set --environment %.*s %.*s/%.*s'.",
+                          "read. Set a new value with 'aurora secret set %.*s/%.*s/%.*s'.",
                           job_key_text(s->exposed_job, &client.arena).p, STR_ARG(s->role), STR_ARG(s->name),
-                          STR_ARG(s->exposed_job->environment), STR_ARG(s->role), STR_ARG(s->name));
+                          STR_ARG(s->role), STR_ARG(s->exposed_job->environment), STR_ARG(s->name));
     }
     if (n > MOST_SHOWN)
         check_add_finding(c, LEVEL_NOTE, NULL, "environments: 'aurora secret list --json' shows %u more such secrets.",

@@ -90,8 +90,8 @@ static const char *read_value(struct secret_files *f, int fd, struct secret *sec
 static const char *missing(struct secret_files *f, const struct secret *secret)
 {
     if (f->has_keys)
-        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s/%s')", f->read.role.p,
-                          secret->name.p)
+        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s/%.*s%s%s')", f->read.role.p,
+                          STR_ARG(f->read.environment), f->read.environment.p ? "/" : "", secret->name.p)
             .p;
     if (f->directory) return "is missing (add its file to -secrets_dir; 'aurora secret set' needs -secrets_key_file)";
     return "is missing: the scheduler has no -secrets_dir, and no -secrets_key_file for 'aurora secret set'";

@@ -25,13 +25,12 @@ export interface Secrets {
 type Path = Pick<Secret, "role" | "name" | "environment">;
 
 export const secretName = ({ role, name, environment }: Path) =>
-    `${role}/${name}${environment ? ` in ${environment}` : ""}`;
+    `${role}/${environment ? `${environment}/` : ""}${name}`;
 
 export const secretKey = ({ role, name, environment }: Path) => ({ role, name, environment: environment || undefined });
 
 export function secretArgument(cluster: string, { role, name, environment }: Path) {
-    const path = shellWord([cluster, role, name].filter(Boolean).join("/"));
-    return environment ? `--environment ${shellWord(environment)} ${path}` : path;
+    return shellWord([cluster, role, environment, name].filter(Boolean).join("/"));
 }
 
 /** Of a role, or with "" of all. Setting a secret is no event, so the list is polled. */
