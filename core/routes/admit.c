@@ -131,8 +131,8 @@ static void warn_of_missing_secret(struct command *c, const struct api_job_key *
     if (before && str_eq(before->secret, r->secret)) return;
     command_warn(c, arena_strf(c->a,
                                "the certificate of %s is no stored secret. Unless -secrets_dir has it, run 'aurora "
-                               "secret set --file PEM %.*s/%.*s'",
-                               r->host.p, STR_ARG(job->role), STR_ARG(r->secret)));
+                               "secret set --file PEM %.*s/%.*s/%.*s'",
+                               r->host.p, STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(r->secret)));
 }
 
 /* Either case is usually a file that was run for another environment with the same host. */

@@ -87,6 +87,28 @@ static bool environment_ok(struct command *c, struct str environment)
         "The secret of an environment needs release 0.7 or later on every scheduler: an older leader would lose it.");
 }
 
+static void warn_of_hiding_environments(struct command *c, struct str role, struct str name)
+{
+    enum { MOST_NAMED = 10 };
+    struct stored_secrets all = store_secrets(c->s->store, role);
+    struct buf list = { 0 };
+    struct str first = { 0 };
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < all.n; i++) {
+        if (!all.v[i]->environment.p || !str_eq(all.v[i]->name, name) || ++n > MOST_NAMED) continue;
+        if (!first.p) first = all.v[i]->environment;
+        buf_addf(&list, "%s%.*s", list.len ? ", " : "", STR_ARG(all.v[i]->environment));
+    }
+
+    if (n > MOST_NAMED) buf_addf(&list, " and %u more", n - MOST_NAMED);
+    if (n)
+        command_warn(c, arena_strf(c->a,
+                                   "jobs in %s will not get this value: the secret of their environment hides it. "
+                                   "Change that one with 'aurora secret set %s/%.*s/%s'",
+                                   buf_cstr(&list), role.p, STR_ARG(first), name.p));
+    buf_release(&list);
+}
+
 void cmd_set_secret(struct command *c)
 {
     const struct api_set_secret_args *args = c->args;
@@ -108,6 +130,7 @@ void cmd_set_secret(struct command *c)
     if (!old && !has_room_for(c, args->role, 1)) return;
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
+    if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
     if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) return;
 
     store_value(c, (struct api_stored_secret){ .role = args->role,

@@ -188,7 +188,6 @@ class Application(unittest.TestCase):
     def test_a_new_value_of_a_secret(self):
         jobs = service("db", secrets={"P": "db"}), service("web"), NIGHTLY
         self.assertIn("1 of 1 instance, but none can start", self.deploy(*jobs, how="plan --exit-code", status=4))
-        self.assertIn("A secret is ROLE/NAME", self.aurora("secret set www/staging/db", 3, input="one"))
         self.aurora("secret set www/db", input="one")
         self.deploy(*jobs)
         db, web = self.running("db"), self.running("web")

@@ -3,6 +3,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/thrift/job_key.h"
 
 #include <stdio.h>
 
@@ -19,6 +20,16 @@ static const char *secret_text(void)
 {
     if (!o.environment) return arena_strf(&client.arena, "%s/%s", o.secret.role, o.secret.name).p;
     return arena_strf(&client.arena, "%s/%s of the environment %s", o.secret.role, o.secret.name, o.environment).p;
+}
+
+/* The environment is a part of the path, or the value of --environment. */
+static enum status settle_environment(const struct verb *verb)
+{
+    if (!o.secret.environment) return STATUS_OK;
+    if (o.environment && strcmp(o.environment, o.secret.environment) != 0)
+        return usage_error(verb, "the secret's name and --environment have different environments");
+    o.environment = o.secret.environment;
+    return STATUS_OK;
 }
 
 /* An older scheduler must not skip the environment, and act on the secret of the whole role. */
@@ -56,11 +67,11 @@ static const char *jobs_text(const struct api_secret_summary *s)
 static enum status set(void)
 {
     struct cluster *c = NULL;
-    struct api_set_secret_args args = { .role = str_c(o.secret.role),
-                                        .name = str_c(o.secret.name),
-                                        .environment = str_c(o.environment) };
+    struct api_set_secret_args args = { .role = str_c(o.secret.role), .name = str_c(o.secret.name) };
     struct api_response *r;
-    enum status st = cluster_find(o.secret.cluster, &c);
+    enum status st = settle_environment(&secret_set);
+    args.environment = str_c(o.environment);
+    if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
     if (!st) st = ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &r);
     if (st) return st;
@@ -73,7 +84,8 @@ static enum status set(void)
 }
 
 static const struct option set_options[] = {
-    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    ARGUMENT("CLUSTER/ROLE[/ENV]/NAME", parse_secret_path, &o.secret,
+             "the secret of one environment, or without ENV that of the whole role"),
     VALUE("environment", 0, "ENV", parse_text, &o.environment,
           "only for the jobs of this environment, where it hides the role's secret of that name"),
     VALUE("file", 'f', "FILE", parse_text, &o.file, "read the value from this file"),
@@ -82,7 +94,7 @@ static const struct option set_options[] = {
 
 const struct verb secret_set = {
     .name = "set",
-    .summary = "Store a secret of a role, or give it a new value",
+    .summary = "Store a secret, or give it a new value",
     .description = "It asks for the value without echo, or reads standard input or --file. A byte order mark and one "
                    "final line ending are removed. No command shows the value again. Running tasks keep the old one "
                    "until they restart; \"aurora job restart --if-outdated 'ROLE/*'\" restarts them.",
@@ -99,6 +111,16 @@ static bool parse_cluster_or_role(const char *text, void *to, struct buf *why)
     if (parse_job_pattern(text, to, why) && strcmp(p->environment, "*") == 0 && strcmp(p->name, "*") == 0) return true;
     buf_reset(why);
     buf_addf(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
+    return false;
+}
+
+static bool parse_scope(const char *text, void *to, struct buf *why)
+{
+    const struct job_pattern *p = to;
+    bool is_valid = parse_job_pattern(text, to, why) && strcmp(p->name, "*") == 0;
+    if (is_valid && (strcmp(p->environment, "*") == 0 || identifier_valid(str_c(p->environment)))) return true;
+    buf_reset(why);
+    buf_addf(why, "'%s' is not a cluster, a role or an environment, such as devcluster/www-data/prod", text);
     return false;
 }
 
@@ -127,13 +149,15 @@ static enum status list(void)
     struct cluster *c = NULL;
     struct api_secrets_result all = { 0 };
     enum status st = pattern_complete(&secret_list, &o.pattern);
+    if (!st && strcmp(o.pattern.environment, "*") != 0) o.secret.environment = o.pattern.environment;
+    if (!st) st = settle_environment(&secret_list);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
     if (!st) st = fetch_secrets(c, strpbrk(o.pattern.role, "*?[") ? NULL : o.pattern.role, &all);
     if (st) return st;
 
     uint32_t n = 0;
     for (uint32_t i = 0; i < all.n_secrets; i++) {
-        struct api_job_key any_job = { all.secrets[i].role, STR(""), STR("") };
+        struct api_job_key any_job = { all.secrets[i].role, str_c(o.pattern.environment), STR("") };
         if (any_job.role.p && job_pattern_fits(&o.pattern, &any_job)) all.secrets[n++] = all.secrets[i];
     }
     all.n_secrets = n;
@@ -148,7 +172,7 @@ static enum status list(void)
 }
 
 static const struct option list_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE]", parse_cluster_or_role, &o.pattern, "the role; by default, all"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV]]", parse_scope, &o.pattern, "the role or environment; by default, all"),
     VALUE("environment", 0, "ENV", parse_text, &o.environment, "only the secrets that were set for this environment"),
     OPTIONS_END,
 };
@@ -235,13 +259,13 @@ const struct verb secret_copy = {
 static enum status delete_secret(void)
 {
     struct cluster *c = NULL;
-    struct api_delete_secret_args args = { .role = str_c(o.secret.role),
-                                           .name = str_c(o.secret.name),
-                                           .has_force = true,
-                                           .force = o.force,
-                                           .environment = str_c(o.environment) };
+    struct api_delete_secret_args args = {
+        .role = str_c(o.secret.role), .name = str_c(o.secret.name), .has_force = true, .force = o.force
+    };
     struct api_response *r;
-    enum status st = cluster_find(o.secret.cluster, &c);
+    enum status st = settle_environment(&secret_delete);
+    args.environment = str_c(o.environment);
+    if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &r);
     if (st) return st;
 
@@ -253,7 +277,8 @@ static enum status delete_secret(void)
 }
 
 static const struct option delete_options[] = {
-    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    ARGUMENT("CLUSTER/ROLE[/ENV]/NAME", parse_secret_path, &o.secret,
+             "the secret of one environment, or without ENV that of the whole role"),
     VALUE("environment", 0, "ENV", parse_text, &o.environment, "the secret that was set for this environment"),
     FLAG("force", 0, &o.force, "also if a job uses it"),
     OPTIONS_END,

@@ -172,19 +172,16 @@ bool parse_secret_path(const char *text, void *to, struct buf *why)
 {
     struct parts p = { 0 };
     bool ok = split(text, &p);
-    if (ok && p.n == 2 && lacks_cluster(&p)) insert_cluster(&p);
-    if (!ok || p.n != 3 || !secret_name_valid(str_c(p.v[1])) || !secret_name_valid(str_c(p.v[2]))) {
-        buf_adds(why, "a secret is named like www-data/db, with letters, digits and '_.-', and no leading dot");
+    if (ok && (p.n == 2 || p.n == 3) && lacks_cluster(&p)) insert_cluster(&p);
+    ok = ok && (p.n == 3 || (p.n == 4 && identifier_valid(str_c(p.v[2]))));
+    if (!ok || !secret_name_valid(str_c(p.v[1])) || !secret_name_valid(str_c(p.v[p.n - 1]))) {
+        buf_adds(why, "a secret is named like www-data/prod/db, or www-data/db for all environments, with letters, "
+                      "digits and '_.-', and no leading dot");
         return false;
     }
-    if (!cluster_exists(p.v[0]))
-        cluster_explain_unknown(p.v[0],
-                                arena_strf(&client.arena,
-                                           "There is no cluster %s. A secret is ROLE/NAME, for all environments of the "
-                                           "role; for one of them, add --environment.",
-                                           p.v[0])
-                                    .p);
-    *(struct secret_path *)to = (struct secret_path){ p.v[0], p.v[1], p.v[2] };
+    *(struct secret_path *)to = (struct secret_path){
+        .cluster = p.v[0], .role = p.v[1], .environment = p.n == 4 ? p.v[2] : NULL, .name = p.v[p.n - 1]
+    };
     return true;
 }
 

@@ -36,10 +36,11 @@ struct role_key {
     const char *role;
 };
 
-/* A secret of a role: "devcluster/www-data/db". */
+/* "devcluster/www-data/prod/db", or "devcluster/www-data/db" for the secret of a whole role. */
 struct secret_path {
     const char *cluster;
     const char *role, *name;
+    const char *environment; /* NULL: the path names none */
 };
 
 /* Parsers for the tables of options. */
