@@ -10,6 +10,7 @@
 #include "mesos/local/agent/container/container_variables.h"
 #include "mesos/local/agent/disk/mounts.h"
 #include "mesos/local/agent/run.h"
+#include "mesos/local/agent/network/port_list.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -238,6 +239,12 @@ static void review_port(struct review *r, const struct api_port_details *port)
         refuse(r);
         return;
     }
+
+    if (r->config->is_server && port_list_find(r->config->public_ports, (uint32_t)port->host) != PORT_LIST_HAS)
+        buf_addf(&r->lines,
+                 "other machines cannot reach port %d: the server closes it, unless it is in OPEN_PORTS of "
+                 "/etc/default/aurora-local. Jobs that call it by name need no \"host\" port\n",
+                 port->host);
 
     /* An engine that is root opens the port whoever has started the trial. */
     int err = try_port(port);
