@@ -1,7 +1,9 @@
 #include "admin/client/task/remote.h"
 
+#include "core/addresses/range.h"
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
+#include "net/url.h"
 #include "scripts.gen.h"
 
 #include <ctype.h>
@@ -35,12 +37,14 @@ bool parse_words(const char *text, void *to, struct buf *why)
     return true;
 }
 
+static const char *scheduler_url; /* of the cluster of the last remote_tasks(); may be NULL */
+
 /* Other users choose roles, and agents their host names. ssh must not read either as an option, nor pass shell syntax
  * to a ProxyCommand. */
 static enum status check_address(const struct api_scheduled_task *t)
 {
     const char *address = remote_address(t);
-    struct str host = t->assigned_task->slave_host;
+    struct str host = str_c(remote_host(t));
     bool ok = *address != '-' && *host.p != '-';
     for (uint32_t i = 0; i < host.n; i++) ok = ok && (isalnum((unsigned char)host.p[i]) || strchr("._-:[]", host.p[i]));
     if (ok) return STATUS_OK;
@@ -50,6 +54,7 @@ static enum status check_address(const struct api_scheduled_task *t)
 enum status remote_tasks(struct cluster *c, const struct job_key *key, struct tasks *ret)
 {
     enum status st = tasks_of_job(c, key, true, true, &client.arena, ret);
+    scheduler_url = c->url;
     uint32_t n = 0;
     for (uint32_t i = 0; !st && i < ret->n; i++)
         if (ret->v[i].assigned_task->slave_host.n) ret->v[n++] = ret->v[i];
@@ -156,13 +161,23 @@ enum status remote_container_command(const struct cluster *c, const struct api_s
     return STATUS_OK;
 }
 
+const char *remote_host(const struct api_scheduled_task *t)
+{
+    /* The agent of one server is named 127.0.0.1, which on another machine is not the server. */
+    struct str host = t->assigned_task->slave_host;
+    struct url_server scheduler;
+    if (!host_is_loopback(host) || !url_read_server(str_c(scheduler_url), &scheduler))
+        return arena_str(&client.arena, host).p;
+    bool is_here = host_is_loopback(scheduler.host) || str_eq(scheduler.host, STR("localhost")) ||
+                   str_eq(scheduler.host, STR("::1"));
+    return arena_str(&client.arena, is_here ? host : scheduler.host).p;
+}
+
 const char *remote_address(const struct api_scheduled_task *t)
 {
     const struct api_assigned_task *a = t->assigned_task;
     const char *role = a->task->job ? a->task->job->role.p : "";
-    return arena_strf(&client.arena, "%s@%.*s", remote_options.user ? remote_options.user : role,
-                      STR_ARG(a->slave_host))
-        .p;
+    return arena_strf(&client.arena, "%s@%s", remote_options.user ? remote_options.user : role, remote_host(t)).p;
 }
 
 enum status remote_exec(const struct texts *args)

@@ -23,6 +23,8 @@ const char *remote_command(const struct cluster *c, const struct api_scheduled_t
  * sidecar. It becomes root with sudo. */
 enum status remote_container_command(const struct cluster *c, const struct api_scheduled_task *t, const char *sidecar,
                                      const char *command, const char **ret);
+/* Where ssh finds the task's agent. */
+const char *remote_host(const struct api_scheduled_task *t);
 /* "user@host" */
 const char *remote_address(const struct api_scheduled_task *t);
 /* The port with this name, or 0. */

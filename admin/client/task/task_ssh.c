@@ -35,7 +35,8 @@ static const struct option ssh_options[] = {
     FLAG("container", 0, &o.container, "enter the task's container, as its user and with its variables"),
     VALUE("sidecar", 0, "NAME", parse_text, &o.sidecar, "enter the container of this sidecar"),
     VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
-          "forward a local port to the task's named port; may be repeated"),
+          "forward a local port to the task's named port; may be repeated. To one server, it logs in as you "
+          "and opens no shell"),
     VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file,
           "write the process id of ssh into this file; -: standard output"),
     OPTIONS_END,
@@ -75,7 +76,7 @@ static enum status add_container(struct texts *args, const struct cluster *c, co
     const char *command = NULL;
     enum status st = remote_container_command(c, t, o.sidecar, o.command, &command);
     if (st) return st;
-    add(args, remote_options.user ? remote_address(t) : arena_str(&client.arena, t->assigned_task->slave_host).p);
+    add(args, remote_options.user ? remote_address(t) : remote_host(t));
     add(args, command);
     return STATUS_OK;
 }
@@ -99,8 +100,13 @@ static enum status ssh(void)
     add_all(&args, &remote_options.ssh);
     for (uint32_t i = 0; i < o.tunnels.n && !st; i++) st = add_tunnel(&args, tasks.v, o.tunnels.v[i]);
     if (st) return st;
+    bool is_one_server = !str_eq(tasks.v->assigned_task->slave_host, str_c(remote_host(tasks.v)));
     if (o.container) {
         st = add_container(&args, c, tasks.v);
+    } else if (o.tunnels.n && !o.command && is_one_server) {
+        /* A role has no login there, and no other user may enter its sandbox, so ssh only keeps the tunnels open. */
+        add(&args, "-N");
+        add(&args, remote_options.user ? remote_address(tasks.v) : remote_host(tasks.v));
     } else {
         add(&args, remote_address(tasks.v));
         add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
