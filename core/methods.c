@@ -30,6 +30,11 @@
 #define WRITES(id, ...) READS(id, .writes = true, __VA_ARGS__)
 #define REMOVES(id, ...) WRITES(id, .removes = true, __VA_ARGS__)
 
+static void get_job_status(struct command *c)
+{
+    job_status_respond(c, wall_last_refusal(c, ((const struct api_get_job_status_args *)c->args)->job));
+}
+
 /* clang-format off */
 const struct method method_table[] = {
     /* ReadOnlyScheduler */
@@ -61,7 +66,7 @@ const struct method method_table[] = {
     READS(GET_JOB_SETTINGS, .job = "job", .optional = "instances updateId", .run = cmd_get_job_settings),
     READS(GET_TASK_HISTORY, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_task_history),
     READS(GET_JOB_STATUS, .for_all_users = true, .needs_leader = true, .job = "job", .optional = "instances wait",
-          .run = cmd_get_job_status),
+          .run = get_job_status),
     READS(GET_JOB_HISTORY, .job = "job", .run = cmd_get_job_history),
     READS(LIST_APPLICATIONS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role",
           .run = cmd_list_applications),

@@ -9,8 +9,10 @@
 
 #include "core/base/err.h"
 #include "core/launch/transfer_task.h"
+#include "core/launch/wall.h"
 #include "core/store/task.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 
 struct builder {
@@ -300,6 +302,26 @@ static void set_identity(struct builder *b)
     b->info->slave_id = b->offer->slave_id;
 }
 
+/* Gives a container the MAC address by which the machine knows its job. Returns why that is impossible, or NULL. */
+static const char *put_behind_wall(struct builder *b, struct str job_address)
+{
+    if (!job_address.p || !launch_gets_wall_mac(b->plan) || str_has_prefix(b->task->id, LOADER_TASK_PREFIX))
+        return NULL;
+    uint8_t address[4];
+    if (inet_pton(AF_INET, job_address.p, address) != 1)
+        return "The environments are closed, and the job has no address yet. See 'aurora status'.";
+
+    /* Without container ports, it would share the network of the host. */
+    const struct api_command_task *c = launch_command(b->plan);
+    if (!command_task_maps_ports(c)) container_map_ports(b->info->container, b->task, c, b->c->cni_network, b->a);
+
+    unsigned instance = (unsigned)b->task->instance_id;
+    struct str mac = arena_strf(b->a, WALL_MAC_PREFIX "%02x:%02x:%02x:%02x", address[2], address[3],
+                                instance >> 8 & 0xff, instance & 0xff);
+    container_add_parameter(b->info->container, STR("mac-address"), mac, b->a);
+    return NULL;
+}
+
 static void set_network(struct builder *b)
 {
     if (!str_has_prefix(b->task->id, LOADER_TASK_PREFIX)) {
@@ -332,6 +354,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     if (err) return err;
     if (lt->pulls && b.info->container) container_pull_always(b.info->container);
     *ret_why = locked_agent_adapt(b.info, b.plan, offer, a);
+    if (!*ret_why) *ret_why = put_behind_wall(&b, lt->wall_address);
     if (*ret_why) return ERR_UNSUPPORTED;
     set_network(&b);
     *ret = b.info;

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from .config import HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
 from .containers import nearest_place
+from .guards import Guard, guard_maps
 from .hold import HOLDS_MAP
 from .state import Route, State
 
@@ -23,10 +24,11 @@ class Target(NamedTuple):
     port: str
     timeout_ms: int
     hold_ms: int
+    guard: Guard
 
 
 def target_of(job: str, route: Route) -> Target:
-    return Target(job, route.port, route.timeout_ms, route.hold_ms)
+    return Target(job, route.port, route.timeout_ms, route.hold_ms, route.guard)
 
 
 def digest(text: str) -> str:
@@ -150,6 +152,7 @@ class Routing:
         maps: dict[str, dict[str, str]] = {name: {} for name in MAPS}
         maps[TIMEOUTS_MAP] = {b.name: str(t.timeout_ms) for t, b in self.backends.items() if t.timeout_ms}
         maps[HOLDS_MAP] = self.wanted_holds()
+        maps |= guard_maps({b.name: (t.job, t.guard) for t, b in self.backends.items()}, state.logins)
         for job_key, job in state.jobs.items():
             for route in job.routes:
                 key = route_key(route.host, route.path)

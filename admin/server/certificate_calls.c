@@ -1,6 +1,7 @@
 #include "admin/server/certificate_calls.h"
 
 #include "admin/server/certificates/issuer.h"
+#include "admin/server/certificates/route_logins.h"
 #include "core/base/err.h"
 #include "core/thrift/task_routes.h"
 
@@ -34,7 +35,8 @@ int certificate_calls_open(struct app *a, struct buf *err_text)
 static bool asks_for_keys(const struct rpc_request *q)
 {
     if (method_id(q->method) != API_METHOD_GET_EDGE_CERTIFICATES) return false;
-    return ((const struct api_get_edge_certificates_args *)q->args)->n_hosts > 0;
+    const struct api_get_edge_certificates_args *args = q->args;
+    return args->n_hosts > 0 || args->n_logins > 0;
 }
 
 static bool may_be_edge(const struct app *a, struct ip client)
@@ -64,6 +66,8 @@ void certificate_calls_add_keys(const struct app *a, const struct rpc_request *q
     if (response->response_code != API_RESPONSE_CODE_OK || !asks_for_keys(q)) return;
 
     const struct api_edge_certificates *all = response->result->edge_certificates;
+    for (uint32_t i = 0; i < all->n_logins; i++)
+        route_logins_fill(sched_store(a->sched), &a->settings->secret_keys, &all->logins[i], arena);
     for (uint32_t i = 0; i < all->n_certificates; i++) {
         struct api_edge_certificate *c = &all->certificates[i];
         const struct api_feature_record *r = certificate_to_serve(a->sched, c->host);
@@ -75,6 +79,7 @@ void certificate_calls_add_keys(const struct app *a, const struct rpc_request *q
 
 void certificate_calls_warn(const struct app *a, const struct api_task_config *task, struct buf *lines)
 {
+    route_logins_warn(sched_store(a->sched), &a->settings->secret_keys, task, lines);
     if (flag_text(a->flags, FLAG_acme_email)) return;
 
     struct arena scratch = { 0 };

@@ -30,6 +30,8 @@ static const struct common_flag {
     { FLAG_acme_email, BY_TEXT },
     { FLAG_acme_directory, BY_TEXT },
     { FLAG_job_addresses, BY_TEXT },
+    { FLAG_closed_environments, BY_TRUTH },
+    { FLAG_allowed_host_ports, BY_ITEMS },
     { FLAG_dns_port, BY_PRESENCE },
     { FLAG_dns_domain, BY_TEXT },
     { FLAG_cni_network, BY_TEXT },

@@ -5,7 +5,7 @@
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
-enum { PAGE_HOSTS = 100, ARRIVALS_PER_CALL = 100 };
+enum { PAGE_HOSTS = 100, ARRIVALS_PER_CALL = 100, LOGINS_PER_CALL = 20 };
 
 static bool hosts_are_known(struct command *c)
 {
@@ -47,6 +47,32 @@ static void add_page(struct command *c, struct api_edge_certificates *r, struct 
     r->after = arena_str(c->a, after);
 }
 
+/* An edge learns nothing of a secret that is not the password of a route. */
+static bool is_password_of_route(struct command *c, const struct api_route_logins *wanted)
+{
+    struct str rest = wanted->job;
+    struct api_job_key key = { .role = str_cut(&rest, '/') };
+    key.environment = str_cut(&rest, '/');
+    key.name = rest;
+
+    const struct routed_job *job = job_key_valid(&key) && wanted->secret.n ? routes_of_job(c->s, &key) : NULL;
+    for (uint32_t i = 0; job && i < job->routes.n; i++)
+        if (str_eq(route_password_in(&job->routes.v[i], key.environment), wanted->secret)) return true;
+    return false;
+}
+
+/* The server adds the hashes. */
+static void add_logins(struct command *c, struct api_edge_certificates *r, const struct api_route_logins *wanted,
+                       uint32_t n)
+{
+    r->has_certificates = true;
+    THRIFT_SET(r, logins, ARENA_ARRAY(c->a, struct api_route_logins, LOGINS_PER_CALL));
+    for (uint32_t i = 0; i < n && i < LOGINS_PER_CALL; i++)
+        if (is_password_of_route(c, &wanted[i]))
+            r->logins[r->n_logins++] = (struct api_route_logins){ .job = arena_str(c->a, wanted[i].job),
+                                                                  .secret = arena_str(c->a, wanted[i].secret) };
+}
+
 void cmd_get_edge_certificates(struct command *c)
 {
     const struct api_get_edge_certificates_args *args = c->args;
@@ -62,7 +88,9 @@ void cmd_get_edge_certificates(struct command *c)
     for (uint32_t i = 0; i < args->n_arrived && i < ARRIVALS_PER_CALL; i++)
         certificate_note_arrival(c->s, args->arrived[i]);
 
-    if (args->n_hosts) {
+    if (args->n_logins) {
+        add_logins(c, r, args->logins, args->n_logins);
+    } else if (args->n_hosts) {
         THRIFT_SET(r, certificates, ARENA_ARRAY(c->a, struct api_edge_certificate, args->n_hosts));
         for (uint32_t i = 0; i < args->n_hosts; i++) add_host(c, r, args->hosts[i]);
     } else {

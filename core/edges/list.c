@@ -35,7 +35,7 @@ static struct api_route_status describe_route(struct sched *s, const struct rout
                                        .url = route_url(s, route, a) };
 
     /* Every user may read this, and the name of a secret is part of the job's private config. */
-    status.route->secret = (struct str){ 0 };
+    status.route->secret = status.route->password_secret = (struct str){ 0 };
 
     const struct job *j = store_job(s->store, job->key);
     bool is_running = j && j->record && j->record->goal == API_JOB_GOAL_RUNNING;

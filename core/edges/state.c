@@ -127,6 +127,19 @@ static bool is_completing_requests(struct sched *s, const struct task *t)
     return status_in(t->status, TASKS_STOPPING) && !job_running_healthy(store_job_of(t)) && kill_delay_left_ms(s, t);
 }
 
+/* An edge gets the password only where it applies. */
+static struct api_route route_for_edges(struct api_route route, struct str environment)
+{
+    route.password_secret = route_password_in(&route, environment);
+    route.has_open_environments = false;
+    route.n_open_environments = 0;
+    if (!route.password_secret.p) return route;
+
+    route.protected_port = route.port;
+    route.port = (struct str){ 0 };
+    return route;
+}
+
 /* Returns the number of rows that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct routed_job *job, struct api_edge_job *out)
 {
@@ -136,7 +149,7 @@ static uint32_t describe_job(struct command *c, const struct routed_job *job, st
     for (uint32_t i = 0; i < job->routes.n; i++) {
         if (route_rival(c->s, &job->routes.v[i], job->key)) continue;
         const struct api_route *copy = thrift_clone(&api_route_desc, &job->routes.v[i], c->a);
-        out->routes[out->n_routes++] = *copy;
+        out->routes[out->n_routes++] = route_for_edges(*copy, job->key->environment);
         want_port(&names, copy);
     }
 

@@ -7,6 +7,8 @@
 
 static const struct field timeout_field = { .name = "routes.timeout", .min = 0.001, .max = 86400 };
 static const struct field hold_field = { .name = "routes.hold", .max = 600 };
+static const struct field rate_field = { .name = "routes.rate", .min = 1, .max = ROUTE_MAX_RATE_PERIOD_SECS };
+static const struct field password_field = { .name = "routes.password" };
 
 /* ---- the rest of the job ---- */
 
@@ -34,7 +36,8 @@ static struct str default_port(const struct api_task_config *task)
 static const char *error_in_job(const struct api_route *route, const struct api_task_config *task,
                                 const struct api_command_task *command)
 {
-    if (route->secret.p && !secret_name_valid(route->secret))
+    if ((route->secret.p && !secret_name_valid(route->secret)) ||
+        (route->password_secret.p && !secret_name_valid(route->password_secret)))
         return "the name of a secret must consist of letters, digits and \"_-.\" and not start with a dot";
     if (route->redirect.p) return NULL;
 
@@ -97,9 +100,48 @@ static void read_certificate(struct draft *d, const struct field *f, const struc
     if (node_count(n) == 1) route->secret = read_text(d, f, given_field(n, "secret"));
 }
 
+static void read_password(struct draft *d, const struct node *n, struct api_route *route)
+{
+    static const char *const known[] = { "secret", "except", NULL };
+    if (!n) return;
+
+    /* The message quotes no value, which may be a password. */
+    const struct node *secret = n->kind == NODE_OBJECT ? given_field(n, "secret") : NULL;
+    if (!secret) {
+        (void)report_error(d->report, n, "field \"routes.password\" must be {\"secret\": \"name\"}");
+        return;
+    }
+    report_unknown_fields(d, &password_field, n, known);
+    route->password_secret = read_word(d, &password_field, secret);
+
+    const struct node *except = given_field(n, "except");
+    for (const struct node *item = except ? first_item(except) : NULL; item; item = next_item(except, item))
+        *DRAFT_APPEND(d, route, open_environments) = read_word(d, &password_field, item);
+}
+
+/* route_error() rejects the zeros that a malformed value leaves. */
+static void read_rate(struct draft *d, const struct node *n, struct api_route *route)
+{
+    if (!n) return;
+    route->has_rate_requests = route->has_rate_period_secs = true;
+    struct node period = *n;
+    int64_t requests;
+    if (n->kind != NODE_STRING || !text_parse_i64(str_cut(&period.string, '/'), &requests)) return;
+    if (requests < 1 || requests > INT32_MAX || !period.string.n) return;
+
+    /* "100/s" is "100/1s". */
+    bool has_number = isdigit((unsigned char)period.string.p[0]);
+    period.string = arena_strf(d->arena, "%s%.*s", has_number ? "" : "1", STR_ARG(period.string));
+    struct scalar secs;
+    if (!field_parse(d, &rate_field, &field_type_duration, &period, &secs) || floor(secs.number) < secs.number) return;
+    route->rate_requests = (int32_t)requests;
+    route->rate_period_secs = (int32_t)secs.number;
+}
+
 static struct api_route read_route(struct draft *d, const struct field *f, const struct node *n)
 {
-    static const char *const known[] = { "host", "path", "port", "redirect", "timeout", "hold", "certificate", NULL };
+    static const char *const known[] = { "host", "path",        "port",     "redirect", "timeout",
+                                         "hold", "certificate", "password", "rate",     NULL };
     if (n->kind == NODE_OBJECT) report_unknown_fields(d, f, n, known);
 
     struct api_route route = { .has_certificate = true };
@@ -114,6 +156,8 @@ static struct api_route read_route(struct draft *d, const struct field *f, const
     route.port = read_text(d, f, given_field(n, "port"));
     if (!route.port.p && !route.redirect.p) route.port = default_port(d->task);
     read_certificate(d, f, given_field(n, "certificate"), &route);
+    read_password(d, given_field(n, "password"), &route);
+    read_rate(d, given_field(n, "rate"), &route);
 
     struct scalar secs;
     const struct node *timeout = given_field(n, "timeout");
@@ -147,11 +191,29 @@ static void read_routes(struct draft *d, const struct field *f, const struct nod
 
 /* ---- writing ---- */
 
+static void write_guard(const struct api_route *r, struct buf *out)
+{
+    if (r->has_rate_requests) {
+        json_add_name(out, STR("rate"));
+        buf_addf(out, "\"%d/%ds\"", r->rate_requests, r->rate_period_secs);
+    }
+    if (!r->password_secret.p) return;
+
+    json_begin_object_field(out, "password");
+    json_add_string_field(out, "secret", r->password_secret);
+    if (r->n_open_environments) {
+        json_begin_array_field(out, "except");
+        for (uint32_t i = 0; i < r->n_open_environments; i++) json_add_string_element(out, r->open_environments[i]);
+        json_end_array(out);
+    }
+    json_end_object(out);
+}
+
 static void write_route(const struct api_route *r, struct str usual_port, struct buf *out)
 {
     bool names_port = r->port.p && !str_eq(r->port, usual_port);
     bool has_details = r->path.n > 1 || names_port || r->redirect.p || r->has_timeout_ms || r->has_hold_ms;
-    if (!has_details && r->certificate == API_ROUTE_CERTIFICATE_AUTO) {
+    if (!has_details && !route_has_guard(r) && r->certificate == API_ROUTE_CERTIFICATE_AUTO) {
         json_add_string_element(out, r->host);
         return;
     }
@@ -175,6 +237,7 @@ static void write_route(const struct api_route *r, struct str usual_port, struct
         json_add_string_field(out, "secret", r->secret);
         json_end_object(out);
     }
+    write_guard(r, out);
     json_end_object(out);
 }
 

@@ -433,7 +433,7 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
 
 static const struct batched_read_kind inquiry_kind = { count_next_batch, finish_inquiry };
 
-void cmd_get_job_status(struct command *c)
+void job_status_respond(struct command *c, struct str refused_call)
 {
     const struct api_get_job_status_args *sent = c->args;
     if (!job_is_known(c, sent->job)) return;
@@ -451,6 +451,7 @@ void cmd_get_job_status(struct command *c)
     struct api_job_status_result *r = q->result = ARENA_NEW(q->a, struct api_job_status_result);
     r->has_available = r->has_active = r->has_failing = r->has_steady_ms = true;
     r->has_awaits_promotion = r->has_next_runs_ms = true;
+    r->refused_call = arena_str(q->a, refused_call);
     const struct job *j = store_job(c->s->store, args->job);
     if (j) {
         describe_job(q, j);

@@ -7,7 +7,8 @@
 #include "core/sched/command.h"
 #include "core/store/image.h"
 
-void cmd_get_job_status(struct command *c);
+/* getJobStatus. `refused_call` is the value of that field, which a later feature knows; it may be unset. */
+void job_status_respond(struct command *c, struct str refused_call);
 void cmd_get_task_history(struct command *c);
 void cmd_get_cluster_status(struct command *c);
 /* What getJobStatus would tell a client that waits, without the list of instances. It visits the job's active tasks. */

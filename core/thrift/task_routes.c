@@ -4,6 +4,7 @@
 #include "core/json/tree.h"
 #include "core/json/write.h"
 #include "core/thrift/availability_options.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
 
 #include <assert.h>
@@ -86,6 +87,29 @@ static const char *target_error(const struct api_route *r, struct route_list ear
     return NULL;
 }
 
+static const char *guard_error(const struct api_route *r)
+{
+    static_assert(ROUTE_MAX_RATE_PERIOD_SECS == 3600, "the message has the number");
+    bool has_rate = r->has_rate_requests || r->has_rate_period_secs;
+    if (r->protected_port.p) return "\"protectedPort\" is only for edges";
+    if (r->redirect.p && (r->password_secret.p || has_rate)) return "\"redirect\" excludes \"password\" and \"rate\"";
+    if (has_rate &&
+        (r->rate_requests < 1 || r->rate_period_secs < 1 || r->rate_period_secs > ROUTE_MAX_RATE_PERIOD_SECS))
+        return "\"rate\" must be like 100/10s: at least one request, in whole seconds from 1s to 1h";
+    if (r->has_open_environments && !r->password_secret.p) return "\"password\" must be {\"secret\": \"name\"}";
+    for (uint32_t i = 0; i < r->n_open_environments; i++)
+        if (!identifier_valid(r->open_environments[i]))
+            return "\"except\" must be a list of environments, such as [prod]";
+    return NULL;
+}
+
+struct str route_password_in(const struct api_route *route, struct str environment)
+{
+    for (uint32_t i = 0; i < route->n_open_environments; i++)
+        if (str_eq(route->open_environments[i], environment)) return (struct str){ 0 };
+    return route->password_secret;
+}
+
 const char *route_error(const struct api_route *route, struct route_list earlier)
 {
     static_assert(LIMIT_JOB_ROUTES == 100, "the message has the number");
@@ -97,6 +121,7 @@ const char *route_error(const struct api_route *route, struct route_list earlier
     if (!error) error = path_error(route->path);
     if (!error) error = certificate_error(route);
     if (!error) error = target_error(route, earlier);
+    if (!error) error = guard_error(route);
     return error ? error : route_conflict(route, earlier);
 }
 

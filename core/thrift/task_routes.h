@@ -14,6 +14,7 @@
 #define OPTION_DELAY_IS_CHOSEN "aurora.shutdown_delay_is_chosen"
 
 enum { ROUTES_SHUTDOWN_DELAY_MS = 10 * 1000 }; /* that default */
+enum { ROUTE_MAX_RATE_PERIOD_SECS = 3600 };
 
 struct route_list {
     struct api_route *v;
@@ -45,8 +46,16 @@ const char *route_conflict(const struct api_route *route, struct route_list earl
 /* NULL if the list has none with this host and path. */
 const struct api_route *route_find(struct route_list routes, struct str host, struct str path);
 bool routes_agree_on_certificate(const struct api_route *a, const struct api_route *b);
+/* The secret whose passwords the route demands in this environment; unset: it is open there. */
+struct str route_password_in(const struct api_route *route, struct str environment);
 /* "example.com" or "example.com/shop" */
 const char *route_text(const struct api_route *route, struct arena *a);
+
+/* Whether it has `password` or `rate`. Release 0.8.0 serves no route of such a job. */
+static inline bool route_has_guard(const struct api_route *route)
+{
+    return route->password_secret.p || route->has_rate_requests;
+}
 
 static inline bool route_is_wildcard(const struct api_route *route)
 {

@@ -130,13 +130,15 @@ TYPES: dict[str, tuple[str, Schema]] = {
     **dict.fromkeys(["boolean", "service", "pause"], ("boolean", BOOLEAN)),
     **dict.fromkeys(["map", "metadata", "headers"], ("object", MAP)),
     **dict.fromkeys(["constraints", "preferences"], ("object", ATTRIBUTES)),
+    "allow": ("list", one_or_list(STRING)),
     "parameters": ("list", one_or_list(STRING)),
     "arguments": ("list", one_or_list(WORD)),
     "ports": ("list or object", {"anyOf": [one_or_list(STRING), by_name(PORT)]}),
     "env": ("object", by_name({"anyOf": [WORD, object_of(["template"], template=STRING)]})),
     "env_files": ("list", one_or_list(STRING, object_of(["secret"], secret=STRING), object_of(["values"], values=MAP))),
     "routes": ("list", one_or_list(STRING, object_of(
-        ["host"], host=STRING, path=STRING, port=STRING, redirect=STRING, timeout=WORD, hold=WORD,
+        ["host"], host=STRING, path=STRING, port=STRING, redirect=STRING, timeout=WORD, hold=WORD, rate=STRING,
+        password=object_of(["secret"], secret=STRING, **{"except": one_or_list(WORD)}),
         certificate={"anyOf": [STRING, object_of(["secret"], secret=STRING)]}))),
     "backup": ("boolean or object", {"anyOf": [BOOLEAN, object_of(
         [], cron=STRING, time_limit=WORD, **{"while": STRING},

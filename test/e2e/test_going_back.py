@@ -83,6 +83,15 @@ class GoingBackTest(SecretsTest):
         self.assert_warnings("0.7.0", "heartbeat", "-job_addresses", '"dump"')
         self.assertIn("-reject_unplaceable_jobs", self.admin("check", "--rollback-to=0.7.0", status=1))
 
+    @extended
+    def test_the_check_names_the_features_of_0_9(self):
+        self.start()
+        self.restart(job_addresses="198.19.0.0/16", dns_port=free_port())
+        self.assert_warnings("0.8.0")
+        self.restart(closed_environments="true")
+        self.deploy("web", "sleep 999", "PENDING", cpus=999, ports=["http"], routes=[{"host": "a.test", "rate": "1/s"}])
+        self.assert_warnings("0.8.0", "-closed_environments", "would lose all its routes")
+
     def test_the_check_names_what_each_release_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")

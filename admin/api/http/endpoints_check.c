@@ -53,8 +53,8 @@ static struct str config_references_state(const struct page *p)
 /* Lists the settings with which version 0.7.0 would not start. */
 static void write_settings_of_0_8(struct page *p)
 {
-    static const char *const new_flags[] = { "data_disk_marker", "job_addresses", "reject_unplaceable_jobs",
-                                             "web_url" };
+    static const char *const new_flags[] = { "data_disk_marker", "job_addresses",       "reject_unplaceable_jobs",
+                                             "web_url",          "closed_environments", "allowed_host_ports" };
     const struct settings *s = p->view->settings;
     json_begin_array_field(p->out, "settingsOf08");
     for (enum flag_id id = 0; s->flags && id < FLAG_COUNT; id++)

@@ -228,6 +228,7 @@ static void print_verdict(struct cluster *c, const struct api_job_status_result 
     bool is_in_summary = wait.n && status->summary.n && memmem(status->summary.p, status->summary.n, wait.p, wait.n);
     if (wait.n && !is_in_summary) diagnosis_add_line(&out, "Update: ", wait);
     if (status->restart_summary.n) diagnosis_add_line(&out, "Restart: ", status->restart_summary);
+    if (status->refused_call.n) diagnosis_add_line(&out, "Refused: ", status->refused_call);
     for (uint32_t i = 0; i < status->n_instances; i++)
         for (uint32_t k = 0; k < status->instances[i].n_older_secrets; k++)
             add_older_secret(&out, status, i, status->instances[i].older_secrets[k], &client.arena);

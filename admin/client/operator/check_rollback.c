@@ -26,15 +26,16 @@ enum target {
     TARGET_0_5,
     TARGET_0_6,
     TARGET_0_7,
+    TARGET_0_8,
     N_TARGETS
 };
-static const char *const target_names[N_TARGETS] = { "java",  "0.1.0", "0.2.0", "0.3.0",
-                                                     "0.4.0", "0.5.0", "0.6.0", "0.7.0" };
+static const char *const target_names[N_TARGETS] = { "java",  "0.1.0", "0.2.0", "0.3.0", "0.4.0",
+                                                     "0.5.0", "0.6.0", "0.7.0", "0.8.0" };
 
 static const char *chosen;
 
 const struct option rollback_options[] = {
-    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0,0.7.0", &chosen,
+    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0,0.7.0,0.8.0", &chosen,
            "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
     OPTIONS_END,
 };
@@ -76,9 +77,18 @@ static bool has_destroy_grant(const struct api_token *t)
     return false;
 }
 
+/* Earlier releases do not tell for which agent a call is, so they deny a permission that names one. */
+static bool is_bound_to_agent(const struct api_token *t)
+{
+    for (uint32_t i = 0; i < t->n_grants; i++)
+        if (str_has_prefix(t->grants[i].value, "thrift.AuroraAdmin:getAddressState:")) return true;
+    return false;
+}
+
 static void find_in_tokens(struct check *c, enum target target)
 {
-    if (!may_list(c, API_METHOD_LIST_TOKENS, target < TARGET_0_7 ? "Tokens" : "Grants of --destroy")) return;
+    const char *things = target == TARGET_0_8 ? "The tokens of agents" : "Grants of --destroy";
+    if (!may_list(c, API_METHOD_LIST_TOKENS, target < TARGET_0_7 ? "Tokens" : things)) return;
     const struct api_tokens_result *all =
         ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }).tokens_result;
     for (uint32_t i = 0; all && i < all->n_tokens; i++) {
@@ -86,7 +96,12 @@ static void find_in_tokens(struct check *c, enum target target)
         if (t->state != API_TOKEN_STATE_VALID) continue;
         if (target < TARGET_0_7)
             check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would stop working.", t->name.p);
-        else if (has_destroy_grant(t))
+        else if (target == TARGET_0_8 && is_bound_to_agent(t))
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The token %s would stop working. After the rollback, revoke it, and run 'aurora-setup "
+                              "init --mesos --job-addresses'.",
+                              t->name.p);
+        else if (target == TARGET_0_7 && has_destroy_grant(t))
             check_add_finding(c, LEVEL_WARNING, NULL, "The token %s would lose its grant --destroy.", t->name.p);
     }
 }
@@ -252,11 +267,22 @@ static void find_fields_of_0_8(struct check *c, const struct api_task_config *ta
         check_add_finding(c, LEVEL_NOTE, NULL, "The routes of %s would lose their \"hold\".", job);
 }
 
+static void find_fields_of_0_9(struct check *c, const struct api_task_config *task)
+{
+    struct route_list routes = task_routes(task, &client.arena);
+    bool has_guard = false;
+    for (uint32_t i = 0; i < routes.n; i++) has_guard |= route_has_guard(&routes.v[i]);
+    if (has_guard)
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s would lose all its routes, because of \"password\" or \"rate\".",
+                          job_text(c->cluster->name, task->job));
+}
+
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
     if (target >= TARGET_0_7) {
-        find_fields_of_0_8(c, task);
+        find_fields_of_0_9(c, task);
+        if (target == TARGET_0_7) find_fields_of_0_8(c, task);
         return;
     }
 
@@ -359,8 +385,16 @@ static void find_in_log(struct check *c)
     }
 }
 
-static void report_setting(struct check *c, const char *scheduler, struct str name)
+static void report_setting(struct check *c, enum target target, const char *scheduler, struct str name)
 {
+    if (str_eq(name, STR("closed_environments")) || str_eq(name, STR("allowed_host_ports"))) {
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "Scheduler %s would not start with -%s. Open the environments, and then remove that flag.",
+                          scheduler, one_line(name));
+        return;
+    }
+    if (target == TARGET_0_8) return;
+
     if (str_eq(name, STR("heartbeat"))) {
         check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s would not start with the heartbeat in -notify_config.",
                           scheduler);
@@ -379,25 +413,26 @@ static void report_setting(struct check *c, const char *scheduler, struct str na
                       one_line(name), scheduler);
 }
 
-static void find_in_settings(struct check *c)
+static void find_in_settings(struct check *c, enum target target)
 {
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++) {
         if (!*s->release)
             check_add_finding(c, LEVEL_NOTE, NULL, "The flags of scheduler %s cannot be read from here.", s->address);
-        for (const struct node *n = s->settings_of_0_8; n; n = n->next) report_setting(c, s->address, n->string);
+        for (const struct node *n = s->settings_of_0_8; n; n = n->next)
+            report_setting(c, target, s->address, n->string);
     }
 }
 
 static void find_losses(struct check *c, enum target target)
 {
-    if (target == TARGET_0_7) find_in_settings(c);
+    if (target >= TARGET_0_7) find_in_settings(c, target);
     if (target < TARGET_0_7) find_in_log(c);
     if (target < TARGET_0_5) find_in_access(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
-    find_in_transfers(c, target);
+    if (target < TARGET_0_8) find_in_transfers(c, target);
     if (target < TARGET_0_7) find_in_secrets(c, target);
     find_in_tokens(c, target);
-    find_in_applications(c, target);
+    if (target < TARGET_0_8) find_in_applications(c, target);
     find_in_jobs(c, target);
     find_in_updates(c, target);
     if (target < TARGET_0_3) check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");

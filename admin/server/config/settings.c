@@ -3,6 +3,7 @@
 #include "admin/server/config/credential_file.h"
 #include "admin/server/config/tier_file.h"
 #include "admin/server/config/timezone.h"
+#include "core/addresses/addresses.h"
 #include "core/addresses/range.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
@@ -398,6 +399,7 @@ static int check_host_access(const struct sched_config *c, struct buf *err_text)
         const char *(*problem_of)(struct str value);
     } flags[] = {
         { "allowed_docker_parameters", c->allowed_docker_parameters, docker_parameters_flag_problem },
+        { "allowed_host_ports", c->allowed_host_ports, host_ports_flag_problem },
         { "allowed_host_paths", c->allowed_host_paths, host_paths_flag_problem },
         { "job_addresses", c->job_addresses, range_flag_problem },
         { "shared_storage", c->shared_storage, storage_flag_problem },
@@ -406,6 +408,12 @@ static int check_host_access(const struct sched_config *c, struct buf *err_text)
         const char *problem = flags[i].problem_of(flags[i].value);
         if (!problem) continue;
         buf_addf(err_text, "-%s %s (got \"%.*s\")", flags[i].name, problem, STR_ARG(flags[i].value));
+        return ERR_INVALID;
+    }
+
+    if (c->closed_environments && !range_covers_instances(range_of(c->job_addresses))) {
+        buf_adds(err_text, "-closed_environments needs -job_addresses of /24 or larger, and not on the loopback. The "
+                           "trial cannot close its environments");
         return ERR_INVALID;
     }
     return 0;

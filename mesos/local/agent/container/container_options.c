@@ -7,6 +7,7 @@
 #include "mesos/local/agent/network/port_list.h"
 
 #include "core/launch/docker_parameters.h"
+#include "core/launch/wall.h"
 
 #include <arpa/inet.h>
 #include <math.h>
@@ -225,7 +226,7 @@ bool options_confined_allows(const struct runner_config *config, const char *key
     /* The trial also accepts these, with values that it checks less. container_variables.c confines the variables. */
     static const char harmless[] =
         "^((entrypoint|user|workdir|hostname|add-host|dns|init|read-only|shm-size|stop-signal|cap-drop|env|env-file)=.*"
-        "|pids-limit=[0-9]+"
+        "|pids-limit=[0-9]+|mac-address=" WALL_MAC_PREFIX "[0-9a-f:]+"
         "|tmpfs=/[^:]*(:((r[ow]|exec|no(exec|suid|dev|atime)|(size|mode|uid|gid)=[0-9]+[kKmMgG]?)(,|$))+)?)$";
     regex_t pattern;
     if (regcomp(&pattern, harmless, REG_EXTENDED | REG_NOSUB)) abort(); /* out of memory */

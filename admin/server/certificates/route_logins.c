@@ -1,0 +1,98 @@
+#include "admin/server/certificates/route_logins.h"
+
+#include "core/store/secret_records.h"
+#include "core/thrift/task_routes.h"
+
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdlib.h>
+
+enum { MAX_LOGINS = 100, SALT_DIGITS = 16 };
+
+struct logins {
+    const struct api_stored_secret *stored; /* NULL: it is missing, or cannot be decrypted */
+    struct str lines[MAX_LOGINS];
+    uint32_t n, n_ignored;
+};
+
+static struct str sha256_text(struct str text, struct arena *a)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    if (!EVP_Digest(text.p, text.n, digest, NULL, EVP_sha256(), NULL)) abort();
+
+    char hex[2 * sizeof(digest)];
+    for (size_t i = 0; i < sizeof(digest); i++) {
+        hex[2 * i] = "0123456789abcdef"[digest[i] >> 4];
+        hex[2 * i + 1] = "0123456789abcdef"[digest[i] & 0xf];
+    }
+    return arena_str(a, (struct str){ hex, sizeof(hex) });
+}
+
+static struct logins read_logins(const struct store *store, const struct secret_keys *keys,
+                                 const struct api_job_key *job, struct str name, struct arena *a)
+{
+    struct logins all = { .stored = store_job_secret(store, job, name) };
+    struct str text = { 0 };
+    if (!all.stored || secret_decrypt(keys, all.stored, &text, a)) return (struct logins){ 0 };
+
+    while (text.n) {
+        struct str line = str_cut(&text, '\n');
+        if (line.n && line.p[line.n - 1] == '\r') line.n--;
+        if (!line.n || line.p[0] == '#') continue;
+
+        /* An empty password is more likely to be an unset variable than a choice. */
+        struct str password = line, user = str_cut(&password, ':');
+        if (user.n && password.n && all.n < MAX_LOGINS)
+            all.lines[all.n++] = line;
+        else
+            all.n_ignored++;
+    }
+    return all;
+}
+
+void route_logins_fill(const struct store *store, const struct secret_keys *keys, struct api_route_logins *logins,
+                       struct arena *a)
+{
+    struct str rest = logins->job;
+    struct api_job_key job = { .role = str_cut(&rest, '/') };
+    job.environment = str_cut(&rest, '/');
+    job.name = rest;
+
+    struct arena scratch = { 0 };
+    struct logins all = read_logins(store, keys, &job, logins->secret, &scratch);
+    if (all.stored) {
+        /* The ciphertext has a random nonce, so each value that is set gets another salt. */
+        logins->salt = arena_strf(a, "%.*s", SALT_DIGITS, sha256_text(all.stored->ciphertext, &scratch).p);
+        THRIFT_SET(logins, hashes, ARENA_ARRAY(a, struct str, all.n));
+    }
+    for (uint32_t i = 0; i < all.n; i++)
+        logins->hashes[logins->n_hashes++] =
+            sha256_text(arena_strf(&scratch, "%s%.*s", logins->salt.p, STR_ARG(all.lines[i])), a);
+    arena_release(&scratch);
+}
+
+void route_logins_warn(const struct store *store, const struct secret_keys *keys, const struct api_task_config *task,
+                       struct buf *lines)
+{
+    struct arena a = { 0 };
+    const struct api_job_key *job = task->job;
+    struct route_list routes = task_routes(task, &a);
+    struct str last = { 0 };
+    for (uint32_t i = 0; i < routes.n; i++) {
+        struct str name = route_password_in(&routes.v[i], job->environment);
+        if (!name.p || str_eq(name, last)) continue;
+        last = name;
+
+        struct logins all = read_logins(store, keys, job, name, &a);
+        if (!all.n)
+            buf_addf(lines,
+                     "no visitor can log in to %s. Store lines of user:password with 'aurora secret set "
+                     "%.*s/%.*s/%.*s'\n",
+                     route_text(&routes.v[i], &a), STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(name));
+        else if (all.n_ignored)
+            buf_addf(lines,
+                     "the password of %s ignores lines that are not user:password, and those after the first %d\n",
+                     route_text(&routes.v[i], &a), MAX_LOGINS);
+    }
+    arena_release(&a);
+}

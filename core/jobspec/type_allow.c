@@ -1,0 +1,32 @@
+/* The field `allow`. */
+#include "core/jobspec/field.h"
+#include "core/thrift/task_allow.h"
+
+static void read_allow(struct draft *d, const struct field *f, const struct node *n)
+{
+    struct buf list = { 0 };
+    uint32_t count = 0;
+    for (const struct node *item = first_item(n); item; item = next_item(n, item)) {
+        if (item->kind != NODE_STRING || !allow_pattern_is_valid(item->string))
+            (void)report_mismatch(d, f, item, f->type->expected);
+        else if (++count > MAX_ALLOW_PATTERNS)
+            (void)report_error(d->report, item, "field \"allow\" has at most %d patterns", MAX_ALLOW_PATTERNS);
+        else
+            buf_addf(&list, "%s%.*s", list.len ? "," : "", STR_ARG(item->string));
+    }
+
+    struct str stored = move_to_arena(&list, d->arena);
+    if (stored.n) draft_add_metadata(d, STR(OPTION_ALLOW), stored);
+}
+
+static void format_allow(const struct field *f, struct scalar value, struct buf *out)
+{
+    (void)f;
+    if (!allow_list_is_valid(value.text)) return;
+    buf_addc(out, '[');
+    while (value.text.n) json_add_string_element(out, str_cut(&value.text, ','));
+    json_end_array(out);
+}
+
+const struct field_type field_type_allow = { "a list of ROLE/ENVIRONMENT, such as [\"shop/prod\", \"blog/*\"]",
+                                             .format = format_allow, .from_json = read_allow };

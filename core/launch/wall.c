@@ -1,0 +1,49 @@
+#include "core/launch/wall.h"
+
+#include "core/launch/docker_parameters.h"
+
+static bool chooses_network(const struct api_docker_parameter *p)
+{
+    return str_eq(p->name, STR("net")) || str_eq(p->name, STR("network")) || str_eq(p->name, STR("mac-address"));
+}
+
+/* With these, a container may be able to forge its MAC address, or to enter the network of the host. */
+static bool gives_privilege(const struct api_docker_parameter *p)
+{
+    bool is_relevant = str_eq(p->name, STR("privileged")) || str_eq(p->name, STR("cap-add"));
+    return is_relevant && !docker_parameter_is_harmless(p->name, p->value);
+}
+
+static struct str find_parameter(const struct launch_plan *plan, bool (*matches)(const struct api_docker_parameter *p))
+{
+    const struct api_docker_container *docker = plan->task->container->docker;
+    for (uint32_t i = 0; i < docker->n_parameters; i++)
+        if (matches(&docker->parameters[i])) return docker->parameters[i].name;
+    return (struct str){ 0 };
+}
+
+static bool is_docker_task(const struct launch_plan *plan)
+{
+    return plan->kind == LAUNCH_DOCKER || plan->kind == LAUNCH_BARE_DOCKER;
+}
+
+bool launch_gets_wall_mac(const struct launch_plan *plan)
+{
+    return is_docker_task(plan) && !find_parameter(plan, chooses_network).p;
+}
+
+const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a)
+{
+    if (is_docker_task(plan)) {
+        struct str name = find_parameter(plan, chooses_network);
+        if (!name.p) name = find_parameter(plan, gives_privilege);
+        if (!name.p) return NULL;
+        return arena_strf(a, "with the Docker parameter %.*s, it can reach every job", STR_ARG(name)).p;
+    }
+
+    if (plan->kind != LAUNCH_HOST || command_task_maps_ports(launch_command(plan)))
+        return "with \"image\", \"sidecars\", \"executor\" or a network of its own, it can reach every job. Use "
+               "\"docker\"";
+    return "the commands of a role cannot be told apart, so it reaches what any of them may, and the programs of its "
+           "machine; as root or -executor_user, every job. Use \"docker\"";
+}
