@@ -1,11 +1,12 @@
 """HAProxy's configuration. Hosts are in maps and backends are numbered slots, so that they change without a reload."""
 from dataclasses import dataclass
 
+from .guards import AGAIN, GUARD_MAPS, GUARD_RULES, GUARD_TABLE
 from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
 
 HEALTH_PATH, CHALLENGE_PATH = "/.aurora/health", "/.well-known/acme-challenge/"
 HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"
-MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP, HOLDS_MAP
+MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP, HOLDS_MAP, *GUARD_MAPS
 HEALTH_MAP, ACME_MAP, CERTIFICATE_LIST = "health.map", "acme.map", "certificates.list"
 ADMIN_SOCKET, LOG_SOCKET, FAILURES_SOCKET = "admin.sock", "log.sock", "failures.sock"
 UNAVAILABLE_PAGE = "unavailable.html"
@@ -175,7 +176,7 @@ def frontend(settings: Settings, scheme: str) -> str:
     if scheme == "https":
         port, options = settings.https_port, f" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1"
 
-    text = f"\nfrontend {scheme} from frontends\n  bind unix@{scheme}.sock accept-proxy\n"
+    text = f"\nfrontend {scheme} from frontends\n  bind unix@{scheme}.sock accept-proxy name {AGAIN}\n"
     for address in settings.addresses:
         text += f"  bind {address}:{port}{' v6only' if ':' in address else ''}{options}\n"
     for network in settings.proxy_protocol_from:
@@ -189,11 +190,12 @@ def frontend(settings: Settings, scheme: str) -> str:
   acl is_large req.body_size gt 30000
   http-request wait-for-body time 5m unless METH_GET || {{ req.hdr(expect) -m found }} is_large
   http-request set-log-level info if !METH_GET is_large
-{ACME_RULE}{backend_rules(settings, scheme)}{HOLD_RULES}\
+{ACME_RULE}{backend_rules(settings, scheme)}{GUARD_RULES}{HOLD_RULES}\
   http-request del-header x-forwarded- -m beg
   http-request del-header x_forwarded_ -m beg
   http-request del-header forwarded
   http-request del-header x-real-ip
+  http-request del-header x_real_ip
   http-request del-header proxy
   http-request add-header X-Forwarded-Proto {"%[var(txn.scheme)]" if settings.trusted_proxies else scheme}
   option forwardfor
@@ -255,7 +257,7 @@ def render(settings: Settings, slots: dict[str, list[str]]) -> str:
     else:
         parts += [FRONTEND_DEFAULTS, "  option dontlog-normal\n"]
     parts += [LOG_RULES, frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
-    parts += [HOLD_TABLE, next_worker("http"), next_worker("https"), BACKEND_DEFAULTS, "\n"]
+    parts += [HOLD_TABLE, GUARD_TABLE, next_worker("http"), next_worker("https"), BACKEND_DEFAULTS, "\n"]
     for name, servers in slots.items():
         parts.append(f"backend {name} from jobs\n")
         parts += [f"  server {server} {SERVER_OPTIONS}\n" for server in servers]

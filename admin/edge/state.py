@@ -8,9 +8,11 @@ from typing import Any
 
 from .containers import Containers, read_containers
 from .files import replace_file
+from .guards import Guard, Logins
 
 HOST = re.compile(r"(\*\.)?[a-z0-9][a-z0-9.-]{0,252}")
 PATH = re.compile(r"/[A-Za-z0-9/._~@-]{0,199}")
+HEX = re.compile(r"[0-9a-f]{16,64}")
 MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 FILE_VERSION = 1  # new fields need no new version
 DEFAULT_HOLD_MS = 30000
@@ -25,6 +27,7 @@ class Route:
     redirect: str
     timeout_ms: int  # 0: none
     hold_ms: int
+    guard: Guard
 
 
 @dataclass(frozen=True)
@@ -49,6 +52,7 @@ class State:
     jobs: dict[str, Job] = field(default_factory=dict)
     addresses: dict[str, str] = field(default_factory=dict)  # of agents, by name
     framework_id: str = ""  # of the scheduler that has sent the jobs
+    logins: dict[tuple[str, str], Logins] = field(default_factory=dict)  # by the job and the secret's name
     containers: Containers = field(default_factory=dict)  # of this machine; they are not stored
 
 
@@ -71,12 +75,28 @@ def plain_address(text: str) -> str:
     return str(ip_address(text))
 
 
-def read_route(route: Any) -> Route:
+def read_guard(route: Any, siblings: Any) -> Guard:
+    secret = str(route["passwordSecret"]) if "protectedPort" in route else ""
+    is_strict = any("protectedPort" in other and other["host"] == route["host"] and other["path"] != route["path"]
+                    and other.get("passwordSecret") != secret for other in siblings)
+    return Guard(secret, number(route.get("rateRequests", 0), 0, 2**31 - 1),
+                 number(route.get("ratePeriodSecs", 0), 0, 3600), is_strict)
+
+
+def read_logins(sent: Any) -> dict[tuple[str, str], Logins]:
+    """From a list of RouteLogins. Leaves out the secrets that are missing."""
+    return {(str(one["job"]), str(one["secret"])):
+            Logins(checked(HEX, one["salt"]), tuple(checked(HEX, text) for text in one["hashes"]))
+            for one in sent if "salt" in one}
+
+
+def read_route(route: Any, siblings: Any) -> Route:
     return Route(host=checked(HOST, route["host"]), path=checked(PATH, route["path"]),
-                 has_tls=route["certificate"] != "NONE", port=str(route.get("port", "")),
+                 has_tls=route["certificate"] != "NONE", port=str(route.get("protectedPort", route.get("port", ""))),
                  redirect=checked(HOST, route["redirect"]) if "redirect" in route else "",
                  timeout_ms=number(route.get("timeoutMs", 0), 0, 2**31 - 1),
-                 hold_ms=number(route.get("holdMs", DEFAULT_HOLD_MS), 0, 2**31 - 1))
+                 hold_ms=number(route.get("holdMs", DEFAULT_HOLD_MS), 0, 2**31 - 1),
+                 guard=read_guard(route, siblings))
 
 
 def read_endpoint(endpoint: Any) -> Endpoint:
@@ -86,7 +106,7 @@ def read_endpoint(endpoint: Any) -> Endpoint:
 
 def read_job(job: Any) -> Job:
     """Raises one of MALFORMED."""
-    return Job([read_route(r) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]],
+    return Job([read_route(r, job["routes"]) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]],
                job.get("isStarting") is True, [str(task_id) for task_id in job.get("stoppingTasks", [])], job)
 
 
@@ -97,9 +117,10 @@ def load_state(path: Path) -> State:
         raise ValueError("a later release has written it")
     return State({job["job"]: read_job(job) for job in stored["jobs"]},
                  {name: plain_address(address) for name, address in stored["addresses"].items()}, stored["frameworkId"],
-                 read_containers())
+                 read_logins(stored.get("logins", [])), read_containers())
 
 
 def save_state(path: Path, state: State) -> None:
-    replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id,
+    logins = [{"job": job, "secret": secret, **one._asdict()} for (job, secret), one in state.logins.items()]
+    replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id, "logins": logins,
                                    "jobs": [job.source for job in state.jobs.values()], "addresses": state.addresses}))

@@ -10,7 +10,7 @@ from .containers import read_containers
 from .edge import Edge
 from .routing import idle_tasks
 from .scheduler import SchedulerError
-from .state import MALFORMED, Job, State, read_job, save_state
+from .state import MALFORMED, Job, State, read_job, read_logins, save_state
 
 STATE_FILE = Path("state.json")
 
@@ -19,6 +19,7 @@ WAIT_S, RESPONSE_S = 4, 3
 RETRY_S, PAUSE_S = 0.5, 0.05
 BUSY_WAIT_S, WAIT_PER_LOOK = 0.1, 10  # while a stopping task has requests; longer if listing them takes long
 IDLE_TASKS_PER_CALL = 200
+LOGINS_PER_CALL, LOGINS_EVERY_S = 20, 2
 
 
 def identity(edge: Edge) -> dict[str, Any]:
@@ -31,6 +32,9 @@ class Watcher:
         self.jobs = edge.state.jobs if edge.state else None
         self.addresses = Addresses(edge.state.addresses if edge.state else {})
         self.framework_id = edge.state.framework_id if edge.state else ""
+        self.logins = edge.state.logins if edge.state else {}
+        self.asked_logins: set[tuple[str, str]] = set()
+        self.logins_due = 0.0
         self.cursor = self.certificates_mark = ""
         self.unreadable: dict[str, str] = {}  # why, by job
         self.last_failure: str | None = ""  # of a call
@@ -87,10 +91,30 @@ class Watcher:
         self.certificates_mark = page["certificatesMark"]
         self.edge.sends_stray_errors = page.get("takesStrayErrors", False)
         self.edge.reach.is_wanted = page.get("takesUnreachablePorts", False)
+        self.fetch_logins(jobs)
+
+    def fetch_logins(self, jobs: dict[str, Job]) -> None:
+        """The scheduler announces no change of a secret, so they are asked for again after each wait for the routes."""
+        wanted = {(key, route.guard.secret) for key, job in jobs.items() for route in job.routes if route.guard.secret}
+        if wanted == self.asked_logins and time.monotonic() < self.logins_due:
+            return
+
+        names = [{"job": job, "secret": secret} for job, secret in sorted(wanted)]
+        logins = {}
+        try:
+            for at in range(0, len(names), LOGINS_PER_CALL):
+                response = self.edge.scheduler.call("getEdgeCertificates", {"logins": names[at:at + LOGINS_PER_CALL]},
+                                                    RESPONSE_S)
+                logins |= read_logins(response["edgeCertificates"]["logins"])
+        except (SchedulerError, *MALFORMED) as e:
+            self.edge.report("passwords", f"it cannot get the passwords of its routes: {e}")
+            return
+        self.logins, self.asked_logins, self.logins_due = logins, wanted, time.monotonic() + LOGINS_EVERY_S
+        self.edge.report("passwords", None)
 
     def state_of(self, jobs: dict[str, Job]) -> State:
         agents = {endpoint.agent for job in jobs.values() for endpoint in job.endpoints}
-        state = State(jobs, self.addresses.resolve(agents), self.framework_id, read_containers())
+        state = State(jobs, self.addresses.resolve(agents), self.framework_id, self.logins, read_containers())
         unknown = agents - state.addresses.keys()
         self.edge.report("agents", f"the name of the agent {min(unknown)!r} does not resolve" if unknown else None)
         return state

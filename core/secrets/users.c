@@ -86,8 +86,11 @@ static void add_config(struct secret_search *x, const struct api_task_config *ta
 
     struct route_list routes = task_routes(task, &scratch);
     x->work += (size_t)routes.n * PLAN_WORK;
-    for (uint32_t i = 0; i < routes.n; i++)
+    for (uint32_t i = 0; i < routes.n; i++) {
+        struct str password = route_password_in(&routes.v[i], task->job->environment);
+        if (password.p) add_use(x, task->job, password);
         if (routes.v[i].secret.p) add_use(x, task->job, routes.v[i].secret);
+    }
     arena_release(&scratch);
 }
 

@@ -51,6 +51,71 @@ class Case(unittest.TestCase):
         return done.stdout + done.stderr
 
 
+def basic(login):
+    return {"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"}
+
+
+class GuardsTest(Case):
+    def set_secret(self, name, value):
+        Path(self.c.dir, "value").write_text(value, encoding="utf-8")
+        self.aurora("secret", "set", f"--file={self.c.dir}/value", name)
+
+    def test_a_password_and_a_rate(self):
+        self.start()
+        edge = self.edge()
+        password = {"secret": "site", "except": ["prod"]}
+        routes = [PLAIN | {"password": password}, {"host": "rated.test", "certificate": "none", "rate": "5/1h"}]
+        self.assertIn("aurora secret set www/test/site", self.aurora("job", "run", job=web_job("www/test/web", routes)))
+        self.aurora("job", "run", job=web_job(WEB, [{"host": "open.test", "certificate": "none", "password": password}]))
+        edge.wait_for("open.test", 200)
+
+        # No visitor gets in without the secret.
+        denial = edge.get(HOST)
+        self.assertEqual((401, "Basic"), (denial.status, denial.headers["WWW-Authenticate"].split()[0]))
+        self.assertEqual({401}, {edge.get(HOST, headers=basic(login)).status for login in (":", "ann:", "ann:barley")})
+
+        self.set_secret("www/site", "ann:barley\r\nbob:o:a ts\u00e9\neve:\n")
+        wait_until(lambda: edge.get(HOST, headers=basic("ann:barley")).status == 200)
+        self.assertEqual([200, 401, 401, 401], [edge.get(HOST, headers=basic(login)).status
+                                                for login in ("bob:o:a ts\u00e9", "bob:barley", "eve:", "ann:barle")])
+        self.assertFalse([p for p in edge.state.iterdir() if p.is_file() and b"barley" in p.read_bytes()])
+
+        self.set_secret("www/test/site", "ann:rye")
+        wait_until(lambda: edge.get(HOST, headers=basic("ann:rye")).status == 200)
+        self.assertEqual(401, edge.get(HOST, headers=basic("ann:barley")).status)
+
+        replies = [edge.get("rated.test") for _ in range(8)]
+        self.assertEqual([200] * 5 + [429] * 3, [reply.status for reply in replies])
+        self.assertTrue(3000 < int(replies[-1].headers["Retry-After"]) <= 3600)
+        exported = self.aurora("job", "export", "www/test/web")
+        for text in "5/3600s", "site", "except":
+            self.assertIn(text, exported)
+
+        # The passwords need no scheduler.
+        self.c.scheduler.stop()
+        edge.stop()
+        edge.start()
+        self.assertEqual([401, 200], [edge.get(HOST, headers=h).status for h in ({}, basic("ann:rye"))])
+
+    @extended
+    def test_a_protected_path_and_a_short_period(self):
+        self.start()
+        edge = self.edge()
+        routes = [PLAIN, PLAIN | {"path": "/admin", "password": {"secret": "site"}}, PLAIN | {"path": "/api", "rate": "2/3s"}]
+        self.aurora("job", "run", job=web_job(WEB, routes))
+        edge.wait_for(HOST, 200)
+        paths = "/admin", "/admin/x", "//admin", "/x/../admin", "/%61dmin", "/admin%2fx", "/admin;x", "/admin\\x"
+        self.assertEqual([401] * 2 + [400] * 6, [edge.get(HOST, path).status for path in paths])
+        self.assertNotIn(edge.get(HOST, "/a%20b.txt?x=//").status, (400, 401))
+
+        wait_until(lambda: edge.get(HOST, "/api").status == 429)
+        wait_until(lambda: edge.get(HOST, "/api").status != 429, what="the next period")
+
+        for wrong in ({"rate": "0/1s"}, {"rate": 5}, {"rate": "5/2h"}, {"rate": "5/1.5s"}, {"password": "swordfish"},
+                      {"password": {"secret": "a", "except": ["pr-*"]}}, {"redirect": "a.test", "rate": "1/s"}):
+            self.assertNotIn("swordfish", self.aurora("job", "plan", job=web_job(WEB, [PLAIN | wrong]), status=3))
+
+
 class RoutesTest(Case):
     def test_a_route_is_published_moved_and_removed(self):
         self.start()

@@ -1,0 +1,78 @@
+"""`password` and `rate` of routes, as rules and maps of HAProxy. The maps are by backend, and change without a reload."""
+from collections.abc import Mapping
+from typing import NamedTuple
+
+PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP = "passwords.map", "logins.map", "rates.map", "strict.map"
+GUARD_MAPS = PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP
+AGAIN = "again"  # the listener for requests that have already passed a frontend
+NO_LOGINS = "none"  # a salt for which LOGINS_MAP has no hash
+
+
+class Guard(NamedTuple):
+    secret: str = ""  # empty: the route needs no password
+    requests: int = 0  # in each period; 0: any number
+    period_s: int = 0
+    is_strict: bool = False  # another path of its job and host has a password
+
+
+class Logins(NamedTuple):
+    salt: str
+    hashes: tuple[str, ...]
+
+
+LoginsBySecret = Mapping[tuple[str, str], Logins]  # by the job and the secret's name
+
+# A visitor's period begins with the first request. gpt0 has its end, in milliseconds modulo 2**32, and gpc0 the count.
+# The rate comes first, so that it also limits the guessing of passwords.
+RATE_RULES = f"""\
+  http-request set-var(txn.rate) var(txn.backend),map({RATES_MAP}) unless {{ so_name -m str {AGAIN} }}
+  acl has_rate var(txn.rate) -m found
+  http-request set-var(txn.visitor) src,ipmask(32,64) if has_rate
+  http-request track-sc2 var(txn.backend),concat(/,txn.visitor) table visitors if has_rate
+  http-request set-var(txn.limit) var(txn.rate),field(1,/),add(0) if has_rate
+  http-request set-var(txn.period) var(txn.rate),field(2,/),mul(1000) if has_rate
+  http-request set-var(txn.now) date(0,ms) if has_rate
+  http-request set-var(txn.left) sc2_get_gpt0,sub(txn.now),and(4294967295) if has_rate
+  acl is_new_period var(txn.left),sub(txn.period) -m int gt 1000
+  http-request sc-set-gpt0(2) var(txn.now),add(txn.period),and(4294967295) if has_rate is_new_period
+  http-request set-var(txn.left) var(txn.period) if has_rate is_new_period {{ sc2_clr_gpc0 ge 0 }}
+  http-request return status 429 content-type text/plain string "Too many requests.\\n" \
+hdr Retry-After %[var(txn.left),add(999),div(1000)] hdr Cache-Control no-store \
+if has_rate {{ sc2_inc_gpc0,sub(txn.limit) gt 0 }}
+"""
+
+# A job may take //admin, /x/../admin or /%61dmin for /admin, so beside a protected path such spellings are rejected.
+PASSWORD_RULES = f"""\
+  acl is_strict var(txn.backend),map({STRICT_MAP}) -m found
+  acl is_ambiguous path_reg -i '//|/[.][.]?(/|$)|[;\\\\]|%(2[d-f]|3[0-9]|4[1-9a-f]|5[0-9acf]|6[1-9a-f]|7[0-9ae])'
+  http-request return status 400 content-type text/plain string "The path is ambiguous.\\n" if is_strict is_ambiguous
+  http-request set-var(txn.salt) var(txn.backend),map({PASSWORDS_MAP})
+  acl has_password var(txn.salt) -m found
+  http-request set-var(txn.user) http_auth_user if has_password
+  http-request set-var(txn.pass) http_auth_pass if has_password
+  acl is_login var(txn.salt),concat(,txn.user),concat(:,txn.pass),sha2(256),hex,lower,map({LOGINS_MAP}) -m found
+  http-request return status 401 content-type text/plain string "This site needs a password.\\n" \
+hdr WWW-Authenticate 'Basic realm="Restricted", charset="UTF-8"' hdr Cache-Control no-store if has_password !is_login
+"""
+
+GUARD_RULES = RATE_RULES + PASSWORD_RULES
+
+GUARD_TABLE = """
+backend visitors from own
+  stick-table type string len 56 size 200k expire 1h store gpt0,gpc0
+"""
+
+
+def guard_maps(backends: Mapping[str, tuple[str, Guard]], logins: LoginsBySecret) -> dict[str, dict[str, str]]:
+    """backends: the job and the guard of each."""
+    maps: dict[str, dict[str, str]] = {name: {} for name in GUARD_MAPS}
+    for name, (job, guard) in backends.items():
+        if guard.requests:
+            maps[RATES_MAP][name] = f"{guard.requests}/{guard.period_s}"
+        if guard.is_strict:
+            maps[STRICT_MAP][name] = "1"
+        if guard.secret:
+            salt, hashes = logins.get((job, guard.secret), Logins(NO_LOGINS, ()))
+            maps[PASSWORDS_MAP][name] = salt
+            maps[LOGINS_MAP] |= dict.fromkeys(hashes, "1")
+    return maps
