@@ -110,7 +110,7 @@ class LifeTest(ProductionTest):
         self.check_ports()
         self.type("aurora job killall www-data/test/open")
 
-        inspect = "docker inspect -f '{{.NetworkSettings.Networks.bridge.IPAddress}}' $(docker ps -qf publish=5432)"
+        inspect = "docker inspect -f '{{.NetworkSettings.Networks.bridge.IPAddress}}' $(docker ps -qf expose=5432)"
         address = self.server.run(inspect).stdout.strip()
         self.outside.run(f"ip route add {address} via {SERVER}")
         self.assertEqual(self.reachable(address, {5432}), set())
@@ -228,8 +228,10 @@ class LifeTest(ProductionTest):
         self.check_ports()
 
         self.upgrade()
+        fixed = "{command: exec python3 -m http.server 5432, ports: {main: {host: 5432}}, update: {watch: 1s}}"
+        self.type(f"aurora job run www-data/prod/fixed - <<<'{fixed}'")
         self.follow(restart + open_port)
-        self.until("the database has restarted with its port open", lambda: self.reachable(SERVER, {5432}))
+        self.until("the job has its port open", lambda: self.reachable(SERVER, {5432}))
         self.sells("a restart")
         self.assertEqual(self.reachable(SERVER), PUBLIC_PORTS | {5432})
         self.pass_three_days()

@@ -5,6 +5,7 @@ import logging
 import os
 import signal
 import threading
+import time
 from pathlib import Path
 
 from edge.login import Login
@@ -13,12 +14,14 @@ from edge.scheduler import Scheduler, origin_of
 from edge.state import MALFORMED
 
 from . import rules
-from .follower import Follower
+from .follower import Follower, Report
 from .machine import Machine
 from .state import State, ipv4, load_state, save_state
 
 STATE_FILE = Path("state.json")
-RENEWAL_S = rules.SHORTCUT_S / 3
+RENEWAL_S = rules.LEASE_S / 3
+PAUSE_S = 0.02  # lets a burst of changes end
+APPLICATION_S = 10
 
 
 def parse_options() -> argparse.Namespace:
@@ -69,6 +72,8 @@ class Applier:
         self.state: State | None = None
         self.table: rules.Table = {}
         self.error = ""
+        self.attempted: State | None = None
+        self.progress = threading.Condition()
         machine.range = stored.range if stored else None
 
     def apply(self, state: State) -> None:
@@ -96,26 +101,38 @@ class Applier:
             logging.error("cannot apply the addresses: %s", error)
         elif self.error and not error:
             logging.info("the addresses are applied again")
-        self.error = error
+        with self.progress:
+            self.error, self.attempted = error, state
+            self.progress.notify_all()
+
+    def report(self, state: State | None) -> Report:
+        """Waits for the attempt, because the scheduler takes a call without an error to confirm the state."""
+        with self.progress:
+            is_attempted = self.progress.wait_for(lambda: self.attempted is state, APPLICATION_S)
+            error = self.error if is_attempted else "the rules are still being loaded"
+        refusals, self.machine.refusals = self.machine.refusals, []
+        return Report(error, self.machine.warnings, refusals)
 
 
 def serve(options: argparse.Namespace) -> None:
     stored = last_state()
-    applier = Applier(Machine(options.ip), stored)
+    has_work = threading.Event()
+    applier = Applier(Machine(options.ip, has_work.set), stored)
     if options.remove:
         applier.machine.remove()
         STATE_FILE.unlink(missing_ok=True)
         return
 
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
-    follower = Follower(scheduler, {"name": options.name, "address": options.ip}, stored, lambda: applier.error)
+    follower = Follower(scheduler, {"name": options.name, "address": options.ip}, stored, applier.report, has_work.set)
     thread = threading.Thread(target=follower.run, daemon=True)
     thread.start()
     while thread.is_alive():
-        follower.has_changed.clear()
+        has_work.clear()
         if follower.state:
             applier.attempt(follower.state)
-        follower.has_changed.wait(RENEWAL_S)
+        has_work.wait(RENEWAL_S)
+        time.sleep(PAUSE_S)
     raise OSError("the thread that follows the scheduler has failed")
 
 

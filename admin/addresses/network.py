@@ -1,21 +1,29 @@
 """What the table needs around it on this machine: a route, settings of Docker's bridge, and a way through ufw."""
 import contextlib
+import fcntl
 import json
 import re
+import shlex
 import shutil
+import socket
 import subprocess
-from ipaddress import IPv4Network
+from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 
 from edge.containers import ALL_ADDRESSES, read_containers
 
-from .rules import BRIDGES, DOCKER_BRIDGE, Port, Shortcuts, own_address
+from .rules import BRIDGES, DOCKER_BRIDGE, LEASE_MARK, LEASE_PORT, Port, Shortcuts, own_address
 
 LINK = "aurora0"
 TIMEOUT_S = 20
+WIDEST_NETWORK = 8  # a shorter prefix is a part of a default route, as VPNs write it
+SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFHWADDR = 0x8915, 0x891b, 0x8927
 LOOPBACK_SETTING = Path(f"/proc/sys/net/ipv4/conf/{DOCKER_BRIDGE}/route_localnet")
 MAPPING = re.compile(r"^-A (?:DOCKER|MESOS-PORTS) (?:-d ([\d.]+)/32 )?(! -i docker0 )?-p (tcp|udp) -m \w+ "
                      r"--dport (\d+) .*-j DNAT --to-destination ([\d.]+):(\d+)$", re.M)
+# Our rules in the chain INPUT. The second form is that of release 0.8.0, which admitted every call to the range.
+INPUT_RULE = re.compile(r'^-A (INPUT (?:.* --comment "?(aurora-addresses [^"]*)"? |'
+                        rf"-i (?:{'|'.join(BRIDGES)}) -m conntrack --ctorigdst (\S+) )-j ACCEPT)$", re.M)
 
 
 def run(*argv: str, text: str = "") -> str:
@@ -38,31 +46,70 @@ def succeeds(*argv: str) -> bool:
     return True
 
 
-def check_range(addresses: IPv4Network) -> None:
-    """The rules would cut the machine off from a network in the range. A wider route says nothing of that."""
+def ask_link(name: str, request: int) -> bytes:
+    """The data of a struct sockaddr. Empty if the link, or its address, is missing."""
+    with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as s:
+        return fcntl.ioctl(s, request, name.encode().ljust(40, b"\0"))[18:24]
+    return b""
+
+
+def mac_of(link: str) -> bytes:
+    return ask_link(link, SIOCGIFHWADDR)
+
+
+def address_of(link: str) -> IPv4Interface | None:
+    address, mask = (ask_link(link, request)[2:] for request in (SIOCGIFADDR, SIOCGIFNETMASK))
+    return IPv4Interface((address, socket.inet_ntoa(mask))) if address and mask else None
+
+
+def disable_ipv6(link: str) -> None:
+    with contextlib.suppress(OSError):
+        Path(f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6").write_text("1", encoding="ascii")
+
+
+def check_new_range(addresses: IPv4Network) -> None:
+    """With an address in the range, the machine could be cut off from the scheduler, and never hear of another."""
+    for _, link in socket.if_nameindex():
+        if link != LINK and (own := address_of(link)) and own.ip in addresses:
+            raise OSError(f"the range {addresses} overlaps the machine's network {own.network}")
+
+
+def find_overlap(addresses: IPv4Network) -> str:
+    """Empty if the range hides no network from this machine. A wider route through a gateway says nothing of that."""
     for route in json.loads(run("ip", "-4", "-json", "route", "show", "table", "all")):
-        if route["dst"] == "default" or route.get("dev") == LINK:
+        network = IPv4Network(route["dst"].replace("default", "0.0.0.0/0"), strict=False)
+        if route.get("dev") == LINK or network.prefixlen < WIDEST_NETWORK:
             continue
-        network = IPv4Network(route["dst"], strict=False)
         if network.subnet_of(addresses) or (network.overlaps(addresses) and "gateway" not in route):
-            raise OSError(f"the range {addresses} overlaps the machine's network {network}")
+            return f"the range {addresses} of the jobs overlaps the route to {network}, and hides that part of it"
+    return ""
 
 
 def ensure_link(addresses: IPv4Network) -> None:
     """A bridge without ports gives the range its route. While the table is missing, calls end there."""
-    wanted = f"{own_address(addresses)}/{addresses.prefixlen}"
-    if not succeeds("ip", "link", "show", LINK):
+    wanted = IPv4Interface((own_address(addresses), addresses.prefixlen))
+    if not mac_of(LINK):
         run("ip", "link", "add", LINK, "type", "bridge")
-    present = run("ip", "-4", "-brief", "address", "show", "dev", LINK).split()[2:]
-    if present != [wanted]:
+    if address_of(LINK) != wanted:
         run("ip", "-4", "address", "flush", "dev", LINK)
-        run("ip", "address", "add", wanted, "dev", LINK, "scope", "link")
+        run("ip", "address", "add", str(wanted), "dev", LINK, "scope", "link")
     run("ip", "link", "set", LINK, "up")
 
 
-def remove_link() -> None:
-    if succeeds("ip", "link", "show", LINK):
-        run("ip", "link", "delete", LINK)
+def remove_link(name: str) -> None:
+    if mac_of(name):
+        run("ip", "link", "delete", name)
+
+
+def renew_lease() -> bool:
+    """Returns false if the table has not taken the datagram, which it drops."""
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, LEASE_MARK)
+        try:
+            s.sendto(b"", ("127.0.0.1", LEASE_PORT))
+        except PermissionError:
+            return True
+    return False
 
 
 def allow_loopback(is_allowed: bool) -> None:
@@ -82,28 +129,52 @@ def allow_hairpins() -> None:
             run("ip", "-force", "-batch", "-", text=commands)
 
 
-def set_input_rules(addresses: IPv4Network, are_wanted: bool) -> None:
-    """A firewall such as ufw drops calls from containers to this machine, and no other table can overrule it."""
+def forget_neighbors() -> None:
+    """Docker gives a container's IP address to the next one, and before version 28 announces no new MAC address."""
+    succeeds("ip", "neighbor", "flush", "dev", DOCKER_BRIDGE)
+
+
+def read_iptables() -> str:
+    """Empty without that program."""
+    with contextlib.suppress(OSError):
+        return run("iptables-save")
+    return ""
+
+
+def input_rules(addresses: IPv4Network, resolver: str) -> dict[str, str]:
+    """A firewall such as ufw drops calls from containers to this machine, and no other table can overrule it. These
+    rules admit lookups, and the calls that have been translated to a port of a task. The keys are their comments."""
+    kinds = {f"calls {addresses}": f"-m conntrack --ctstate DNAT --ctorigdst {addresses}"}
+    kinds |= {f"{protocol} {resolver}": f"-d {resolver} -p {protocol} --dport 53" for protocol in ("udp", "tcp")}
+    return {f"aurora-addresses {bridge} {kind}": f"-i {bridge} {match}"
+            for bridge in BRIDGES for kind, match in kinds.items()}
+
+
+def set_input_rules(wanted: dict[str, str], saved: str, addresses: IPv4Network | None) -> None:
+    """saved: what read_iptables() has returned."""
     if not shutil.which("iptables"):
         return
-    for bridge in BRIDGES:
-        rule = "INPUT", "-i", bridge, "-m", "conntrack", "--ctorigdst", str(addresses), "-j", "ACCEPT"
-        if succeeds("iptables", "--wait", "--check", *rule) != are_wanted:
-            run("iptables", "--wait", "--insert" if are_wanted else "--delete", *rule)
+    present = INPUT_RULE.findall(saved)
+    for comment in wanted.keys() - {comment for _, comment, _ in present}:
+        rule = "INPUT", *wanted[comment].split(), "-m", "comment", "--comment", comment, "-j", "ACCEPT"
+        if not succeeds("iptables", "--wait", "--check", *rule):
+            run("iptables", "--wait", "--insert", *rule)
+    for text, comment, old_range in present:
+        if (comment and comment not in wanted) or old_range == str(addresses):
+            run("iptables", "--wait", "--delete", *shlex.split(text))
 
 
-def find_containers(own: str) -> tuple[Shortcuts, Shortcuts]:
+def find_containers(saved: str, own: str) -> tuple[Shortcuts, Shortcuts]:
     """The container behind each mapped port, by the rules of Docker and CNI: all, and those on Docker's bridge.
 
     own: the address under which the table has a port that is mapped on all addresses.
     """
     every, on_bridge = {}, {}
-    with contextlib.suppress(OSError):
-        for address, bridge, protocol, port, to_address, to_port in MAPPING.findall(run("iptables-save", "-t", "nat")):
-            host = Port(address or own, protocol, int(port))
-            every[host] = Port(to_address, protocol, int(to_port))
-            if bridge:
-                on_bridge[host] = every[host]
+    for address, bridge, protocol, port, to_address, to_port in MAPPING.findall(saved):
+        host = Port(address or own, protocol, int(port))
+        every[host] = Port(to_address, protocol, int(to_port))
+        if bridge:
+            on_bridge[host] = every[host]
 
     # Docker removes its rules for a moment whenever it starts.
     for (protocol, (published, number)), container in read_containers().items():

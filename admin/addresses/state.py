@@ -11,6 +11,7 @@ from edge.state import checked, number
 
 NAME = re.compile(r"[A-Za-z0-9_.-]{1,253}")
 PROTOCOL = re.compile("tcp|udp")
+PATTERN = re.compile(r"[A-Za-z0-9_.*-]+/[A-Za-z0-9_.*-]+")
 FILE_VERSION = 1  # new fields need no new version
 
 
@@ -23,10 +24,13 @@ class Forward(NamedTuple):
 
 @dataclass(frozen=True)
 class Job:
+    """Or one instance of a job, whose key ends with its number."""
     address: str
     name: str  # in DNS; may be empty
     forwards: list[Forward]
     loopback_forwards: list[Forward]
+    allow: list[str]  # patterns of ROLE/ENVIRONMENT
+    runs_as_role: bool
     source: Any  # the AddressedJob of the RPC
 
 
@@ -36,6 +40,14 @@ class State:
     jobs: dict[str, Job] = field(default_factory=dict)
     agents: dict[str, str] = field(default_factory=dict)  # their addresses, by name
     framework_id: str = ""  # of the scheduler that has sent the jobs
+    machines: frozenset[str] = frozenset()  # the addresses of all agents that follow the scheduler
+    is_closed: bool = False
+    allowed_host_ports: tuple[int, ...] = ()
+
+
+def job_of(key: str) -> str:
+    """The key of an instance's job, or the job's own."""
+    return "/".join(key.split("/")[:3])
 
 
 def ipv4(text: Any) -> str:
@@ -44,6 +56,10 @@ def ipv4(text: Any) -> str:
 
 def read_range(text: Any) -> IPv4Network | None:
     return IPv4Network(str(text)) if text else None
+
+
+def read_ports(text: Any) -> tuple[int, ...]:
+    return tuple(number(int(word), 1, 65535) for word in str(text).split(",") if word)
 
 
 def read_forwards(endpoints: Any) -> list[Forward]:
@@ -56,7 +72,8 @@ def read_job(job: Any, addresses: IPv4Network | None) -> Job:
     if not addresses or IPv4Address(str(job["address"])) not in addresses:
         raise ValueError(f"the address of {job['job']!r:.80} is outside the range")
     return Job(ipv4(job["address"]), checked(NAME, job["name"]) if "name" in job else "",
-               read_forwards(job.get("endpoints", [])), read_forwards(job.get("loopbackEndpoints", [])), job)
+               read_forwards(job.get("endpoints", [])), read_forwards(job.get("loopbackEndpoints", [])),
+               [checked(PATTERN, pattern) for pattern in job.get("allow", [])], job.get("runsAsRole") is True, job)
 
 
 def load_state(path: Path) -> State:
@@ -66,10 +83,14 @@ def load_state(path: Path) -> State:
         raise ValueError("a later release has written it")
     addresses = read_range(stored["range"])
     return State(addresses, {job["job"]: read_job(job, addresses) for job in stored["jobs"]},
-                 {name: ipv4(address) for name, address in stored["agents"].items()}, stored["frameworkId"])
+                 {name: ipv4(address) for name, address in stored["agents"].items()}, stored["frameworkId"],
+                 frozenset(map(ipv4, stored.get("machines", []))), stored.get("isClosed") is True,
+                 read_ports(stored.get("allowedHostPorts", "")))
 
 
 def save_state(path: Path, state: State) -> None:
     replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id,
                                    "range": str(state.range or ""), "agents": state.agents,
+                                   "machines": sorted(state.machines), "isClosed": state.is_closed,
+                                   "allowedHostPorts": ",".join(map(str, state.allowed_host_ports)),
                                    "jobs": [job.source for job in state.jobs.values()]}))

@@ -1,4 +1,4 @@
-"""`password` and `rate` of routes, as rules and maps of HAProxy. The maps are by backend, and change without a reload."""
+"""`password` and `rate` of routes, as rules of HAProxy and maps by backend, which change without a reload."""
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,9 +1,10 @@
 """--job-addresses: an address for each job. The schedulers get the range, and each machine with tasks follows them."""
 import argparse
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network
+from typing import Any
 
 from . import adoption, checks, client, server, services, settings
 from .machine import Failure, Machine, text_of
@@ -86,19 +87,57 @@ def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
         yield flag_step(machine, options.job_range)
 
 
-def token_step(here: Machine, machine: Machine) -> Step:
-    def is_valid() -> bool:
+def name_in_mesos(machine: Machine) -> str:
+    own = settings.read(machine, MESOS_SETTINGS)
+    return own.get("NAME") or own.get("IP") or machine.name
+
+
+def token_name(host: str) -> str:
+    return f"addresses-{host}"[:64]
+
+
+def valid_tokens(here: Machine) -> dict[str, list[str]]:
+    """The permissions of those that follow the addresses, by name."""
+    tokens: Any = json.loads(client.aurora(here, "token", "list", "--json"))
+    found = {t["name"]: [g.get("value", "") for g in t["grants"]] for t in tokens["tokens"] if t["state"] == "VALID"}
+    return {name: values for name, values in found.items() if values and all(v.startswith(PERMISSION) for v in values)}
+
+
+def token_step(here: Machine, machine: Machine, agent: Callable[[], str] | None = None) -> Step:
+    """agent: its name in Mesos, for which alone the token then speaks. One server has no other agent to speak for."""
+    def wanted() -> tuple[str, str]:
+        if agent:
+            return token_name(agent()), f"{PERMISSION}:{agent()}"
+        return token_name(machine.run("uname", "-n")), PERMISSION
+
+    def present_name() -> str:
+        """Empty without a valid token."""
         token = machine.read(TOKEN)
-        return bool(token) and client.attempt(here, "aurora", "login", input=token or b"").returncode == 0
+        p = client.attempt(here, "aurora", "login", "--json", input=token) if token else None
+        return str(json.loads(p.stdout)["name"]) if p and p.returncode == 0 else ""
+
+    def is_done() -> bool:
+        name = present_name()
+        return bool(name) and (not agent or valid_tokens(here).get(name) == [wanted()[1]])
 
     def create() -> None:
         # Revoke one of that name first: an interrupted run may have created it and lost its value.
-        name = f"addresses-{machine.run('uname', '-n')}"[:64]
-        client.attempt(here, "aurora", "token", "revoke", name)
-        token = client.aurora(here, "token", "create", "--permission", PERMISSION, "--expires", "never", name)
+        name, permission = wanted()
+        for old in {name} | ({present_name()} & valid_tokens(here).keys()):
+            client.attempt(here, "aurora", "token", "revoke", old)
+        token = client.aurora(here, "token", "create", "--permission", permission, "--expires", "never", name)
         machine.write(TOKEN, f"{token}\n".encode())
 
-    return Step(machine, f"create the token in {TOKEN}", create, is_valid, writes=[TOKEN])
+    return Step(machine, f"create the token in {TOKEN}", create, is_done, writes=[TOKEN])
+
+
+def revocation_step(here: Machine, kept: set[str]) -> Step:
+    """A backup has the tokens of the old cluster's machines, which could announce addresses for the new agents."""
+    def strangers() -> list[str]:
+        return sorted(valid_tokens(here).keys() - kept)
+
+    return Step(here, "revoke the tokens of machines that are gone",
+                lambda: [client.aurora(here, "token", "revoke", name) for name in strangers()], lambda: not strangers())
 
 
 def wait_step(machine: Machine, unit: str, addresses: str) -> Step:
@@ -190,7 +229,7 @@ def agent_steps(here: Machine, machine: Machine, addresses: str) -> Iterator[Ste
     """The agent's settings must be complete."""
     if not addresses:
         return
-    yield token_step(here, machine)
+    yield token_step(here, machine, lambda: name_in_mesos(machine))
     yield services.start_step(machine, AGENT_UNIT, [MESOS_SETTINGS])
     yield wait_step(machine, AGENT_UNIT, addresses)
 
@@ -203,13 +242,14 @@ def agents_of(cluster: Cluster) -> list[Machine]:
 
 
 def settle_for_cluster(cluster: Cluster, options: argparse.Namespace) -> None:
-    """Sets options.job_range and options.agents, and checks them. Only the option makes it contact other machines."""
+    """Sets options.job_range and options.agents, and checks them. Only an option makes it contact other machines."""
     if not options.job_addresses and not has_log(cluster.here):
         options.job_addresses = AUTOMATIC
+    has_agents = has_log(cluster.here) and services.is_active(cluster.here, MASTER)
+    options.agents = agents_of(cluster) if has_agents and (options.job_addresses or options.closed_environments) else []
     if not options.job_addresses:
         options.job_range = present_range(cluster.here)
         return
-    options.agents = agents_of(cluster) if has_log(cluster.here) and services.is_active(cluster.here, MASTER) else []
     options.job_range = choose_range(cluster.here, [*cluster.servers(), *options.agents], options.job_addresses)
     checks.require({machine: [machine_problems(machine, options.job_range)] for machine in options.agents})
 
@@ -228,7 +268,11 @@ def restored_steps(here: Machine) -> Iterator[Step]:
         return
     yield client.ready_step(here)
     if server.is_server(here):
+        yield revocation_step(here, {token_name(here.run("uname", "-n"))})
         yield from server_steps(here, addresses)
         return
-    for machine in agents_of(Cluster()):
+
+    cluster = Cluster()
+    yield revocation_step(here, set(map(token_name, cluster.agents())))
+    for machine in agents_of(cluster):
         yield from agent_steps(here, machine, addresses)

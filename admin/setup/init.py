@@ -2,7 +2,7 @@
 import argparse
 from collections.abc import Iterator
 
-from . import addresses, checks, features, mesos_init, receivers, server
+from . import addresses, checks, closed, features, mesos_init, receivers, server
 from .machine import Machine
 from .steps import Step, perform
 
@@ -10,15 +10,18 @@ from .steps import Step, perform
 def add_options(parser: argparse.ArgumentParser) -> None:
     features.add_options(parser)
     addresses.add_options(parser)
+    closed.add_options(parser)
     mesos_init.add_options(parser)
 
 
 def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
     yield from addresses.flag_steps(machine, options)
+    yield from closed.flag_steps(machine, options)
     yield from server.configure_steps(machine)
     yield from features.steps(machine, options)
     yield from server.start_steps(machine)
     yield from addresses.server_steps(machine, options.job_range)
+    yield from closed.steps(machine, [machine], options)
     yield from features.backup_steps(machine, options)
     yield from receivers.test_steps(machine, options)
     yield server.probe_step(machine)
@@ -32,6 +35,8 @@ def run(options: argparse.Namespace) -> None:
     machine = Machine()
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
     addresses.settle_for_server(machine, options)
+    closed.check(machine, [machine], options)
     perform(server_steps(machine, options), options.dry_run)
+    closed.warn(machine, [machine], options)
     if not options.dry_run:
         features.print_summary(machine, server.address(machine))

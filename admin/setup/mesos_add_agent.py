@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import addresses, checks, client, mesos_checks, mesos_growth, services, settings
+from . import addresses, checks, client, closed, mesos_checks, mesos_growth, services, settings
 from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
 from .mesos_zookeeper import CLIENT_PORT
@@ -101,6 +101,8 @@ def problems(cluster: Cluster, machine: Machine, checked: list[Agent]) -> Iterat
     yield from mesos_checks.agent(machine)
     yield from mesos_checks.same_cluster(cluster, machine)
     yield from addresses.machine_problems(machine, addresses.present_range(cluster.here))
+    if closed.is_closed(cluster.here):
+        yield from closed.kernel_problems(machine)
 
     agent = describe(cluster, machine)
     if agent.has_run and not machine.exists(BUNDLE) and services.is_active(machine, AGENT):

@@ -6,6 +6,7 @@ from . import (
     addresses,
     adoption,
     checks,
+    closed,
     credentials,
     edge,
     features,
@@ -74,7 +75,8 @@ def other_server_problems(machine: Machine, options: argparse.Namespace) -> Iter
 
 def unreachable_problems(cluster: Cluster, machine: Machine, options: argparse.Namespace) -> Iterator[str]:
     """A server that only ssh cannot reach is left to the operator, who may allow no logins between machines."""
-    if features.are_given(options) and not mesos_checks.accepts(cluster.here, machine.name, HTTPS_PORT):
+    has_settings = features.are_given(options) or closed.flags_of(options)
+    if has_settings and not mesos_checks.accepts(cluster.here, machine.name, HTTPS_PORT):
         yield "it is down, and would return with other settings. Start it, or use `aurora-setup replace-server`."
 
 
@@ -123,6 +125,7 @@ def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.N
 
     for machine in servers:
         yield from features.steps(machine, options)
+        yield from closed.flag_steps(machine, options)
         if machine is not here and options.job_addresses:
             yield addresses.flag_step(machine, options.job_range)
     yield from scheduler_steps(cluster, servers)
@@ -132,6 +135,7 @@ def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.N
         if services.is_enabled(machine, edge.UNIT):
             yield from edge.restart_steps(machine, [])
     yield from addresses.cluster_steps(cluster, options)
+    yield from closed.steps(here, options.agents, options)
     yield from features.backup_steps(here, options)
     yield from receivers.test_steps(here, options)
 
@@ -150,8 +154,10 @@ def run(options: argparse.Namespace) -> None:
                    | {machine: [other_server_problems(machine, options)] for machine in servers[1:]}
                    | {machine: [unreachable_problems(cluster, machine, options)] for machine in unreachable})
     addresses.settle_for_cluster(cluster, options)
+    closed.check(cluster.here, options.agents, options)
     is_adopted = adoption.was_on_mesos(cluster.here)
     perform(steps(cluster, servers, ip, options), options.dry_run)
+    closed.warn(cluster.here, options.agents, options)
     for machine in unreachable:
         say(f"\nWarning: ssh finds no server at {machine.name}. If one runs there, give it the same command.")
     if options.dry_run:

@@ -71,11 +71,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--dead", action="store_true", help="the machine is gone for good; do not contact it")
 
 
-def name_in_mesos(machine: Machine) -> str:
-    own = settings.read(machine, MESOS_SETTINGS)
-    return own.get("NAME") or own.get("IP") or machine.name
-
-
 def name_of_dead(r: Removal) -> str:
     """Also tries the host's addresses, because the agent of a server is named by its address."""
     return next(filter(r.is_known, [r.name, *resolve(r.cluster.here, r.name)]), r.name)
@@ -310,9 +305,9 @@ def token_steps(r: Removal) -> Iterator[Step]:
     if r.options.dead:
         hosts = [host for name in (r.name, r.machine.name) for host in (name, name.partition(".")[0])]
     else:
-        hosts = [r.machine.run("uname", "-n")]
+        hosts = [r.name, r.machine.run("uname", "-n")]  # release 0.8.0 used the second
     tokens = {t["name"]: t["state"] for t in r.call("listTokens")["tokensResult"]["tokens"]}
-    name = next((name for host in hosts if (name := f"addresses-{host}"[:64]) in tokens), "")
+    name = next((name for host in hosts if (name := addresses.token_name(host)) in tokens), "")
     if name:
         yield Step(r.cluster.here, f"revoke the token {name}",
                    lambda: client.aurora(r.cluster.here, "token", "revoke", name), lambda: tokens[name] != "VALID")
@@ -356,10 +351,10 @@ def run(options: argparse.Namespace) -> None:
     checks.require({s: [mesos_checks.no_other_run(s)] for s in cluster.servers() if s.is_reachable()})
     machine = cluster.machine(options.host)
     try:
-        name = options.host.rpartition("@")[2] if options.dead else name_in_mesos(machine)
+        name = options.host.rpartition("@")[2] if options.dead else addresses.name_in_mesos(machine)
     except Failure as e:
         raise Failure(f"{e}\nIf the machine is gone for good, add --dead.") from None
-    options.to = options.to and name_in_mesos(cluster.machine(options.to))
+    options.to = options.to and addresses.name_in_mesos(cluster.machine(options.to))
 
     r = Removal(cluster, machine, name, options)
     if options.dead:

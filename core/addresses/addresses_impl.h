@@ -11,7 +11,7 @@ enum subject_kind { ADDRESSED_JOB, ADDRESSED_MACHINE };
 
 /* What machines are told about. It is the first member of a job or a machine. */
 struct subject {
-    struct map_link in_feed; /* first member; by the job's key or the machine's name, which has no '/' */
+    struct map_link in_feed; /* first member; by the job's key, KEY/INSTANCE, or the machine's name, which has no '/' */
     enum subject_kind kind;
     uint64_t version; /* of its last change */
 };
@@ -23,16 +23,24 @@ enum address_state {
     ADDRESS_FREED, /* it is kept for the job, so that clients that remember it reach no other one */
 };
 
+enum { WHOLE_JOB = -1 };
+
+/* A job, or one of its instances. */
 struct addressed_job {
     struct subject subject; /* first member */
     struct api_job_key *key;
+    int32_t instance; /* or WHOLE_JOB */
     enum address_state state;
     uint32_t address; /* 0 while it is new or waits */
     int64_t freed_ms; /* wall clock */
 
+    struct buf refused_caller; /* of the last call that the wall has refused; empty: none */
+    int64_t refused_ms;        /* on the monotonic clock */
+
     struct map_link in_state; /* in `waiting` or `freed` */
     struct map_link in_queue;
     bool is_queued;
+    bool is_surveyed; /* this leader has looked at the tasks that the job already had */
     struct arena arena;
 };
 
@@ -43,8 +51,13 @@ struct addresses {
     uint32_t n_taken;
     struct map queue;          /* jobs whose address must be reviewed */
     struct map waiting, freed; /* the oldest first */
+    struct map waiting_instances;
     struct sched_timer work, upkeep;
     bool is_ready; /* a new leader has reviewed all jobs */
+
+    bool lacks_instances;              /* jobs have been reviewed while the group had a scheduler of 0.8.0 */
+    struct api_job_key *last_extended; /* of the pass that makes up for that; NULL: it begins */
+    struct arena extension_arena;
 
     struct map feed; /* the least recently changed first */
     uint64_t version;
@@ -63,9 +76,18 @@ struct addresses {
 void feed_add(struct addresses *all, struct subject *subject, enum subject_kind kind, struct str name);
 void feed_note_change(struct addresses *all, struct subject *subject);
 void feed_remove(struct addresses *all, struct subject *subject);
+/* The version of the feed that a machine with this cursor has applied; 0: none of this leader. */
+uint64_t feed_version_of(const struct addresses *all, struct str cursor);
 /* Makes all machines fetch everything again if the brake's view has changed, which no change of a task announces. */
 void feed_follow_brake(struct sched *s);
 void feed_wake_calls(struct sched *s);
+
+/* ---- wall.c ---- */
+
+bool wall_accepts_config(struct command *c, const struct api_task_config *task);
+/* Adds who may call the job, and how its tasks are recognized. */
+void wall_describe_job(struct command *c, const struct job *j, struct api_addressed_job *out);
+void wall_note_refusals(struct sched *s, const struct api_address_request *request);
 
 /* ---- machines.c ---- */
 

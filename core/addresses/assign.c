@@ -1,6 +1,7 @@
 /* Which job has which address. The leader reviews a job whenever it changes, and stores the result. */
 #include "core/addresses/addresses_impl.h"
 
+#include "core/placement/fit/freed_ports.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
@@ -14,25 +15,72 @@ enum {
     KEPT_MS = 7 * 24 * 3600 * 1000, /* for how long a freed address is kept for its job */
     KEPT_IF_FULL_MS = 3600 * 1000,  /* the same while other jobs wait for one */
     REVIEW_LOOKS = 50,
+    SURVEY_LOOKS = 5,
+    JOBS_PER_UPKEEP = 500,
     PROBES_PER_LOOK = 16, /* for step.sla_looks */
 };
 
-uint32_t job_address(const struct sched *s, const struct job *j)
+static uint32_t stored_address(const struct sched *s, struct str name)
 {
     if (!s->addresses) return 0;
-    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_JOB_ADDRESS, j->text);
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_JOB_ADDRESS, name);
     if (!r || !r->job_address || r->job_address->freed_ms) return 0;
     uint32_t address = address_parse(r->job_address->address);
     return range_has(s->addresses->range, address) ? address : 0;
 }
 
-/* ---------------- the leader's jobs ---------------- */
+/* The key of a record, and of a subject of the feed. */
+static struct str subject_name(const struct api_job_key *key, int32_t instance, struct arena *a)
+{
+    struct str text = job_key_text(key, a);
+    return instance == WHOLE_JOB ? text : arena_strf(a, "%s/%d", text.p, instance);
+}
 
-static struct addressed_job *find_job(const struct sched *s, const struct api_job_key *key)
+uint32_t job_address(const struct sched *s, const struct job *j)
+{
+    return stored_address(s, j->text);
+}
+
+uint32_t instance_address(const struct sched *s, const struct job *j, int32_t instance)
 {
     struct arena a = { 0 };
-    const struct job *j = store_job(s->store, key);
-    struct map_link *l = map_find(&s->addresses->feed, j ? j->text : job_key_text(key, &a));
+    uint32_t address = stored_address(s, subject_name(&j->key, instance, &a));
+    arena_release(&a);
+    return address;
+}
+
+bool addresses_cover_instances(const struct sched *s)
+{
+    if (!s->addresses || !range_covers_instances(s->addresses->range)) return false;
+    return sched_group_supports(s, GROUP_FEATURES_0_9);
+}
+
+static bool config_has_ports(const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].named_port.p) return true;
+    return false;
+}
+
+bool names_give_addresses(const struct sched *s, const struct api_task_config *task)
+{
+    if (config_has_ports(task)) return true;
+    return task->container && task->container->docker && addresses_cover_instances(s);
+}
+
+bool job_name_gives_address(const struct sched *s, const struct job *j)
+{
+    /* Unless the environments are closed, no other job has an address. */
+    const struct task *t = store_job_previous(j, NULL);
+    return !s->config.closed_environments || !t || names_give_addresses(s, t->config->api);
+}
+
+/* ---------------- the leader's jobs ---------------- */
+
+static struct addressed_job *find_job(const struct sched *s, const struct api_job_key *key, int32_t instance)
+{
+    struct arena a = { 0 };
+    struct map_link *l = map_find(&s->addresses->feed, subject_name(key, instance, &a));
     arena_release(&a);
     return (struct addressed_job *)l;
 }
@@ -42,27 +90,35 @@ static struct str name_of(const struct addressed_job *job)
     return job->subject.in_feed.key;
 }
 
-static struct addressed_job *add_job(struct addresses *all, const struct api_job_key *key)
+/* Adds the job or instance if it is new. */
+static struct addressed_job *queue_review(struct sched *s, const struct api_job_key *key, int32_t instance)
 {
-    struct addressed_job *job = xcalloc(1, sizeof(*job));
-    job->key = thrift_clone(&api_job_key_desc, key, &job->arena);
-    feed_add(all, &job->subject, ADDRESSED_JOB, job_key_text(key, &job->arena));
+    struct addressed_job *job = find_job(s, key, instance);
+    if (!job) {
+        job = xcalloc(1, sizeof(*job));
+        job->key = thrift_clone(&api_job_key_desc, key, &job->arena);
+        job->instance = instance;
+        feed_add(s->addresses, &job->subject, ADDRESSED_JOB, subject_name(key, instance, &job->arena));
+    }
+
+    if (!job->is_queued) map_add(&s->addresses->queue, &job->in_queue, name_of(job));
+    job->is_queued = true;
     return job;
 }
 
-static void queue_review(struct addresses *all, struct addressed_job *job)
+/* NULL if its state has none. */
+static struct map *list_of(struct addresses *all, const struct addressed_job *job)
 {
-    if (!job->is_queued) map_add(&all->queue, &job->in_queue, name_of(job));
-    job->is_queued = true;
+    if (job->state == ADDRESS_FREED) return &all->freed;
+    if (job->state != ADDRESS_WAITING) return NULL;
+    return job->instance == WHOLE_JOB ? &all->waiting : &all->waiting_instances;
 }
 
 static void set_state(struct addresses *all, struct addressed_job *job, enum address_state state)
 {
-    if (job->state == ADDRESS_WAITING) map_remove(&all->waiting, &job->in_state);
-    if (job->state == ADDRESS_FREED) map_remove(&all->freed, &job->in_state);
+    if (list_of(all, job)) map_remove(list_of(all, job), &job->in_state);
     job->state = state;
-    if (state == ADDRESS_WAITING) map_add(&all->waiting, &job->in_state, name_of(job));
-    if (state == ADDRESS_FREED) map_add(&all->freed, &job->in_state, name_of(job));
+    if (list_of(all, job)) map_add(list_of(all, job), &job->in_state, name_of(job));
     feed_note_change(all, &job->subject);
 }
 
@@ -86,10 +142,10 @@ static void free_job(struct addresses *all, struct addressed_job *job)
         *taken_flag(all, job->address) = false;
         all->n_taken--;
     }
-    if (job->state == ADDRESS_WAITING) map_remove(&all->waiting, &job->in_state);
-    if (job->state == ADDRESS_FREED) map_remove(&all->freed, &job->in_state);
+    if (list_of(all, job)) map_remove(list_of(all, job), &job->in_state);
     if (job->is_queued) map_remove(&all->queue, &job->in_queue);
     feed_remove(all, &job->subject);
+    buf_release(&job->refused_caller);
     arena_release(&job->arena);
     free(job);
 }
@@ -100,6 +156,7 @@ static void store_address(struct sched *s, const struct addressed_job *job)
 {
     struct api_stored_address stored = { .job = job->key, .address = address_text(job->address, &s->step.scratch) };
     if (job->state == ADDRESS_FREED) THRIFT_SET(&stored, freed_ms, job->freed_ms);
+    if (job->instance != WHOLE_JOB) THRIFT_SET(&stored, instance, job->instance);
     struct api_feature_record record = { .key = name_of(job), .job_address = &stored };
     THRIFT_SET(&record, kind, API_RECORD_KIND_JOB_ADDRESS);
     step_save_record(&s->step, &record);
@@ -111,14 +168,13 @@ static void remove_stored_address(struct sched *s, const struct addressed_job *j
         step_remove_record(&s->step, API_RECORD_KIND_JOB_ADDRESS, name_of(job));
 }
 
-static void load_address(struct sched *s, const struct api_feature_record *r)
+/* Skips the record unless it has the key of this instance, or with WHOLE_JOB that of its job. */
+static void load_address(struct sched *s, const struct api_feature_record *r, int32_t instance)
 {
     struct addresses *all = s->addresses;
     const struct api_stored_address *stored = r->job_address;
-    if (!stored || !job_key_valid(stored->job) || !str_eq(job_key_text(stored->job, &s->step.scratch), r->key)) return;
-    struct addressed_job *job = find_job(s, stored->job);
-    if (!job) job = add_job(all, stored->job);
-    queue_review(all, job);
+    if (!str_eq(subject_name(stored->job, instance, &s->step.scratch), r->key)) return;
+    struct addressed_job *job = queue_review(s, stored->job, instance);
 
     /* The review replaces an address of an earlier range, and one that an edited backup has twice. */
     uint32_t address = address_parse(stored->address);
@@ -128,23 +184,60 @@ static void load_address(struct sched *s, const struct api_feature_record *r)
     set_state(all, job, stored->freed_ms ? ADDRESS_FREED : ADDRESS_IN_USE);
 }
 
+/* Jobs come first, since a leader of 0.8.0 may have given one the address of an instance. */
+static void load_addresses(struct sched *s)
+{
+    const enum api_record_kind kind = API_RECORD_KIND_JOB_ADDRESS;
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, kind, r));)
+        if (r->job_address && job_key_valid(r->job_address->job)) load_address(s, r, WHOLE_JOB);
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, kind, r));)
+        if (r->job_address && job_key_valid(r->job_address->job) && r->job_address->instance >= 0)
+            load_address(s, r, r->job_address->instance);
+}
+
 /* ---------------- reviews ---------------- */
 
-static bool config_has_ports(const struct api_task_config *task)
+/* With closed environments every job has one, by which machines know its tasks as callers. `task` may be NULL. */
+static bool config_needs_address(const struct sched *s, const struct api_task_config *task)
 {
-    for (uint32_t i = 0; task && i < task->n_resources; i++)
-        if (task->resources[i].named_port.p) return true;
-    return false;
+    return task && (s->config.closed_environments || names_give_addresses(s, task));
 }
 
 /* `j` may be NULL. While an update removes a job's ports, the old tasks need its address. */
-static bool needs_address(struct sched *s, const struct job *j)
+static bool job_needs_address(struct sched *s, const struct job *j)
 {
     if (!j) return false;
-    if (j->record && config_has_ports(record_job(s, j->record).task_config)) return true;
+    if (j->record && config_needs_address(s, record_job(s, j->record).task_config)) return true;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
-        if (t->n_ports) return true;
+        if (config_needs_address(s, t->config->api)) return true;
     return false;
+}
+
+static bool task_needs_address(const struct sched *s, const struct task *t)
+{
+    return t && addresses_cover_instances(s) && config_has_ports(t->config->api);
+}
+
+static bool needs_address(struct sched *s, const struct addressed_job *job)
+{
+    const struct job *j = store_job(s->store, job->key);
+    if (job->instance == WHOLE_JOB) return job_needs_address(s, j);
+    return j && task_needs_address(s, store_job_instance(j, job->instance));
+}
+
+/* Finds the instances without an address, and the ports to which the last leader's agents may still lead. */
+static void survey_tasks(struct sched *s, struct addressed_job *job)
+{
+    const struct job *j = store_job(s->store, job->key);
+    job->is_surveyed = true;
+    if (!j) return;
+
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks += SURVEY_LOOKS)
+        if (task_needs_address(s, t)) (void)queue_review(s, job->key, t->instance_id);
+    for (const struct task *t = store_job_last_terminal(j); t; t = store_job_previous(j, t)) {
+        freed_ports_add(s, t, s->addresses->version);
+        s->step.sla_looks += SURVEY_LOOKS;
+    }
 }
 
 /* The search begins at a place that follows from the job's key (FNV-1a). So most jobs get their address back after an
@@ -162,11 +255,18 @@ static uint32_t find_free_address(struct sched *s, struct str name)
     return range_address(all->range, (first + probes) % capacity);
 }
 
+/* Instances leave a quarter of the range to jobs. */
+static bool has_room_for(const struct addresses *all, const struct addressed_job *job)
+{
+    uint32_t capacity = range_capacity(all->range);
+    return all->n_taken < (job->instance == WHOLE_JOB ? capacity : capacity - capacity / 4);
+}
+
 static void give_address(struct sched *s, struct addressed_job *job)
 {
     struct addresses *all = s->addresses;
     if (job->state == ADDRESS_IN_USE) return;
-    if (!job->address && all->n_taken == range_capacity(all->range)) {
+    if (!job->address && !has_room_for(all, job)) {
         if (job->state != ADDRESS_WAITING) set_state(all, job, ADDRESS_WAITING);
         remove_stored_address(s, job);
         return;
@@ -189,7 +289,8 @@ static void review_job(struct sched *s, struct addressed_job *job)
     job->is_queued = false;
     s->step.sla_looks += REVIEW_LOOKS;
 
-    if (needs_address(s, store_job(s->store, job->key))) {
+    if (job->instance == WHOLE_JOB && !job->is_surveyed) survey_tasks(s, job);
+    if (needs_address(s, job)) {
         give_address(s, job);
     } else if (!job->address) {
         forget_job(s, job);
@@ -220,15 +321,37 @@ static struct addressed_job *oldest_in(const struct map *m)
     return m->first ? container_of(m->first, struct addressed_job, in_state) : NULL;
 }
 
+/* NULL: none waits. */
+static struct addressed_job *next_waiting(const struct addresses *all)
+{
+    return oldest_in(all->waiting.first ? &all->waiting : &all->waiting_instances);
+}
+
 static void reuse_freed_addresses(struct sched *s)
 {
-    const struct map *waiting = &s->addresses->waiting;
-    for (struct addressed_job *job; (job = oldest_in(&s->addresses->freed)) && step_has_capacity(&s->step);) {
-        if (s->wall_ms - job->freed_ms < (waiting->first ? KEPT_IF_FULL_MS : KEPT_MS)) return;
+    struct addresses *all = s->addresses;
+    for (struct addressed_job *job; (job = oldest_in(&all->freed)) && step_has_capacity(&s->step);) {
+        if (s->wall_ms - job->freed_ms < (next_waiting(all) ? KEPT_IF_FULL_MS : KEPT_MS)) return;
         s->step.sla_looks += REVIEW_LOOKS;
         forget_job(s, job);
-        if (waiting->first) give_address(s, oldest_in(waiting));
+        if (next_waiting(all)) give_address(s, next_waiting(all));
     }
+}
+
+/* Reviews the jobs again once the last scheduler of the group has been upgraded, a batch at a time. */
+static void extend_to_instances(struct sched *s)
+{
+    struct addresses *all = s->addresses;
+    if (!all->lacks_instances || !addresses_cover_instances(s)) return;
+
+    const struct job *j = store_next_job(s->store, all->last_extended);
+    for (int n = 1; j; j = store_next_job(s->store, &j->key), n++) {
+        if (job_needs_address(s, j)) queue_review(s, &j->key, WHOLE_JOB)->is_surveyed = false;
+        if (n == JOBS_PER_UPKEEP) break;
+    }
+    arena_release(&all->extension_arena);
+    all->last_extended = j ? thrift_clone(&api_job_key_desc, &j->key, &all->extension_arena) : NULL;
+    all->lacks_instances = j != NULL;
 }
 
 /* Unset if every job with ports has an address. */
@@ -237,16 +360,17 @@ static struct str why_addresses_are_missing(struct sched *s)
     const struct addresses *all = s->addresses;
     if (!sched_group_supports(s, GROUP_FEATURES_0_8))
         return STR("Jobs get no addresses until all schedulers of the group run release 0.8 or later.");
-    if (!all->waiting.first) return (struct str){ 0 };
+    if (!next_waiting(all)) return (struct str){ 0 };
     return arena_strf(&s->step.scratch,
                       "The range of -job_addresses is full, so %s has no address, and tasks cannot call it by name. "
                       "Forget jobs that are no longer needed, or choose a larger range.",
-                      name_of(oldest_in(&all->waiting)).p);
+                      name_of(next_waiting(all)).p);
 }
 
 static void upkeep(struct sched *s, struct sched_timer *t)
 {
     if (sched_group_supports(s, GROUP_FEATURES_0_8) && !s->addresses->queue.first) reuse_freed_addresses(s);
+    extend_to_instances(s);
     feed_follow_brake(s);
     problem_set(s, PROBLEM_ADDRESSES_MISSING, STR(""), s->wall_ms, why_addresses_are_missing(s));
     sched_timer_set(s, t, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
@@ -258,29 +382,36 @@ static void upkeep(struct sched *s, struct sched_timer *t)
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     if (!s->addresses) return;
-    struct addressed_job *job = find_job(s, key);
-    if (!job && needs_address(s, store_job(s->store, key))) job = add_job(s->addresses, key);
-    if (job) queue_review(s->addresses, job);
+    s->addresses->lacks_instances |= !addresses_cover_instances(s);
+    if (!find_job(s, key, WHOLE_JOB) && !job_needs_address(s, store_job(s->store, key))) return;
+    struct addressed_job *job = queue_review(s, key, WHOLE_JOB);
+
+    /* Its `allow` may have changed. */
+    if (s->config.closed_environments) feed_note_change(s->addresses, &job->subject);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
-    if (!s->addresses || !c->task->n_ports) return;
-    struct addressed_job *job = find_job(s, task_job(c->task));
-    if (!job) job = add_job(s->addresses, task_job(c->task));
-    queue_review(s->addresses, job);
+    const struct task *t = c->task;
+    if (!s->addresses || !config_needs_address(s, t->config->api)) return;
+    struct addressed_job *job = queue_review(s, task_job(t), WHOLE_JOB);
+    if (task_needs_address(s, t))
+        feed_note_change(s->addresses, &queue_review(s, task_job(t), t->instance_id)->subject);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
     bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
-    bool is_listed = was_listed || status_in(c->task->status, listed);
-    if (is_listed || host_is_loopback(c->task->slave_host)) feed_note_change(s->addresses, &job->subject);
+    bool is_listed = was_listed || status_in(t->status, listed);
+    bool was_on_agent = c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_SLAVE_ASSIGNED);
+    bool has_left = was_on_agent && (c->deleted || !status_in(t->status, TASKS_SLAVE_ASSIGNED));
+    if (has_left || (t->n_ports && (is_listed || host_is_loopback(t->slave_host))))
+        feed_note_change(s->addresses, &job->subject);
+    if (has_left) freed_ports_add(s, t, s->addresses->version);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (!s->addresses || ev->type != EV_LEADING) return;
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_JOB_ADDRESS, r));)
-        load_address(s, r);
+    load_addresses(s);
     sched_timer_set(s, &s->addresses->upkeep, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
     machines_start(s);
 }
@@ -315,6 +446,7 @@ static void release(struct sched *s)
     }
     sched_timer_cancel(s, &all->work);
     sched_timer_cancel(s, &all->upkeep);
+    arena_release(&all->extension_arena);
     free(all);
     s->addresses = NULL;
 }
@@ -325,5 +457,6 @@ const struct sched_feature addresses_feature = {
     .on_event = on_event,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,
+    .accepts_config = wall_accepts_config,
     .on_step_end = on_step_end,
 };

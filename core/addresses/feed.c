@@ -18,11 +18,12 @@ enum {
     PAGE_ROWS = 250,                             /* subjects and tasks; only the last job of a page may exceed it */
 };
 
-/* "EPOCH-VERSION-BEGAN" in the RPC. */
+/* "EPOCH-VERSION-BEGAN" in the RPC, and "-more" after that while pages are missing. */
 struct position {
     int64_t epoch;
     int64_t version; /* the machine has all changes up to it */
     int64_t began;   /* the feed's version at the machine's last reset; it needs no earlier removal */
+    bool is_partial; /* the machine applies nothing before the last page */
 };
 
 struct address_call {
@@ -109,24 +110,28 @@ static struct str protocol_of(const struct api_port_details *details)
     return str_eq(details->protocol, STR("udp")) ? STR("udp") : STR("tcp");
 }
 
-/* It has room for two forwards of each port. */
+/* It has room for three forwards of each port. */
 static struct api_address_endpoint endpoint_without_ports(const struct task *t, struct arena *a)
 {
     struct api_address_endpoint e = { .host = arena_str(a, t->slave_host) };
-    THRIFT_SET(&e, ports, ARENA_ARRAY(a, struct api_address_port, (size_t)2 * t->n_ports));
+    THRIFT_SET(&e, ports, ARENA_ARRAY(a, struct api_address_port, (size_t)3 * t->n_ports));
     return e;
+}
+
+static void add_container_ports(struct forwards *f, const struct task *t)
+{
+    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+        const struct api_port_details *details = config_port_details(t->config, p->name);
+        if (details && details->container) add_forward(f, protocol_of(details), details->container, p->port);
+    }
+    f->n_mapped = f->endpoint->n_ports;
 }
 
 static struct api_address_endpoint describe_endpoint(const struct task *t, struct arena *a)
 {
     struct api_address_endpoint e = endpoint_without_ports(t, a);
     struct forwards f = { .endpoint = &e };
-    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
-        const struct api_port_details *details = config_port_details(t->config, p->name);
-        if (details && details->container) add_forward(&f, protocol_of(details), details->container, p->port);
-    }
-
-    f.n_mapped = e.n_ports;
+    add_container_ports(&f, t);
     for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
         const struct api_port_details *details = config_port_details(t->config, p->name);
         if (!details || !details->host) continue;
@@ -153,6 +158,15 @@ static void describe_endpoints(struct command *c, const struct job *j, struct ap
         if (task_keeps_name(t)) out->endpoints[out->n_endpoints++] = describe_endpoint(t, c->a);
 }
 
+/* For both protocols, since a task need not name the one that it uses. */
+static void add_host_ports(struct forwards *f, const struct task *t)
+{
+    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+        add_forward(f, STR("tcp"), p->port, p->port);
+        add_forward(f, STR("udp"), p->port, p->port);
+    }
+}
+
 static void describe_loopback_endpoints(struct command *c, const struct job *j, struct api_addressed_job *out)
 {
     THRIFT_SET(out, loopback_endpoints, ARENA_ARRAY(c->a, struct api_address_endpoint, j->n_tasks - j->n_terminal));
@@ -160,10 +174,7 @@ static void describe_loopback_endpoints(struct command *c, const struct job *j, 
         if (!host_is_loopback(t->slave_host)) continue;
         struct forwards f = { .endpoint = &out->loopback_endpoints[out->n_loopback_endpoints++] };
         *f.endpoint = endpoint_without_ports(t, c->a);
-        for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
-            add_forward(&f, STR("tcp"), p->port, p->port);
-            add_forward(&f, STR("udp"), p->port, p->port);
-        }
+        add_host_ports(&f, t);
     }
 }
 
@@ -176,6 +187,18 @@ static struct str certain_dns_name(struct command *c, const struct job *j)
     return launch_valid_dns_name(&j->key, c->s->config.dns_domain, c->a);
 }
 
+/* Its address leads to it whether or not it is available, so that the members of a cluster can find each other. */
+static void describe_instance(struct command *c, const struct job *j, int32_t instance, struct api_addressed_job *out)
+{
+    const struct task *t = store_job_instance(j, instance);
+    if (!t || !t->n_ports) return;
+    THRIFT_SET(out, endpoints, ARENA_NEW(c->a, struct api_address_endpoint));
+    struct forwards f = { .endpoint = &out->endpoints[out->n_endpoints++] };
+    *f.endpoint = endpoint_without_ports(t, c->a);
+    add_container_ports(&f, t);
+    add_host_ports(&f, t);
+}
+
 /* Returns the number of tasks that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct addressed_job *job, struct api_addressed_job *out)
 {
@@ -183,9 +206,15 @@ static uint32_t describe_job(struct command *c, const struct addressed_job *job,
     const struct job *j = store_job(c->s->store, job->key);
     if (!j || job->state != ADDRESS_IN_USE) return 0;
     out->address = address_text(job->address, c->a);
-    out->name = certain_dns_name(c, j);
+    if (job->instance != WHOLE_JOB) {
+        describe_instance(c, j, job->instance, out);
+        return 0;
+    }
+
+    if (job_name_gives_address(c->s, j)) out->name = certain_dns_name(c, j);
     describe_endpoints(c, j, out);
     describe_loopback_endpoints(c, j, out);
+    if (c->s->config.closed_environments) wall_describe_job(c, j, out);
     return j->n_tasks - j->n_terminal;
 }
 
@@ -195,7 +224,8 @@ static struct position read_cursor(struct str text)
 {
     struct position p;
     bool is_valid = text.n && text_parse_i64(str_cut(&text, '-'), &p.epoch) &&
-                    text_parse_i64(str_cut(&text, '-'), &p.version) && text_parse_i64(text, &p.began);
+                    text_parse_i64(str_cut(&text, '-'), &p.version) && text_parse_i64(str_cut(&text, '-'), &p.began);
+    p.is_partial = text.n > 0;
     return is_valid ? p : (struct position){ 0 };
 }
 
@@ -203,6 +233,13 @@ static bool can_continue(const struct addresses *all, struct position p)
 {
     if (p.epoch != all->epoch || p.version > (int64_t)all->version) return false;
     return p.version >= (int64_t)all->forgotten_version || p.began >= (int64_t)all->forgotten_version;
+}
+
+uint64_t feed_version_of(const struct addresses *all, struct str cursor)
+{
+    struct position p = read_cursor(cursor);
+    if (p.is_partial || p.epoch != all->epoch || p.version < 0 || p.version > (int64_t)all->version) return 0;
+    return (uint64_t)p.version;
 }
 
 static struct api_address_state *begin_response(struct command *c)
@@ -223,6 +260,11 @@ static void respond(struct command *c, struct long_command *l)
     struct position p = ((struct address_call *)l)->from;
     struct api_address_state *state = begin_response(c);
     state->range = arena_str(c->a, c->s->config.job_addresses);
+    THRIFT_SET(state, takes_reports, true);
+    if (c->s->config.closed_environments) {
+        THRIFT_SET(state, is_closed, true);
+        state->allowed_host_ports = arena_str(c->a, c->s->config.allowed_host_ports);
+    }
     state->is_reset = !can_continue(all, p);
     if (state->is_reset) p = (struct position){ .epoch = all->epoch, .began = (int64_t)all->version };
 
@@ -237,7 +279,8 @@ static void respond(struct command *c, struct long_command *l)
 
     state->more = next != NULL;
     if (!state->more) p.version = (int64_t)all->version;
-    state->cursor = arena_strf(c->a, "%lld-%lld-%lld", (long long)p.epoch, (long long)p.version, (long long)p.began);
+    state->cursor = arena_strf(c->a, "%lld-%lld-%lld%s", (long long)p.epoch, (long long)p.version, (long long)p.began,
+                               state->more ? "-more" : "");
 }
 
 static enum slice await_change(struct sched *s, struct long_command *l)
@@ -288,6 +331,7 @@ void cmd_get_address_state(struct command *c)
         return;
     }
     if (!machines_note_call(c, request)) return;
+    wall_note_refusals(c->s, request);
 
     /* An incomplete table would make machines drop jobs. */
     if (!all->is_ready) {

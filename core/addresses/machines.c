@@ -2,18 +2,21 @@
  * follow them, so a new leader misses the same ones. */
 #include "core/addresses/addresses_impl.h"
 
+#include "core/base/logline.h"
 #include "core/base/text.h"
 #include "core/placement/agents/agent_roster.h"
+#include "core/placement/fit/freed_ports.h"
 #include "core/status/problems.h"
 #include "core/thrift/job_key.h"
 
 enum {
     SWEEP_MS = 5 * 1000,
+    CONFIRMATION_MS = 100,  /* from a call that may free a port to the sweep that finds out */
     SILENCE_MS = 30 * 1000, /* longer than any call waits */
     FORGET_MS = 24 * 3600 * 1000,
     HOSTS_PER_STEP = 200,
     MAX_MACHINES = 20000,
-    ERROR_BYTES = 300,
+    ERROR_BYTES = 600,
     MACHINES_IN_REASON = 3,
 };
 
@@ -23,7 +26,9 @@ enum {
 struct machine {
     struct subject subject;  /* first member */
     struct map_link by_name; /* the one that has been silent for longest first */
-    struct buf name, error;
+    struct buf name, error, warning;
+    uint64_t version; /* of the feed, which it has applied */
+    bool is_closed;   /* as it last said; one of 0.8.0 says nothing */
     uint32_t address; /* 0: it has not told */
     int64_t heard_ms; /* on the monotonic clock */
 };
@@ -34,6 +39,10 @@ struct machine_sweep {
     struct buf last_host; /* empty: it begins */
     struct buf reason;
     uint32_t n_behind;
+    uint64_t confirmed; /* the lowest version of the hosts so far */
+    struct buf laggard; /* the host that has it */
+    uint64_t last_confirmed;
+    bool is_urgent; /* the next pass begins after CONFIRMATION_MS */
 };
 
 static struct machine *find_machine(const struct addresses *all, struct str name)
@@ -57,6 +66,7 @@ static void free_machine(struct addresses *all, struct machine *m)
     feed_remove(all, &m->subject);
     buf_release(&m->name);
     buf_release(&m->error);
+    buf_release(&m->warning);
     free(m);
 }
 
@@ -66,6 +76,15 @@ struct api_addressed_machine machine_describe(const struct subject *machine, str
     struct api_addressed_machine out = { .name = arena_str(a, m->by_name.key) };
     if (m->address) out.address = address_text(m->address, a);
     return out;
+}
+
+static void seek_confirmation(struct sched *s);
+
+static void copy_line(struct buf *to, struct str text)
+{
+    buf_reset(to);
+    text = utf8_cut(text, ERROR_BYTES);
+    for (uint32_t i = 0; i < text.n; i++) buf_addc(to, (char)((uint8_t)text.p[i] < ' ' ? ' ' : text.p[i]));
 }
 
 bool machines_note_call(struct command *c, const struct api_address_request *request)
@@ -86,23 +105,37 @@ bool machines_note_call(struct command *c, const struct api_address_request *req
     map_remove(&all->machines, &m->by_name);
     map_add(&all->machines, &m->by_name, m->subject.in_feed.key);
     m->heard_ms = c->s->mono_ms;
-    if (m->address != address_parse(caller->address)) feed_note_change(all, &m->subject);
+    if (m->address != address_parse(caller->address)) {
+        logline(LOG_INFO, "agent-address", "agent=%s address=%s user=%s", log_value(caller->name).text,
+                log_value(caller->address).text, log_value(c->user).text);
+        feed_note_change(all, &m->subject);
+    }
     m->address = address_parse(caller->address);
+    copy_line(&m->error, request->error);
+    copy_line(&m->warning, request->warning);
 
-    buf_reset(&m->error);
-    struct str error = utf8_cut(request->error, ERROR_BYTES);
-    for (uint32_t i = 0; i < error.n; i++) buf_addc(&m->error, (char)((uint8_t)error.p[i] < ' ' ? ' ' : error.p[i]));
+    /* A machine that reports an error may still have the rules of an earlier version. */
+    uint64_t version = m->error.len ? 0 : feed_version_of(all, request->cursor);
+    if (request->has_is_closed) m->is_closed = request->is_closed;
+    if (version > m->version) {
+        m->version = version;
+        seek_confirmation(c->s);
+    }
     return true;
 }
 
 /* ---------------- the problem ---------------- */
 
-/* Unset if the host's machine keeps up. */
-static struct str describe_trouble(struct sched *s, struct str host)
+/* NULL: it has not called. */
+static struct machine *machine_of_host(const struct addresses *all, struct str host)
 {
-    struct machine *m = find_machine(s->addresses, host);
-    if (!m && host_is_loopback(host)) m = find_machine(s->addresses, LOOPBACK_MACHINE);
+    struct machine *m = find_machine(all, host);
+    return !m && host_is_loopback(host) ? find_machine(all, LOOPBACK_MACHINE) : m;
+}
 
+/* Unset if the host's machine keeps up. */
+static struct str describe_trouble(struct sched *s, struct str host, struct machine *m)
+{
     bool is_silent = m ? s->mono_ms - m->heard_ms > SILENCE_MS : !roster_has_joined_within(s, host, SILENCE_MS);
     if (is_silent && s->mono_ms - s->leading_ms > SILENCE_MS)
         return arena_strf(
@@ -113,6 +146,12 @@ static struct str describe_trouble(struct sched *s, struct str host)
     if (m && m->error.len)
         return arena_strf(&s->step.scratch, "Agent %.*s cannot apply the addresses of jobs: %s.", STR_ARG(host),
                           buf_cstr(&m->error));
+    if (m && m->version && !m->is_closed && s->config.closed_environments)
+        return arena_strf(&s->step.scratch,
+                          "Agent %.*s does not close the environments: upgrade and restart its aurora-addresses.",
+                          STR_ARG(host));
+    if (m && m->warning.len)
+        return arena_strf(&s->step.scratch, "On agent %.*s, %s.", STR_ARG(host), buf_cstr(&m->warning));
     return (struct str){ 0 };
 }
 
@@ -124,7 +163,16 @@ static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
     uint32_t n = store_next_hosts(s->store, after, hosts, HOSTS_PER_STEP);
     for (uint32_t i = 0; i < n; i++) {
         if (roster_presence(s, hosts[i]) != AGENT_PRESENT) continue;
-        struct str trouble = describe_trouble(s, hosts[i]->host);
+        struct machine *m = machine_of_host(s->addresses, hosts[i]->host);
+
+        /* An agent that has yet to confirm anything may be new, so it takes back no earlier confirmation. */
+        uint64_t version = m && m->version ? m->version : sweep->last_confirmed;
+        if (version < sweep->confirmed) {
+            sweep->confirmed = version;
+            copy_line(&sweep->laggard, hosts[i]->host);
+        }
+
+        struct str trouble = describe_trouble(s, hosts[i]->host, m);
         if (trouble.p && sweep->n_behind++ < MACHINES_IN_REASON)
             buf_addf(&sweep->reason, "%s%s", sweep->reason.len ? " " : "", trouble.p);
     }
@@ -147,6 +195,11 @@ static void forget_silent_machines(struct sched *s)
 static void sweep_hosts(struct sched *s, struct sched_timer *t)
 {
     struct machine_sweep *sweep = s->addresses->sweep;
+    if (!sweep->last_host.len) {
+        sweep->is_urgent = false;
+        sweep->confirmed = s->addresses->version;
+        buf_reset(&sweep->laggard);
+    }
     if (examine_hosts(s, sweep)) {
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, sweep_hosts);
         return;
@@ -159,7 +212,18 @@ static void sweep_hosts(struct sched *s, struct sched_timer *t)
     buf_reset(&sweep->reason);
     sweep->n_behind = 0;
     forget_silent_machines(s);
-    sched_timer_set(s, t, TIMER_NEEDS_NOTHING, SWEEP_MS, sweep_hosts);
+    sweep->last_confirmed = sweep->confirmed;
+    freed_ports_confirm(s, sweep->confirmed, str_c(buf_cstr(&sweep->laggard)));
+    sched_timer_set(s, t, TIMER_NEEDS_NOTHING, sweep->is_urgent ? CONFIRMATION_MS : SWEEP_MS, sweep_hosts);
+}
+
+/* Examines the agents soon if a freed port is waiting for that. */
+static void seek_confirmation(struct sched *s)
+{
+    struct machine_sweep *sweep = s->addresses->sweep;
+    if (!sweep || sweep->is_urgent || !freed_ports_await_confirmation(s)) return;
+    sweep->is_urgent = true;
+    if (!sweep->last_host.len) sched_timer_set(s, &sweep->timer, TIMER_NEEDS_NOTHING, CONFIRMATION_MS, sweep_hosts);
 }
 
 void machines_start(struct sched *s)
@@ -177,5 +241,6 @@ void machines_release(struct sched *s)
     sched_timer_cancel(s, &all->sweep->timer);
     buf_release(&all->sweep->last_host);
     buf_release(&all->sweep->reason);
+    buf_release(&all->sweep->laggard);
     free(all->sweep);
 }

@@ -25,10 +25,20 @@ bool range_has(struct address_range r, uint32_t address);
 /* 0 unless the text is an IPv4 address. */
 uint32_t address_parse(struct str text);
 struct str address_text(uint32_t address, struct arena *a);
+static inline bool address_is_loopback(uint32_t address)
+{
+    return address >> 24 == 127;
+}
+/* Whether instances get addresses too. Jobs need all of a small range, and in the trial, whose range is on the loopback,
+ * each address costs a container. */
+static inline bool range_covers_instances(struct address_range r)
+{
+    return r.size >= 256 && !address_is_loopback(r.base);
+}
 /* Whether an agent with this host name belongs to mesos-local. */
 static inline bool host_is_loopback(struct str host)
 {
-    return address_parse(host) >> 24 == 127;
+    return address_is_loopback(address_parse(host));
 }
 
 #endif

@@ -60,6 +60,7 @@ static void release(struct sched *s)
     planned_release_all(s);
     holds_release(s);
     wakeups_release(s);
+    freed_ports_release(s);
     sibling_volumes_forget(s);
     turns_release(s);
     victim_index_release(&s->placement->victim_index);

@@ -2,6 +2,7 @@
 #ifndef AURORA_CORE_PLACEMENT_PLACEMENT_IMPL_H
 #define AURORA_CORE_PLACEMENT_PLACEMENT_IMPL_H
 
+#include "core/placement/fit/freed_ports.h"
 #include "core/placement/fit/wakeups.h"
 #include "core/placement/offers/offers.h"
 #include "core/placement/offers/revive.h"
@@ -49,6 +50,7 @@ struct placement {
     struct map retentions; /* by job: fit/retained.c */
     uint64_t n_retained;   /* holds of all these */
     struct map planned;    /* by job: fit/planned.c */
+    struct freed_ports freed_ports;
     struct revive revive;
     struct map job_hosts;
     int32_t jobs_by_attribute; /* job_hosts that are not stale */

@@ -1,11 +1,13 @@
 """aurora-addresses alone, beside a real Docker: where calls from containers, commands and other machines end."""
 import collections
 import contextlib
+import functools
 import os
 import signal
 import socket
 import subprocess
 import threading
+import time
 import unittest
 
 from address_machine import RANGE, AddressMachine, in_network_of, job
@@ -18,6 +20,8 @@ TIER = "full"
 
 LOOPBACK, HERE, THERE = "127.0.0.1", "10.0.0.1", "10.0.0.2"
 DB, OTHER, WEB = "198.19.1.1", "198.19.1.2", "198.19.1.3"
+CLOSED = {"live": ("shop/prod/db", "198.19.2.1"), "staged": ("shop/staging/db", "198.19.2.2"),
+          "mail": ("infra/prod/mail", "198.19.2.3")}
 DEADLINE_S = 30
 pids = {}  # of a process in each network
 
@@ -72,6 +76,16 @@ def call(place, address, port, kind=socket.SOCK_STREAM):
         return ask(s, address, port)
 
 
+@functools.cache
+def start_resolver():
+    """The machine must have its address."""
+    serve("host", "198.19.0.1", 53, "resolver")
+
+
+def address_of(container):
+    return sh("ip -4 -brief address show dev eth0", container).split()[2].partition("/")[0]
+
+
 def setUpModule():
     engine = Engine("docker").start()
     unittest.addModuleCleanup(engine.stop)
@@ -80,6 +94,14 @@ def setUpModule():
         ports = f"-p{published}:5432", f"-p{published}:5432/udp"
         engine.run("run", "-d", f"--name={name}", *ports, BUSYBOX, "sleep", "999")
         pids[name] = int(engine.run("inspect", "-f", "{{.State.Pid}}", name))
+        serve(name, "0.0.0.0", 5432, name)
+
+    # Tasks behind the wall, whose MAC addresses have the addresses of their jobs.
+    for number, (name, (_, address)) in enumerate(CLOSED.items(), 1):
+        ports = (f"-p{32000 + number}:5432/{protocol}" for protocol in ("tcp", "udp"))
+        engine.run("run", "-d", f"--name={name}", *ports, BUSYBOX, "sleep", "999")
+        pids[name] = int(engine.run("inspect", "-f", "{{.State.Pid}}", name))
+        sh(f"ip link set eth0 address 02:ae:{socket.inet_aton(address)[2:].hex(':')}:00:00", name)
         serve(name, "0.0.0.0", 5432, name)
 
     neighbor = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE,
@@ -93,6 +115,9 @@ def setUpModule():
     serve("neighbor", THERE, 31004, "remote")
     serve("host", LOOPBACK, 31005, "command")
     serve("host", HERE, 31006, "command")
+    for place, address in ("host", HERE), ("neighbor", THERE):
+        for port in 25, 443, 9100:
+            serve(place, address, port, "program")
 
 
 class Case(unittest.TestCase):
@@ -192,18 +217,81 @@ class ServerTest(Case):
         self.until(lambda: call("other", DB, 5432) == "db")
 
     @extended
-    def test_a_frozen_program_leaves_no_address_of_a_container(self):
+    def test_a_frozen_program_leads_no_call_to_the_address_of_a_container(self):
         self.machine.apply(*self.JOBS)
         self.machine.process.popen.send_signal(signal.SIGSTOP)
         self.addCleanup(self.machine.process.popen.send_signal, signal.SIGCONT)
-        self.until(lambda: "172.17." not in sh("nft list table ip aurora-addresses"))
+        self.until(lambda: "elements" not in sh("nft list set ip aurora-addresses lease"))
         self.check_calls(self.CALLS)
+        with open_socket("other") as s:
+            self.assertEqual("db", ask(s, DB, 5432))
+            self.assertIn("docker-proxy", sh("ss -Htnp state established state close-wait state fin-wait-2"))
+
+    def test_no_program_runs_while_nothing_changes(self):
+        def page_faults_of_children():
+            with open(f"/proc/{self.machine.process.popen.pid}/stat", encoding="ascii") as f:
+                return f.read().rpartition(")")[2].split()[8]
+
+        def is_idle():
+            before = page_faults_of_children()
+            time.sleep(2.5)
+            return page_faults_of_children() == before
+
+        self.machine.apply(*self.JOBS)
+        self.until(is_idle)
+
+    def test_a_container_reaches_itself_while_its_job_has_no_instance(self):
+        instance = job("db/0", "198.19.1.9", *both(LOOPBACK, 5432, 31001))
+        del instance["name"]
+        self.machine.apply(job("db", DB), instance)
+        self.check_calls({(DB, 5432): "db", ("198.19.1.9", 5432): "db"}, ["db"])
+        for place in "host", "other":
+            self.assertEqual(["refused", "db"], [call(place, address, 5432) for address in (DB, "198.19.1.9")])
+
+        self.machine.apply(job("db", DB, *both(LOOPBACK, 5432, 31005)), instance)
+        self.assertEqual("command", call("db", DB, 5432))
+
+    def test_an_overlapping_route_is_reported_and_freezes_nothing(self):
+        sh("ip link add wg0 type bridge; ip link set wg0 up; ip route add 128.0.0.0/1 dev wg0")
+        self.addCleanup(sh, "ip link delete wg0")
+        self.machine.apply(*self.JOBS)
+        self.assertEqual("", self.machine.feed.error)
+
+        self.machine.process.stop()
+        sh("ip route add 198.19.200.0/24 dev wg0")
+        self.machine.process.spawn()
+        self.machine.apply(job("db", DB, *both(LOOPBACK, 5432, 31005)))
+        self.assertEqual("command", call("other", DB, 5432))
+        self.until(lambda: "overlaps the route to 198.19.200.0/24" in self.machine.feed.error)
+
+    @extended
+    def test_a_firewall_that_drops_lookups_is_reported_with_its_cure(self):
+        self.machine.apply(*self.JOBS)
+        start_resolver()
+        sh("nft 'table inet own { chain input { type filter hook input priority 0; policy drop; iif lo accept; }; }'")
+        self.addCleanup(sh, "nft delete table inet own")
+        error = wait_until(lambda: self.machine.feed.error, 90, what="the firewall is reported")
+        self.assertIn("containers cannot resolve names", error)
+
+        for rule in error.split("`")[1::2]:
+            sh(f"nft 'add rule inet own input {rule}'")
+        self.assertEqual("resolver", call("other", "198.19.0.1", 53, socket.SOCK_DGRAM))
+        self.assertEqual("command", call("other", WEB, 80))
+        self.until(lambda: not self.machine.feed.error)
 
     def test_calls_pass_a_firewall_that_drops_input(self):
         sh("iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
         self.addCleanup(sh, "iptables -D INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
+        sh(f"iptables -I INPUT -i docker0 -m conntrack --ctorigdst {RANGE} -j ACCEPT")  # as release 0.8.0 leaves it
         self.machine.apply(*self.JOBS)
         self.check_calls(self.CALLS)
+
+        # Nothing else of the machine is opened.
+        with socket.create_server(("198.19.0.1", 9200)):
+            self.until(lambda: "--ctstate DNAT" in sh("iptables -S INPUT") and
+                       "conntrack --ctorigdst" not in sh("iptables -S INPUT"))
+            with open_socket("other") as s, self.assertRaises(TimeoutError):
+                s.connect(("198.19.0.1", 9200))
 
     def test_what_cannot_be_applied_is_reported_and_changes_nothing(self):
         self.machine.apply(*self.JOBS)
@@ -240,6 +328,118 @@ class AgentTest(Case):
                            machines=[{"name": "here", "address": HERE}, {"name": "there", "address": THERE}])
         self.check_calls({(DB, 5432): "public", (OTHER, 5432): "remote", (WEB, 80): "command"},
                          ("host", "db", "public"))
+
+
+class WallTest(Case):
+    OPTIONS = AgentTest.OPTIONS
+    REMOTE = "198.19.2.4"
+
+    def close(self, allow=("shop/prod",), more=(), **fields):
+        jobs = [job("", address, *both("here", 5432, 32000 + number)) | {"job": key}
+                for number, (key, address) in enumerate(CLOSED.values(), 1)]
+        jobs[2]["allow"] = list(allow)
+        jobs.append(job("far", self.REMOTE, *both("there", 5432, 31004)))
+        self.machine.apply(*jobs, *more, isClosed=True, takesReports=True, **fields,
+                           machines=[{"name": "here", "address": HERE}, {"name": "there", "address": THERE}])
+
+    def ways_to(self, name):
+        """Its address, its host port, and its container's address."""
+        return (CLOSED[name][1], 5432), (HERE, 32001 + list(CLOSED).index(name)), (address_of(name), 5432)
+
+    def check_wall(self):
+        for caller, allowed in ("live", {"live", "mail"}), ("staged", {"staged"}), ("mail", {"mail"}):
+            expected = {}
+            for name in CLOSED:
+                address, host_port, container = self.ways_to(name)
+                expected |= dict.fromkeys((address, host_port), name if name in allowed else "refused")
+                expected[container] = name if name == caller else "refused"
+            remote = "remote" if caller == "live" else "refused"
+            expected |= {(self.REMOTE, 5432): remote, (THERE, 31004): remote}
+            expected |= {(agent, port): "refused" for agent in (HERE, THERE) for port in (25, 9100)}
+            self.assertEqual(expected, {end: call(caller, *end) for end in expected}, caller)
+
+            # The kernel limits the rate of the errors that refuse datagrams.
+            for end, result in expected.items():
+                with open_socket(caller, socket.SOCK_DGRAM) as s:
+                    s.settimeout(0.05 if result == "refused" else 2)
+                    if result == "refused" or end[0] != HERE:
+                        self.assertEqual(result, ask(s, *end).replace("silent", "refused"), (caller, end))
+
+    @in_ci
+    def test_a_container_reaches_its_environment_and_the_jobs_that_allow_it(self):
+        self.close()
+        self.addCleanup(sh, "sysctl -qw net.bridge.bridge-nf-call-iptables=1")
+        for bridge_filters in 0, 1:
+            sh(f"sysctl -qw net.bridge.bridge-nf-call-iptables={bridge_filters}")
+            self.check_wall()
+
+        # The edge is open, and so is everything to root and to containers that are no tasks.
+        self.assertEqual({"program"}, {call("staged", agent, 443) for agent in (HERE, THERE)})
+        self.check_calls({(CLOSED["live"][1], 5432): "live"}, ["host", "other"])
+
+    def test_allow_and_host_ports_change_in_place(self):
+        self.close()
+        with open_socket("live", socket.SOCK_DGRAM) as flow:
+            self.assertEqual("mail", ask(flow, CLOSED["mail"][1], 5432))
+            self.close(allow=["sh*/s*"], allowedHostPorts="25,32001")
+            self.assertNotEqual("mail", ask(flow, CLOSED["mail"][1], 5432))
+        self.assertEqual(["mail", "program", "refused", "refused"],
+                         [call("staged", *end) for end in ((CLOSED["mail"][1], 5432), (HERE, 25), (HERE, 9100),
+                                                           (HERE, 32001))])
+
+    def test_what_is_outside_the_cluster_stays_open(self):
+        self.machine.apply(job("", CLOSED["staged"][1]) | {"job": "shop/staging/db"}, isClosed=True)
+        self.assertEqual("program", call("staged", THERE, 9100))
+
+    def test_a_container_of_an_unknown_job_reaches_no_job(self):
+        self.machine.apply(job("far", self.REMOTE, *both("there", 5432, 31004)), isClosed=True,
+                           machines=[{"name": "there", "address": THERE}])
+        self.assertEqual(["silent", "refused"], [call("live", self.REMOTE, 5432), call("live", THERE, 31004)])
+
+    def test_a_command_is_judged_by_its_role(self):
+        def call_as_role(address, port):
+            script = f"import socket; print(socket.create_connection(('{address}', {port}), 5).recv(99).decode())"
+            done = subprocess.run(["/usr/bin/python3", "-c", script], user="nobody", capture_output=True, text=True,
+                                  check=False)
+            return "refused" if "refused" in done.stderr else done.stdout.strip()
+
+        self.close(["nobody/*"], [job("", "198.19.2.9") | {"job": "nobody/prod/cron", "runsAsRole": True}])
+        self.assertEqual(["mail", "mail", "refused"], [call_as_role(*end) for end in self.ways_to("mail")])
+        self.assertEqual(["refused"] * 3, [call_as_role(*end) for end in self.ways_to("live")])
+        self.assertEqual(["refused", "program"], [call_as_role(LOOPBACK, 32001), call_as_role(HERE, 9100)])
+
+    def test_the_wall_returns_without_a_scheduler_and_leaves_with_the_flag(self):
+        self.close()
+        self.machine.feed.shutdown()
+        self.machine.process.stop()
+        tables = [f"{family} aurora-addresses" for family in ("ip", "bridge", "ip6")]
+        sh("; ".join(f"nft delete table {table}" for table in tables))
+        self.machine.process.spawn()
+        for table in tables:
+            self.until(lambda: all(name in sh("nft list tables") for name in tables))
+            sh(f"nft delete table {table}")
+        self.until(lambda: all(name in sh("nft list tables") for name in tables))
+        self.check_wall()
+
+        self.machine.process.stop()
+        subprocess.run([*self.machine.program, "--remove"], check=True)
+        self.assertNotIn("aurora", sh("nft list tables"))
+
+    @extended
+    def test_a_hole_in_the_wall_is_reported(self):
+        self.close()
+        start_resolver()
+        sh("nft insert rule ip aurora-addresses containers accept")
+        wait_until(lambda: "a forbidden call" in self.machine.feed.warning, 90, what="the hole is reported")
+        sh("nft delete table ip aurora-addresses")
+        self.until(lambda: not self.machine.feed.warning)
+
+    @extended
+    def test_a_refused_call_is_reported(self):
+        self.close()
+        self.assertEqual("refused", call("staged", CLOSED["live"][1], 5432))
+        self.until(lambda: self.machine.feed.refusals)
+        self.assertEqual({"job": "shop/prod/db", "caller": "shop/staging"}, self.machine.feed.refusals[0])
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import json
 import shlex
 import unittest
 
-from cluster import Cluster
+from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from secured import require_logins, write
 
@@ -21,6 +21,8 @@ class EnvironmentsTest(unittest.TestCase):
     def setUp(self):
         c = self.c = self.enterContext(Cluster(start=False, simulate=True))
         require_logins(c, "-private_reads=true", f"-secrets_key_file={write(c.dir, 'key', 'A' * 43 + '=')}")
+        c.scheduler.argv += ["-preemption_delay=200ms", "-preemption_slot_search_interval=200ms",
+                             "-preemption_slot_search_initial_delay=200ms"]
         c.start()
         write(c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
 
@@ -78,6 +80,63 @@ class EnvironmentsTest(unittest.TestCase):
         self.aurora(note.split("'")[1].removeprefix("aurora "), input="oats")
         self.assertNotIn(EXPOSED, self.aurora("job plan", job))
         self.assertEqual(self.notes(), [])
+
+    def test_a_secret_that_an_environment_hides(self):
+        job = service("www/prod/web", secrets={"DB": "db"})
+        self.assertIn("'aurora secret set www/prod/db'", self.aurora("job plan", job))
+        self.aurora("secret set www/prod/db", input="barley")
+        self.aurora("job run", job)
+        self.assertIn("www/db@prod", self.aurora("secret list www/prod"))
+        self.assertNotIn("www/db", self.aurora("secret list www/test"))
+        self.assertIn("different environments", self.aurora("secret set --environment test www/prod/db", fails=True))
+
+        self.assertIn("jobs in prod will not get this value", self.aurora("secret set www/db", input="oats"))
+        self.assertIn("does not get the newer value of www/db", self.aurora("job restart --if-outdated 'www/*'"))
+        self.assertNotIn("will not get", self.aurora("secret set www/prod/db", input="oats"))
+        self.assertNotIn("does not get", self.aurora("job restart --if-outdated --watch-secs 1 'www/*'"))
+
+        self.aurora("secret delete --force www/prod/db")
+        self.assertNotIn("@prod", self.aurora("secret list www"))
+
+    def test_a_token_of_one_environment_preempts_nothing_in_another(self):
+        def status(key):
+            return [t["status"] for t in json.loads(self.aurora(f"job status --json {key}"))[0]["active"]]
+
+        def large(key, **fields):
+            return service(key, ports={"http": {"host": 31000}}, where={"host": host}, **fields)
+
+        self.aurora("job run", service("www/prod/first"))
+        host = self.c.tasks(jobName="first")[0]["assignedTask"]["slaveHost"]
+        self.aurora("job killall www/prod/first")
+        self.aurora("job run", large("www/prod/web"))
+        self.aurora("set_quota local www 9 9GB 9GB", program="aurora_admin")
+
+        test = self.token("test", "--deploy www/test")
+        application = {"application": "www/test/shop", "jobs": [large("www/test/b", priority=2)]}
+        for file in large("www/test/a", priority=1), application, large("www/test/c", tier="preferred"):
+            self.assertIn("preempt nothing in other environments", self.aurora("job run --detach", file, test))
+
+        # Meanwhile, the same token does preempt in its own environment.
+        own = {"ports": {"http": {"host": 31001}}, "where": {"host": host}}
+        self.aurora("job run", service("www/test/low", **own), test)
+        self.aurora("job run", service("www/test/high", priority=1, **own), test)
+        self.assertEqual([status(f"www/test/{name}") for name in "abc"], [["PENDING"]] * 3)
+        self.assertEqual(len(self.c.tasks(jobName="web")), 1)
+        self.assertEqual(status("www/prod/web"), ["RUNNING"])
+
+        self.aurora("job run --detach", large("www/test/d", priority=1), self.token("role", "--deploy www"))
+        wait_until(lambda: status("www/prod/web") == ["PENDING"], what="a token of the whole role preempts")
+
+    def test_the_token_of_an_agent_speaks_only_for_it(self):
+        def call(token, agent):
+            body = json.dumps({"request": {"machine": {"name": agent}}})
+            return self.c.scheduler.request("POST", "/api/v1/getAddressState", body,
+                                            {"Authorization": f"Bearer {token}"})[0]
+
+        bound, unbound = (self.token(f"agent{len(end)}", f"--permission thrift.AuroraAdmin:getAddressState{end}")
+                          for end in (":node1", ""))
+        self.assertEqual([call(bound, "node1"), call(bound, "node2"), call(bound, "*"), call(unbound, "node2")],
+                         [200, 403, 403, 200])
 
 
 if __name__ == "__main__":

@@ -26,7 +26,9 @@ DEADLINE_S = 180
 READS = r"aurora (job status|task (logs|exec \S+ ls)|cron show|volume list)|curl "
 
 
-class GuidesTest(unittest.TestCase):
+class Case(unittest.TestCase):
+    TRIAL_OPTIONS = ()
+
     @classmethod
     def setUpClass(cls):
         cls.engine = Engine("docker").start()
@@ -35,7 +37,7 @@ class GuidesTest(unittest.TestCase):
         repository.fill()
         repository.start()
         cls.addClassCleanup(repository.kill9)
-        cls.trial = Trial(f"-offsite_file={repository.file}", f"-backup_dir={repository.dir}/state")
+        cls.trial = Trial(*cls.TRIAL_OPTIONS, f"-offsite_file={repository.file}", f"-backup_dir={repository.dir}/state")
         cls.addClassCleanup(cls.trial.close)
         cls.trial.start()
 
@@ -91,12 +93,19 @@ class GuidesTest(unittest.TestCase):
                 content = re.sub(r'(?m)^cron: .*|(?<={)cron: ".*?"', f"cron: {NOT_DUE}", "\n".join(lines))
                 Path(self.trial.dir, name[1]).write_text(content + "\n", encoding="utf-8")
 
+
+class DatabaseTest(Case):
+    TRIAL_OPTIONS = ("--job-addresses",)
+
     def test_a_database_and_its_new_password(self):
         add_postgres(self.engine, "postgres:17")
         add_postgres(self.engine, "postgres:18")
         self.follow("database")
-        self.assertIn("authentication failed", self.shell("PGPASSWORD=$(cat password) psql $DB -c ''").stdout)
+        login = "aurora task exec shop/prod/counter/0 -- psql postgres://postgres:$(cat password)@db/postgres -c ''"
+        self.assertIn("authentication failed", self.shell(login).stdout)
 
+
+class GuidesTest(Case):
     def test_https(self):
         self.follow("reference/load-balancing")
 

@@ -65,8 +65,8 @@ class GuardsTest(Case):
         edge = self.edge()
         password = {"secret": "site", "except": ["prod"]}
         routes = [PLAIN | {"password": password}, {"host": "rated.test", "certificate": "none", "rate": "5/1h"}]
-        self.assertIn("aurora secret set www/test/site", self.aurora("job", "run", job=web_job("www/test/web", routes)))
-        self.aurora("job", "run", job=web_job(WEB, [{"host": "open.test", "certificate": "none", "password": password}]))
+        self.assertIn("secret set www/test/site", self.aurora("job", "run", job=web_job("www/test/web", routes)))
+        self.aurora("job", "run", job=web_job(WEB, [PLAIN | {"host": "open.test", "password": password}]))
         edge.wait_for("open.test", 200)
 
         # No visitor gets in without the secret.
@@ -101,7 +101,8 @@ class GuardsTest(Case):
     def test_a_protected_path_and_a_short_period(self):
         self.start()
         edge = self.edge()
-        routes = [PLAIN, PLAIN | {"path": "/admin", "password": {"secret": "site"}}, PLAIN | {"path": "/api", "rate": "2/3s"}]
+        routes = [PLAIN, PLAIN | {"path": "/admin", "password": {"secret": "site"}},
+                  PLAIN | {"path": "/api", "rate": "2/3s"}]
         self.aurora("job", "run", job=web_job(WEB, routes))
         edge.wait_for(HOST, 200)
         paths = "/admin", "/admin/x", "//admin", "/x/../admin", "/%61dmin", "/admin%2fx", "/admin;x", "/admin\\x"

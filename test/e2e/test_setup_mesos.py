@@ -44,7 +44,7 @@ class GuideTest(Growing):
         self.type(INIT)
         if not has_nftables(self.machines["node1"]):
             self.assertIn("--job-addresses=off", self.type(ADD_AGENTS, status=1))
-            self.type(f"{INIT} --job-addresses=off")
+            self.type(f"{INIT} --job-addresses=off --closed-environments=off")
         self.assertRegex(self.type(ADD_AGENTS), "tasks +passed")
         self.assertRegex(self.type(HELLO), PAGE[2].shape())
         self.type("aurora secret set www-data/db <<<swordfish")

@@ -59,6 +59,8 @@ class Feed(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.changed, self.version, self.error = threading.Condition(), 0, ""
         self.state: dict[str, Any] = {}
+        self.warning = ""
+        self.refusals: list[dict[str, str]] = []
         self.set([])
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -71,7 +73,8 @@ class Feed(http.server.ThreadingHTTPServer):
 
     def answer(self, request: dict[str, Any]) -> dict[str, Any]:
         with self.changed:
-            self.error = request["error"]
+            self.error, self.warning = request["error"], request.get("warning", "")
+            self.refusals += request.get("refusals", [])
             self.changed.wait_for(lambda: request["cursor"] != str(self.version), request["waitMs"] / 1000)
             return self.state
 

@@ -153,6 +153,10 @@ static struct permission permission_of_call(const struct method *m, struct api_j
 
     if (is_read(m)) return permission_for(PERMISSION_JOBS, "readJob", scope);
     if (is_for_jobs(m)) return permission_for(PERMISSION_JOBS, m->idl->name, scope);
+
+    /* The third part of this permission is the agent for which the caller speaks. */
+    if (method_id(m) == API_METHOD_GET_ADDRESS_STATE)
+        return permission_for(PERMISSION_ADMIN, m->idl->name, (struct api_job_key){ .role = scope.role });
     return permission_for(PERMISSION_ADMIN, m->idl->name, ALL_JOBS);
 }
 
@@ -290,6 +294,13 @@ static enum auth_verdict check_restore(struct auth *a, const struct subject *who
     return check_source(a, who, restore, why);
 }
 
+/* Unset if the request names none. */
+static struct str calling_agent(const struct api_get_address_state_args *args)
+{
+    if (!args->request || !args->request->machine) return (struct str){ 0 };
+    return args->request->machine->name;
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args,
                             struct denial *why)
 {
@@ -305,6 +316,7 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
     if (is_own_abort(a, &who, m, args)) return AUTH_ALLOWED;
 
     struct api_job_key scope = method_scope(m, args);
+    if (method_id(m) == API_METHOD_GET_ADDRESS_STATE) scope.role = calling_agent(args);
     if (!may_call(a, &who, m, scope) && !is_implied_drain(&who, m, args)) return deny_call(a, &who, m, scope, why);
     if (method_id(m) == API_METHOD_RESTORE_VOLUME) return check_restore(a, &who, args, why);
     if (method_id(m) == API_METHOD_DESTROY_APPLICATION) return check_data(a, user, args, why);

@@ -21,7 +21,7 @@ struct dns_zone {
     struct dns_hosts *hosts;
     struct str own_host;
     struct zone_record records[LIMIT_DNS_RECORDS];
-    struct host_addresses job; /* of a record with a job's own address */
+    struct host_addresses own[LIMIT_DNS_RECORDS]; /* for each record, if it has the address of a job or an instance */
 
     /* The addresses in `records`, as a hash set. A slot is empty unless it has the number of the present query. */
     uint64_t query;
@@ -36,9 +36,10 @@ struct search {
     const struct zone_query *q;
     struct str port; /* its folded name; unset: the query is for addresses */
     bool wants_udp;
-    bool wants_all;              /* also instances that are not available */
-    bool keeps_lost;             /* see serves() */
-    bool omits_tasks_with_ports; /* since their agents' addresses lead to other jobs too */
+    bool wants_all;             /* also instances that are not available */
+    bool keeps_lost;            /* see serves() */
+    bool omits_addressed_tasks; /* since their agents' addresses lead to other jobs too */
+    bool wants_own_addresses;   /* those of instances, in place of their agents' */
     uint32_t n_records;
     bool has_instance, has_port, lacks_address;
 };
@@ -77,7 +78,7 @@ static bool is_on_reachable_agent(const struct task *t)
 
 static bool serves(const struct dns_zone *z, const struct search *s, const struct task *t)
 {
-    if (s->omits_tasks_with_ports && t->n_ports) return false;
+    if (s->omits_addressed_tasks && names_give_addresses(z->sched, t->config->api)) return false;
     if (task_keeps_name(t)) return true;
     if (s->wants_all) return is_on_reachable_agent(t);
     return s->keeps_lost ? task_runs_healthy(t) : task_is_available(z->sched, t);
@@ -118,6 +119,26 @@ static bool claim_address(struct dns_zone *z, const struct ip *ip)
     return true;
 }
 
+static const struct host_addresses *set_address(struct host_addresses *host, uint32_t address)
+{
+    address = htonl(address);
+    host->has[DNS_V4] = true;
+    memcpy(host->ip[DNS_V4].bytes + sizeof(struct ip) - sizeof(address), &address, sizeof(address));
+    return host;
+}
+
+/* For the next record. NULL: the address is unknown. */
+static const struct host_addresses *address_of(struct dns_zone *z, const struct search *s, const struct task *t)
+{
+    if (!s->wants_own_addresses || !names_give_addresses(z->sched, t->config->api))
+        return dns_hosts_find(z->hosts, t->slave_host);
+
+    /* Nothing leads to a container without ports, so its instances share the address of the job. */
+    const struct job *j = store_job_of(t);
+    uint32_t address = t->n_ports ? instance_address(z->sched, j, t->instance_id) : job_address(z->sched, j);
+    return address ? set_address(&z->own[s->n_records], address) : NULL;
+}
+
 static void add_instance(struct dns_zone *z, struct search *s, const struct task *t)
 {
     if (!serves(z, s, t)) return;
@@ -131,7 +152,7 @@ static void add_instance(struct dns_zone *z, struct search *s, const struct task
     if (!s->port.p && type != ZONE_A && type != ZONE_AAAA) return;
 
     /* The target of an SRV record must resolve, too. */
-    const struct host_addresses *host = dns_hosts_find(z->hosts, t->slave_host);
+    const struct host_addresses *host = address_of(z, s, t);
     s->lacks_address |= !host;
     if (!host) return;
 
@@ -206,14 +227,12 @@ static struct zone_answer find_one_instance(struct dns_zone *z, struct search *s
 /* A job that has ports but no address yet has no records. */
 static struct zone_answer find_job_address(struct dns_zone *z, struct search *s, const struct job *j)
 {
-    uint32_t address = htonl(job_address(z->sched, j));
-    s->omits_tasks_with_ports = true;
-    if (!address) return find_instances(z, s, j);
+    uint32_t address = job_address(z->sched, j);
+    s->omits_addressed_tasks = true;
+    if (!address || !job_name_gives_address(z->sched, j)) return find_instances(z, s, j);
     if (s->q->type != ZONE_A) return without_records(ZONE_FOUND);
 
-    z->job.has[DNS_V4] = true;
-    memcpy(z->job.ip[DNS_V4].bytes + sizeof(struct ip) - sizeof(address), &address, sizeof(address));
-    z->records[0] = (struct zone_record){ .host = &z->job };
+    z->records[0] = (struct zone_record){ .host = set_address(&z->own[0], address) };
     return (struct zone_answer){ ZONE_FOUND, z->records, 1 };
 }
 
@@ -224,6 +243,7 @@ static struct zone_answer find_in_job(struct dns_zone *z, const struct zone_quer
     bool has_addresses = q->wants_job_address && z->sched->config.job_addresses.n;
     if (q->n_labels == ZONE_JOB_LABELS) return has_addresses ? find_job_address(z, &s, j) : find_instances(z, &s, j);
 
+    s.wants_own_addresses = has_addresses && addresses_cover_instances(z->sched);
     struct str label = q->labels[ZONE_JOB_LABELS];
     s.wants_all = str_eq(label, STR("all"));
     if (s.wants_all && q->n_labels == ZONE_JOB_LABELS + 1) return find_all_instances(z, &s, j);

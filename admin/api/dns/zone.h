@@ -7,7 +7,8 @@
  *     _PORT._tcp.NAME.ENV.ROLE   an SRV record for each available instance; _udp for a UDP port
  *     ns                         this scheduler, as the target of the domain's NS record
  *
- * With -job_addresses, the resolver of tasks gets the job's own address for the first form, if the job has ports.
+ * With -job_addresses, the resolver of tasks gets no agent's address for a job with ports or `docker`: the first form
+ * gives the job's address, and the others those of its instances.
  *
  * The labels of a job are its folded key (core/store/job_names.h). A job that is spelled exactly so owns the name.
  * Otherwise it belongs to the only job with active tasks; if there are several, it has no answer. */

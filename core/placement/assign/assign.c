@@ -353,6 +353,14 @@ static bool is_released(const struct sched *s, const struct task *t)
     return store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text) != NULL;
 }
 
+/* For launch_task.wall_address. */
+static struct str address_for_wall(const struct sched *s, const struct task *t, struct arena *a)
+{
+    if (!s->config.closed_environments) return (struct str){ 0 };
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_JOB_ADDRESS, store_job_of(t)->text);
+    return r && r->job_address ? arena_strf(a, "%.*s", STR_ARG(r->job_address->address)) : STR("");
+}
+
 void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
 {
     fetch_next_tasks(s, g->unbooked->next);
@@ -381,6 +389,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
         assigned[i] = (struct assigned_port){ resource->named_port, (int32_t)ports[i] };
     }
     if (n_ports) fixed_ports_assign(s->store, g->config, &o->bag, r->revocable, ports, assigned, n_ports);
+    ports_prefer_longest_free(s, g->config, o, r->revocable, ports, assigned, n_ports);
 
     s->step.placed += variables_extra_work(g->secrets.list);
     struct carves task = { 0 }, executor = { 0 };
@@ -392,6 +401,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
                                      .volume = volume,
                                      .pulls = operations_pull_for(s, now),
                                      .is_released = is_released(s, now),
+                                     .wall_address = address_for_wall(s, now, &o->arena),
                                      .secrets = secret_list_copy(g->secrets.list, &o->arena),
                                      .task_resources = task.v,
                                      .n_task_resources = task.n,

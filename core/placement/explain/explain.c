@@ -175,7 +175,7 @@ static uint32_t look_at_agent(struct sched *s, struct explanation *e, const stru
         c.looks += add_idle_volumes(s, e, &c);
 
         /* If the agent does not have the port, neither waiting nor a smaller task would help. */
-        if (fit_is_shortage(&c) && (!c.port.port || c.port.holder)) c.looks += compare_sizes(s, e, *q, &c);
+        if (fit_is_shortage(&c) && !port_is_not_offered(&c.port)) c.looks += compare_sizes(s, e, *q, &c);
     } else {
         struct obstacle *o = obstacle_get(e, c.obstacle, NULL);
         o->agents++;

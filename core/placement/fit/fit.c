@@ -332,6 +332,16 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
             fixed_port_obstacle(s, q->config, o, a->agent.host->host, a->agent.id, frees_its_ports, &r, &a->looks);
     }
 
+    /* Leave out the ports to which an agent with old rules may still send the calls of another job. */
+    if (!a->port.port && config_fixed_ports(q->config)) {
+        struct port_obstacle withheld = fixed_port_withheld(s, q->config, a->agent.host->host);
+        if (withheld.port) a->port = withheld;
+    }
+    if (q->request->total[RES_PORTS] && q->horizon != FIT_SETTLED) {
+        milli withheld = (milli)ports_withheld(s, o, q->config->api->job) * MILLI;
+        a->free[RES_PORTS] -= withheld < a->free[RES_PORTS] ? withheld : a->free[RES_PORTS];
+    }
+
     holds_sum(s, q, a, &r.held);
 
     /* Mesos does not offer the ports and disk of an agent that has run out of CPUs and memory. Those that the task was
@@ -400,7 +410,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
     if (freed_ms && !offer_has_come(s, freed_ms)) return FIT_UNKNOWN;
     if (a->obstacle == OBSTACLE_ABSENT) return FIT_NOT_NOW;
 
-    if (a->port.port && !a->port.holder) return FIT_NEVER;
+    if (port_is_not_offered(&a->port)) return FIT_NEVER;
     for (int k = 0; k < RES_KINDS; k++) {
         if (k == RES_PORTS && !(a->agent.offer && a->agent.offer->is_held)) continue;
         milli booked = a->agent.offer ? a->agent.offer->booked[q->request->revocable][k] : 0;

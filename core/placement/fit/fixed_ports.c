@@ -99,9 +99,23 @@ const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str 
     return NULL;
 }
 
+struct port_obstacle fixed_port_withheld(const struct sched *s, const struct config *config, struct str host)
+{
+    for (uint32_t i = 0; i < config_fixed_ports(config); i++) {
+        const struct fixed_port *port = &config->ports->fixed[i];
+        if (port_is_withheld(s, host, port->number, config->api->job))
+            return (struct port_obstacle){ .port = port, .laggard = freed_ports_laggard(s) };
+    }
+    return (struct port_obstacle){ 0 };
+}
+
 struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena *a)
 {
     uint32_t number = obstacle->port->number;
+    if (obstacle->laggard.n)
+        return arena_strf(a, "Port %u was another job's, and agent %.*s may still send that job's calls there", number,
+                          STR_ARG(obstacle->laggard));
+    if (obstacle->laggard.p) return arena_strf(a, "Port %u has only just been freed by another job", number);
     if (!obstacle->holder) return arena_strf(a, "Port %u is not offered; see the agent's --resources", number);
     return arena_strf(a, "Port %u is in use by %s", number, job_key_text(task_job(obstacle->holder), a).p);
 }
@@ -171,6 +185,57 @@ void fixed_ports_assign(const struct store *store, const struct config *config, 
             assert(is_replaced);
             (void)is_replaced;
         }
+        assigned[i].port = (int32_t)ports[i];
+    }
+}
+
+/* Random ports are chosen by these criteria, in this order. Less is better. */
+struct port_rank {
+    bool is_withheld, is_fixed, is_low;
+    int64_t freed_ms;
+};
+
+static struct port_rank rank_of(const struct sched *s, const struct config *config, struct str host, uint32_t port)
+{
+    return (struct port_rank){ .is_withheld = port_is_withheld(s, host, port, config->api->job),
+                               .is_fixed = store_port_is_fixed(s->store, port),
+                               .is_low = port < LOWEST_PREFERRED_PORT,
+                               .freed_ms = port_freed_ms(s, host, port) };
+}
+
+static bool is_better(struct port_rank a, struct port_rank b)
+{
+    if (a.is_withheld != b.is_withheld) return b.is_withheld;
+    if (a.is_fixed != b.is_fixed) return b.is_fixed;
+    if (a.is_low != b.is_low) return b.is_low;
+    return a.freed_ms < b.freed_ms;
+}
+
+/* Stops at the first port that no task has had. */
+static void improve_port(const struct sched *s, const struct config *config, struct str host, struct port_walk walk,
+                         uint32_t *ports, uint32_t n, uint32_t at)
+{
+    struct port_rank best = rank_of(s, config, host, ports[at]);
+    for (uint32_t candidate; best.freed_ms && walk_next(&walk, &candidate);) {
+        struct port_rank rank = rank_of(s, config, host, candidate);
+        bool is_usable = is_better(rank, best) && (!rank.is_fixed || best.is_withheld);
+        for (uint32_t i = 0; is_usable && i < n; i++) is_usable = ports[i] != candidate;
+        if (!is_usable) continue;
+        ports[at] = candidate;
+        best = rank;
+    }
+}
+
+void ports_prefer_longest_free(const struct sched *s, const struct config *config, const struct held_offer *o,
+                               bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n)
+{
+    struct str host = o->offer.hostname;
+    struct port_walk any = { .bag = &o->bag, .revocable_task = revocable_task }, high = any;
+    high.lowest = LOWEST_PREFERRED_PORT;
+    for (uint32_t i = 0; i < n; i++) {
+        if (!port_freed_ms(s, host, ports[i]) || fixed_number(config, assigned[i].name)) continue;
+        improve_port(s, config, host, high, ports, n, i);
+        if (port_is_withheld(s, host, ports[i], config->api->job)) improve_port(s, config, host, any, ports, n, i);
         assigned[i].port = (int32_t)ports[i];
     }
 }

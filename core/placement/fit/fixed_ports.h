@@ -29,7 +29,16 @@ struct port_obstacle {
     const struct fixed_port *port; /* NULL: there is no obstacle */
     const struct task *holder;     /* the task that has or has booked the port; NULL: the agent does not offer it */
     bool is_unseen; /* without an obstacle: the agent may not have the port, so nothing is preempted for it */
+    /* Set instead of `holder` if the port is withheld (freed_ports.h): the agent that is behind. It may be empty. */
+    struct str laggard;
 };
+/* Whether no change on the agent would give the task its port. */
+static inline bool port_is_not_offered(const struct port_obstacle *obstacle)
+{
+    return obstacle->port && !obstacle->holder && !obstacle->laggard.p;
+}
+/* A fixed port that is free on the host, but withheld from the config's job. */
+struct port_obstacle fixed_port_withheld(const struct sched *s, const struct config *config, struct str host);
 /* Why the task cannot have its ports when the agent's next offer has come, and the tasks have terminated for which
  * will_stop() is true. `o` may be NULL. Adds the tasks that it read to *looks. */
 struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *config, const struct held_offer *o,
@@ -47,5 +56,8 @@ const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str 
  * their places, and replaces random ones that any job fixes while the bag has others. Updates both arrays. */
 void fixed_ports_assign(const struct store *store, const struct config *config, const struct bag *bag,
                         bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n);
+/* Then replaces each random port that a task has had by the offer's port that has been free for longest. */
+void ports_prefer_longest_free(const struct sched *s, const struct config *config, const struct held_offer *o,
+                               bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, SMALL_CAPACITY = 15 };
+enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, SMALL_CAPACITY = 15, PORTS_OF_AGENT = 100 };
 
 #define RANGE "198.19.0.0/16"
 #define SMALL_RANGE "198.19.0.0/27"
@@ -251,6 +251,148 @@ static void addresses_wait_for_the_whole_group(void **state)
     assert_int_not_equal(address_of("db"), 0);
 }
 
+static void an_instance_has_an_address_with_all_its_ports(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_8);
+    deploy("db", SQL "\ninstances: 2");
+    assert_null(told("db/1"));
+
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_9);
+    small_run(m, 5 * SECOND);
+    uint32_t address = instance_address(m->rig.s, job_named("db"), 1);
+    assert_int_equal(address_parse(told("db/1")->address), address);
+    assert_int_not_equal(address, address_of("db"));
+    assert_int_not_equal(address, instance_address(m->rig.s, job_named("db"), 0));
+
+    deploy("db", SQL "\ninstances: 2\nenv: {A: b}");
+    small_run(m, 5 * MINUTE);
+    use_range(RANGE);
+    assert_int_equal(instance_address(m->rig.s, job_named("db"), 1), address);
+    const struct api_address_endpoint *e = told("db/1")->endpoints;
+    int32_t host_port = store_job_instance(job_named("db"), 1)->ports[0].port;
+    assert_int_equal(e->n_ports, 3);
+    assert_int_equal(e->ports[0].port, 5432);
+    assert_int_equal(e->ports[1].port, host_port);
+    for (uint32_t i = 0; i < e->n_ports; i++) assert_int_equal(e->ports[i].host_port, host_port);
+}
+
+static void instances_leave_addresses_for_jobs(void **state)
+{
+    (void)state;
+    start_cluster("198.19.0.0/24");
+    deploy("many", SQL "\ninstances: 250");
+    assert_has(reason_of(PROBLEM_ADDRESSES_MISSING), "role/prod/many/");
+    deploy("late", SQL);
+    assert_int_not_equal(address_of("late"), 0);
+}
+
+/* The machine fetches everything, and then confirms that it has applied it. */
+static void catch_up(const char *host, const char *error)
+{
+    const struct api_address_state *page = follow(host, "", "");
+    while (page->more) page = follow(host, page->cursor.p, "");
+    (void)follow(host, page->cursor.p, error);
+    small_run(m, SECOND);
+}
+
+#define ON_A0 "\nwhere: {host: host-a0}"
+
+static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
+{
+    (void)state;
+    static const char fixed[] = "ports: {sql: {host: 31005, container: 5432}}" ON_A0;
+    start_cluster(RANGE);
+    deploy("first", fixed);
+    catch_up("host-a1", "");
+
+    /* Its own job gets it back. */
+    deploy("first", small_text(m, "%s\nenv: {A: b}", fixed));
+    small_run(m, MINUTE);
+    assert_int_equal(small_available(m, "first"), 1);
+
+    assert_has(small_call_on(m, "stopJob", "first"), "OK");
+    small_run(m, MINUTE);
+    deploy("second", fixed);
+    for (int leader = 0; leader < 2; leader++) {
+        catch_up("host-a0", "");
+        catch_up("host-a1", "nft has failed");
+        small_run(m, MINUTE);
+        assert_int_equal(small_available(m, "second"), 0);
+        assert_has(small_call_on(m, "explain", "second"), "OK");
+        struct buf text = { 0 };
+        (void)json_write(&text, &api_response_desc, m->rig.reply, JSON_PLAIN);
+        assert_has(buf_cstr(&text), "agent host-a1 may still send");
+        buf_release(&text);
+        if (!leader) use_range(RANGE);
+    }
+
+    catch_up("host-a1", "");
+    small_run(m, 5 * SECOND);
+    assert_int_equal(small_available(m, "second"), 1);
+}
+
+static void the_port_that_has_been_free_for_longest_is_chosen(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    int32_t used[PORTS_OF_AGENT + 5];
+    for (int i = 0; i < PORTS_OF_AGENT + 5; i++) {
+        const char *name = small_text(m, "job%d", i);
+        deploy(name, SQL ON_A0);
+        used[i] = store_job_instance(job_named(name), 0)->ports[0].port;
+        forget(name);
+        catch_up("host-a0", "");
+        catch_up("host-a1", "");
+
+        for (int k = 0; k < i; k++) assert_int_equal(used[k] == used[i], k == i - PORTS_OF_AGENT);
+    }
+
+    /* While an agent lags, jobs use up the ports, and the last one waits. */
+    for (int i = 0; i <= PORTS_OF_AGENT; i++) {
+        const char *name = small_text(m, "late%d", i);
+        deploy(name, SQL ON_A0);
+        assert_int_equal(small_available(m, name), i < PORTS_OF_AGENT);
+        if (i < PORTS_OF_AGENT) forget(name);
+    }
+    catch_up("host-a0", "");
+    catch_up("host-a1", "");
+    small_run(m, 5 * SECOND);
+    assert_int_equal(small_available(m, small_text(m, "late%d", PORTS_OF_AGENT)), 1);
+}
+
+static void machines_learn_who_may_call_a_job(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    assert_has(apply("mail", SQL "\nallow: [shop/prod]"), "has no effect");
+    small_run(m, 10 * SECOND);
+    assert_false(follow("host-a0", "", "")->is_closed);
+
+    m->rig.config.closed_environments = true;
+    use_range(RANGE);
+    assert_has(apply("worker", ""), "cannot be told apart");
+    small_run(m, 10 * SECOND);
+    assert_true(told("worker")->runs_as_role);
+    assert_null(told("worker")->name.p);
+
+    const char *task = small_text(m, "%s", store_job_instance(job_named("mail"), 0)->id.p);
+    const char *cursor = follow("host-a0", "", "")->cursor.p;
+    deploy("mail", SQL "\nallow: [shop/prod, \"blog/*\"]");
+    const struct api_address_state *change = follow("host-a0", cursor, "");
+    assert_true(change->is_closed);
+    uint32_t n_patterns = 0;
+    for (uint32_t i = 0; i < change->n_jobs; i++) n_patterns += change->jobs[i].n_allow;
+    assert_int_equal(n_patterns, 2);
+    assert_string_equal(store_job_instance(job_named("mail"), 0)->id.p, task);
+
+    /* This caller does not say that it has closed them. */
+    catch_up("host-a0", "");
+    small_run(m, 6 * SECOND);
+    assert_has(reason_of(PROBLEM_ADDRESSES_BEHIND), "host-a0 does not close the environments");
+}
+
 static void without_the_flag_a_misleading_name_is_reported(void **state)
 {
     (void)state;
@@ -287,6 +429,11 @@ int main(void)
         cmocka_unit_test_teardown(an_instance_leaves_the_table_before_it_is_killed, tear_down),
         cmocka_unit_test_teardown(an_agent_that_is_silent_or_fails_is_a_problem, tear_down),
         cmocka_unit_test_teardown(addresses_wait_for_the_whole_group, tear_down),
+        cmocka_unit_test_teardown(an_instance_has_an_address_with_all_its_ports, tear_down),
+        cmocka_unit_test_teardown(instances_leave_addresses_for_jobs, tear_down),
+        cmocka_unit_test_teardown(a_port_is_withheld_while_an_agent_may_lead_to_it, tear_down),
+        cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
+        cmocka_unit_test_teardown(machines_learn_who_may_call_a_job, tear_down),
         cmocka_unit_test_teardown(without_the_flag_a_misleading_name_is_reported, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

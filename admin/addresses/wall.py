@@ -1,0 +1,206 @@
+"""The rules of closed environments, as text for `nft -f`.
+
+A call is judged on the caller's machine, before it is translated: only there is the caller known, and only the address
+names the job. A container has its job in its MAC address (core/launch/wall.h), and a command its role in its user id.
+"""
+import contextlib
+import hashlib
+import json
+import pwd
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from ipaddress import IPv4Address
+from typing import NamedTuple
+
+from .rules import BRIDGES, DOCKER_BRIDGE, TABLE, Port, key_of, own_address
+from .state import State, job_of
+
+BRIDGE_TABLE, IPV6_TABLE = "bridge aurora-addresses", "ip6 aurora-addresses"
+PUBLIC_PORTS = 80, 443, 8443  # those of the edge, and the scheduler's with logins
+MAC_PREFIX = "02:ae"
+IS_TASK = f"ether saddr & ff:ff:00:00:00:00 == {MAC_PREFIX}:00:00:00:00"
+IS_LOCAL, TRANSPORT = "fib daddr type { local, broadcast }", "meta l4proto { tcp, udp }"
+TASK_BRIDGES = "{ " + ", ".join(f'"{name}"' for name in BRIDGES) + " }"
+REFUSAL_S = 30
+
+Chains = dict[str, list[str]]  # the rules, by table and name
+
+# Every packet of a caller is judged, so a connection ends when it is no longer allowed. Jobs have no IPv6 addresses.
+REMOVAL = "".join(f"table {table}\ndelete table {table}\n" for table in (BRIDGE_TABLE, IPV6_TABLE))
+FIXED_PART = REMOVAL + f"""
+table {TABLE} {{
+  set refused {{ type mark . ipv4_addr; flags dynamic; size 1024; timeout {REFUSAL_S}s; }}
+  chain containers {{ }}
+  chain commands {{ }}
+  chain wall_forwarded {{
+    type filter hook prerouting priority -150
+    ct direction reply accept
+    ct state related accept
+    iifname "{DOCKER_BRIDGE}" {IS_TASK} goto containers
+  }}
+  chain wall_own {{
+    type filter hook output priority -150
+    ct direction reply accept
+    goto commands
+  }}
+}}
+table {BRIDGE_TABLE} {{
+  chain neighbors {{ }}
+  chain wall {{
+    type filter hook prerouting priority -200
+    {IS_TASK} ether type != arp meta pkttype != host goto neighbors
+  }}
+}}
+table {IPV6_TABLE} {{
+  chain wall {{
+    type filter hook prerouting priority -150
+    iifname "{DOCKER_BRIDGE}" {IS_TASK} reject
+  }}
+}}
+"""
+
+
+class Site(NamedTuple):
+    """What the rules need to know of this machine."""
+    address: str
+    resolver: str
+    bridge_mac: str  # of Docker's bridge; empty while that is missing
+
+
+@dataclass
+class Targets:
+    """The ways to some jobs."""
+    addresses: set[str] = field(default_factory=set)
+    host_ports: set[Port] = field(default_factory=set)
+
+    def add(self, other: "Targets") -> None:
+        self.addresses |= other.addresses
+        self.host_ports |= other.host_ports
+
+
+def environment_of(key: str) -> str:
+    return "/".join(key.split("/")[:2])
+
+
+def digest(caller: str) -> str:
+    """Names of roles and environments never reach nftables."""
+    return hashlib.sha256(caller.encode(errors="replace")).hexdigest()[:20]
+
+
+def mark_of(caller: str) -> int:
+    return int(digest(caller)[:7], 16)
+
+
+def rule(selector: str, values: Iterable[object], verdict: str = "") -> list[str]:
+    """None for an empty set, which nftables rejects."""
+    listed = ", ".join(sorted(set(map(str, values))))
+    return [f"{selector} {{ {listed} }} {verdict}"] if listed else []
+
+
+def host_port_rules(ports: set[Port], site: Site, verdict: str) -> list[str]:
+    """A port of this machine may be open at all its addresses."""
+    local = {port for port in ports if port.address == site.address or port.address.startswith("127.")}
+    return [*rule("ip daddr . meta l4proto . th dport", map(key_of, ports - local), verdict),
+            *rule(f"{IS_LOCAL} meta l4proto . th dport", (f"{p.protocol} . {p.number}" for p in local), verdict)]
+
+
+def targets_by_job(state: State) -> dict[str, Targets]:
+    targets: defaultdict[str, Targets] = defaultdict(Targets)
+    for key, job in state.jobs.items():
+        ports = {Port(state.agents.get(f.agent, ""), f.protocol, f.host_port) for f in job.forwards}
+        ports |= {Port("127.0.0.1", f.protocol, f.host_port) for f in job.loopback_forwards}
+        targets[job_of(key)].add(Targets({job.address}, {port for port in ports if port.address}))
+    return targets
+
+
+def reach_by_environment(state: State, targets: dict[str, Targets]) -> dict[str, Targets]:
+    reach = {environment_of(key): Targets() for key in targets}
+    for key, ways in targets.items():
+        patterns = state.jobs[key].allow if key in state.jobs else []
+        guests = [name for pattern in patterns for name in reach if fnmatchcase(name, pattern)]
+        for environment in environment_of(key), *guests:
+            reach[environment].add(ways)
+    return reach
+
+
+def reach_by_role(state: State, by_environment: dict[str, Targets]) -> dict[str, Targets]:
+    """A role's commands reach what any environment with a command may."""
+    reach: defaultdict[str, Targets] = defaultdict(Targets)
+    for environment in {environment_of(key) for key, job in state.jobs.items() if job.runs_as_role}:
+        reach[environment.partition("/")[0]].add(by_environment[environment])
+    return reach
+
+
+def user_ids(roles: Iterable[str]) -> dict[int, str]:
+    """Root stays free, since it carries the calls of the agent, the edge and Docker."""
+    found = {}
+    for role in sorted(roles):
+        with contextlib.suppress(KeyError):
+            found[pwd.getpwnam(role).pw_uid] = role
+    return {uid: role for uid, role in found.items() if uid}
+
+
+def mac_of(address: str) -> str:
+    return f"{MAC_PREFIX}:{IPv4Address(address).packed[2:].hex(':')}:00:00"
+
+
+def chains_of(state: State, site: Site) -> Chains:
+    assert state.range
+    is_job = f"ip daddr {state.range} ip daddr != {own_address(state.range)}"
+    targets = targets_by_job(state)
+    environments = reach_by_environment(state, targets)
+    roles = reach_by_role(state, environments)
+    chains = {}
+
+    # Each caller has a chain, which accepts what it may call, and notes which job it may not.
+    for callers, rest in (environments, "other_of_container"), (roles, "other_of_command"):
+        for caller, reach in callers.items():
+            chains[f"{TABLE} from-{digest(caller)}"] = [
+                *rule("ip daddr", reach.addresses, "accept"), *host_port_rules(reach.host_ports, site, "accept"),
+                f"{is_job} meta mark set {mark_of(caller)} update @refused {{ meta mark . ip daddr }} meta mark set 0",
+                f"{is_job} goto deny", f"goto {rest}"]
+
+    # A container may start before this machine has heard of its job. Its first call is then repeated, not refused.
+    by_mac = (f"{mac_of(job.address)} : goto from-{digest(environment_of(key))}"
+              for key, job in state.jobs.items() if key == job_of(key))
+    chains[f"{TABLE} containers"] = [*rule("ether saddr & ff:ff:ff:ff:00:00 vmap", by_mac), f"{is_job} drop",
+                                     "goto other_of_container"]
+    chains[f"{TABLE} commands"] = rule("meta skuid vmap", (f"{uid} : goto from-{digest(role)}"
+                                                           for uid, role in user_ids(roles).items()))
+
+    # Containers reach only the listed ports of agents, so an agent with old rules opens no port of a new task.
+    chains[f"{TABLE} ports_of_tasks"] = host_port_rules({port for ways in targets.values() for port in ways.host_ports},
+                                                        site, "goto deny")
+    chains[f"{TABLE} other_of_command"] = ["jump ports_of_tasks", f"oifname {TASK_BRIDGES} goto deny", "accept"]
+    chains[f"{TABLE} other_of_container"] = [
+        f"ip daddr {site.resolver} {TRANSPORT} th dport 53 accept", f"{IS_LOCAL} goto agent",
+        *rule("ip daddr", state.machines | set(state.agents.values()), "goto agent"),
+        f"fib daddr oifname {TASK_BRIDGES} goto deny", "accept"]
+    chains[f"{TABLE} agent"] = ["jump ports_of_tasks", *rule("tcp dport", PUBLIC_PORTS, "accept"),
+                                *rule(f"{TRANSPORT} th dport", state.allowed_host_ports, "accept"), "goto deny"]
+
+    # A frame for another container is handed to this machine, which refuses it. Not all kernels can reject in a bridge.
+    divert = f"ether type ip meta pkttype other meta pkttype set host ether daddr set {site.bridge_mac} accept"
+    chains[f"{BRIDGE_TABLE} neighbors"] = [divert, "drop"] if site.bridge_mac else ["drop"]
+    return chains
+
+
+def changes(old: Chains, new: Chains) -> str:
+    gone = [name for name in old if name not in new]
+    changed = [name for name, rules in new.items() if old.get(name) != rules]
+    return "".join([*(f"add chain {name}\n" for name in changed if name not in old),
+                    *(f"flush chain {name}\n" for name in [*gone, *changed] if name in old),
+                    *(f"add rule {name} {text}\n" for name in changed for text in new[name]),
+                    *(f"delete chain {name}\n" for name in gone)])
+
+
+def read_refusals(state: State, listing: str) -> list[dict[str, str]]:
+    """From `nft --json list set`, as the RPC has them."""
+    jobs = {job.address: job_of(key) for key, job in state.jobs.items()}
+    callers = {mark_of(name): name for key in state.jobs for name in (environment_of(key), key.partition("/")[0])}
+    pairs = (element["elem"]["val"]["concat"] for item in json.loads(listing)["nftables"]
+             for element in item.get("set", {}).get("elem", []))
+    return [{"job": jobs[address], "caller": callers[mark]} for mark, address in pairs
+            if address in jobs and mark in callers]

@@ -1,0 +1,178 @@
+"""--closed-environments: the schedulers get the flag, and containers restart so that their machines recognize them."""
+import argparse
+import json
+import re
+from collections.abc import Iterator, Sequence
+from ipaddress import IPv4Network
+from typing import Any
+
+from . import addresses, checks, client, settings
+from .machine import Failure, Machine, bash
+from .paths import HTTP_PORT
+from .steps import Step, say, wait_until
+
+FLAG, PORTS_FLAG, ON, OFF = "closed_environments", "allowed_host_ports", "on", "off"
+MAC_PREFIX = "02:ae:"  # as in core/launch/wall.h, like the next line
+OWN_NETWORK = {"net", "network", "mac-address"}
+RESTART_TIMEOUT_S = 86400
+KERNEL_CHECK = b"""
+table bridge aurora-check { chain c { type filter hook prerouting priority 0; meta pkttype set host; }; }
+table ip aurora-check { chain c { type filter hook prerouting priority 0; fib daddr type local reject; }; }
+table ip6 aurora-check { chain c { type filter hook prerouting priority 0; reject; }; }
+"""
+# A line for each running container, with its MAC address and its directories, of which one is named after its task.
+LIST_CONTAINERS = """command -v docker >/dev/null || exit 0
+running=$(docker ps --quiet)
+[[ -z $running ]] || docker inspect --format \
+  '{{range .NetworkSettings.Networks}}{{.MacAddress}}{{end}} {{range .Mounts}}{{.Source}} {{end}}' $running || true
+"""
+
+
+def port_list(text: str) -> str:
+    if text in ("", OFF):
+        return ""
+    words = text.split(",")
+    if len(words) > 100 or not all(re.fullmatch(r"[1-9][0-9]{0,4}", word) and int(word) < 65536 for word in words):
+        raise argparse.ArgumentTypeError(f"must be off, or at most 100 ports such as 25,5432 (got {text!r})")
+    return text
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--closed-environments", nargs="?", const=ON, choices=(ON, OFF),
+                        help="let a task reach only its own environment, and the jobs that allow it; "
+                             "restarts containers")
+    parser.add_argument("--allow-host-ports", type=port_list, metavar="PORT,...",
+                        help="with closed environments: the ports of their machines that containers may call; or: off")
+
+
+def is_closed(machine: Machine) -> bool:
+    return settings.flags(machine).get(FLAG, "false") != "false"
+
+
+def flags_of(options: argparse.Namespace) -> dict[str, str]:
+    flags = {FLAG: str(options.closed_environments == ON).lower()} if options.closed_environments else {}
+    return flags | ({} if options.allow_host_ports is None else {PORTS_FLAG: options.allow_host_ports})
+
+
+def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
+    """A flag that is missing and would have its default stays missing, so that earlier releases can still start."""
+    present = settings.flags(machine)
+    flags = {name: value for name, value in flags_of(options).items() if value not in ("", "false") or name in present}
+    if flags:
+        yield settings.flags_step(machine, flags)
+
+
+def problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
+    """options.job_range must be settled."""
+    if not (options.closed_environments == ON if options.closed_environments else is_closed(here)):
+        if options.allow_host_ports:
+            yield "--allow-host-ports has no effect without --closed-environments. Give both."
+    elif not options.job_range:
+        yield "closed environments need the addresses of jobs. Give --job-addresses, or --closed-environments=off."
+    elif IPv4Network(options.job_range).prefixlen > 24:
+        yield f"closed environments need --job-addresses of /24 or larger (got {options.job_range})."
+    elif is_closed(here) and options.job_range != addresses.present_range(here):
+        yield ("running containers are known by the addresses of their jobs. To change the range, give "
+               "--closed-environments=off, restart the jobs, and close the environments again.")
+
+
+def kernel_problems(machine: Machine) -> Iterator[str]:
+    if machine.attempt("nft", "--check", "-f", "-", input=KERNEL_CHECK).returncode:
+        yield "closed environments need nftables for bridges, and its `fib`. After an upgrade of the kernel, reboot."
+
+
+def check(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> None:
+    checks.require({here: [problems(here, options)]})
+    if options.closed_environments == ON:
+        checks.require({machine: [kernel_problems(machine)] for machine in agents})
+
+
+# ---------------- the jobs ----------------
+
+def call(here: Machine, method: str, arguments: Any) -> Any:
+    response = client.run(here, "curl", "-sSfL", "--netrc", "-H", "Content-Type: application/json", "--data-binary",
+                          json.dumps(arguments), f"http://127.0.0.1:{HTTP_PORT}/api/v1/{method}")
+    return json.loads(response)["result"]
+
+
+def live_tasks(here: Machine) -> list[Any]:
+    query = {"statuses": ["PENDING", "THROTTLED", "ASSIGNED", "STARTING", "RUNNING"]}
+    return [t["assignedTask"] for t in call(here, "getTasksStatus", {"query": query})["scheduleStatusResult"]["tasks"]]
+
+
+def key_of(config: Any) -> str:
+    return "/".join(config["job"][part] for part in ("role", "environment", "name"))
+
+
+def open_configs(here: Machine, agents: Sequence[Machine]) -> dict[str, Any]:
+    """The jobs with a container that is not behind the wall, but would be after a restart."""
+    lines = [line for machine in agents for line in machine.run(*bash(LIST_CONTAINERS)).splitlines()]
+    directories = {name for line in lines if not line.startswith(MAC_PREFIX) for name in re.split("[ /]", line)}
+    found = {}
+    for task in live_tasks(here):
+        docker = task["task"].get("container", {}).get("docker")
+        if not docker or task["taskId"] not in directories:
+            continue
+        if not OWN_NETWORK & {parameter["name"] for parameter in docker.get("parameters", [])}:
+            found[key_of(task["task"])] = task["task"]
+    return found
+
+
+def foreign_names(here: Machine) -> Iterator[str]:
+    """Secrets, and what images contain, cannot be searched."""
+    configs = {key_of(task["task"]): task["task"] for task in live_tasks(here)}
+    configs |= {key_of(job["taskConfig"]): job["taskConfig"]
+                for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
+    domain = settings.flags(here).get("dns_domain", "aurora")
+    pattern = re.compile(rf"[a-z0-9-]+\.([a-z0-9-]+)\.([a-z0-9-]+)\.{re.escape(domain)}\b")
+    for key, config in sorted(configs.items()):
+        role, environment, _ = re.sub("[_.]", "-", key.lower()).split("/")
+        text = re.sub(r"\\+[nrt]", " ", json.dumps(config).lower())
+        if names := sorted({m[0] for m in pattern.finditer(text) if m.groups() != (environment, role)}):
+            yield f"{key} names {', '.join(names)}. That call needs `allow` in the called job."
+
+
+def restart_step(here: Machine, agents: Sequence[Machine]) -> Step:
+    def services() -> list[str]:
+        return sorted(key for key, config in open_configs(here, agents).items() if config["isService"])
+
+    def restart() -> None:
+        for key in services():
+            say(f"    {key}")
+            client.aurora(here, "job", "restart", "--fail-on-give-up", key, timeout=RESTART_TIMEOUT_S)
+        if remaining := services():
+            raise Failure(f"{', '.join(remaining)} can still reach other environments. See `aurora job status`, and "
+                          "run this command again.")
+
+    return Step(here, "restart the containers that have started before the environments were closed", restart,
+                lambda: not services(), changes=lambda: services() if client.is_ready(here) else [])
+
+
+def warn(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> None:
+    if options.closed_environments != ON or not client.is_ready(here):
+        return
+    for line in foreign_names(here):
+        say(f"Warning: {line}")
+    for key, config in sorted(open_configs(here, agents).items()):
+        if not config["isService"]:
+            say(f"Warning: the present run of {key} is not restarted, and reaches other environments until it ends.")
+
+
+def wait_step(machine: Machine, wants_wall: bool) -> Step:
+    def is_done() -> bool:
+        return (machine.attempt("nft", "list", "table", "bridge", "aurora-addresses").returncode == 0) == wants_wall
+
+    state = "closed" if wants_wall else "open"
+    return Step(machine, f"wait until the environments are {state}", lambda: wait_until(
+        f"the environments are {state}", is_done, advice="See `aurora status`. After an upgrade of the packages, run "
+        "`aurora-setup upgrade` first."), is_done)
+
+
+def steps(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> Iterator[Step]:
+    """The schedulers must be running with the flag."""
+    if not options.closed_environments:
+        return
+    for machine in agents:
+        yield wait_step(machine, options.closed_environments == ON)
+    if options.closed_environments == ON:
+        yield restart_step(here, agents)

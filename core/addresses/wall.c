@@ -1,0 +1,88 @@
+/* -closed_environments: what a job's users are told. The machines enforce it (admin/addresses/wall.py). */
+#include "core/addresses/addresses_impl.h"
+
+#include "core/base/text.h"
+#include "core/launch/wall.h"
+#include "core/record/record.h"
+#include "core/thrift/task_allow.h"
+
+enum { REFUSAL_SHOWN_MS = 3600 * 1000, REFUSALS_PER_CALL = 100, MAX_ALLOWED_PORTS = 100 };
+
+const char *host_ports_flag_problem(struct str list)
+{
+    for (int n = 1; list.n; n++) {
+        int64_t port;
+        if (n > MAX_ALLOWED_PORTS || !text_parse_i64(str_cut(&list, ','), &port) || port < 1 || port > UINT16_MAX)
+            return "must be a list of at most 100 ports, such as 25,5432";
+    }
+    return NULL;
+}
+
+bool wall_accepts_config(struct command *c, const struct api_task_config *task)
+{
+    if (!c->s->config.closed_environments) {
+        if (task_option(task, OPTION_ALLOW).p)
+            command_warn(c, STR("field \"allow\" has no effect: the environments are not closed, so every task can "
+                                "call this job. See 'aurora-setup init --closed-environments'; the trial has no such "
+                                "option"));
+        return true;
+    }
+
+    const char *gap = launch_wall_gap(launch_plan_make(task, c->a), c->a);
+    if (gap) command_warn(c, arena_strf(c->a, "this job is not confined to its environment: %s", gap));
+    return true;
+}
+
+static bool runs_as_role(const struct api_task_config *task)
+{
+    return task && !(task->container && task->container->docker);
+}
+
+void wall_describe_job(struct command *c, const struct job *j, struct api_addressed_job *out)
+{
+    const struct api_task_config *wanted = j->record ? record_job(c->s, j->record).task_config : NULL;
+    bool has_commands = runs_as_role(wanted);
+    for (const struct task *t = NULL; !has_commands && (t = store_job_previous(j, t));)
+        has_commands = runs_as_role(t->config->api);
+    if (has_commands) THRIFT_SET(out, runs_as_role, true);
+
+    struct str list = task_option(wanted, OPTION_ALLOW);
+    if (!allow_list_is_valid(list)) return;
+    THRIFT_SET(out, allow, ARENA_ARRAY(c->a, struct str, MAX_ALLOW_PATTERNS));
+    while (list.n) out->allow[out->n_allow++] = arena_str(c->a, str_cut(&list, ','));
+}
+
+/* ---------------- refused calls ---------------- */
+
+/* NULL unless the key is that of a job with an address. */
+static struct addressed_job *job_of_key(const struct sched *s, struct str key)
+{
+    struct subject *found = s->addresses ? (struct subject *)map_find(&s->addresses->feed, key) : NULL;
+    return found && found->kind == ADDRESSED_JOB ? (struct addressed_job *)found : NULL;
+}
+
+void wall_note_refusals(struct sched *s, const struct api_address_request *request)
+{
+    for (uint32_t i = 0; i < request->n_refusals && i < REFUSALS_PER_CALL; i++) {
+        const struct api_refused_call *call = &request->refusals[i];
+        struct addressed_job *job = job_of_key(s, call->job);
+        if (!job || !(identifier_valid(call->caller) || allow_pattern_is_valid(call->caller))) continue;
+        buf_reset(&job->refused_caller);
+        buf_add_str(&job->refused_caller, call->caller);
+        job->refused_ms = s->mono_ms;
+    }
+}
+
+struct str wall_last_refusal(struct command *c, const struct api_job_key *key)
+{
+    if (!c->s->config.closed_environments || !job_key_valid(key)) return (struct str){ 0 };
+    struct addressed_job *job = job_of_key(c->s, job_key_text(key, c->a));
+    if (!job || !job->refused_caller.len || c->s->mono_ms - job->refused_ms > REFUSAL_SHOWN_MS)
+        return (struct str){ 0 };
+
+    const char *caller = buf_cstr(&job->refused_caller);
+    return arena_strf(c->a,
+                      "A call from %s%s was refused within the last hour. To admit such calls, name their environment "
+                      "in the job's \"allow\".",
+                      strchr(caller, '/') ? "" : "a command of the role ", caller);
+}

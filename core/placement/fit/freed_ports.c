@@ -1,0 +1,177 @@
+#include "core/placement/fit/freed_ports.h"
+
+#include "core/placement/fit/fixed_ports.h"
+#include "core/placement/placement_impl.h"
+#include "core/thrift/job_key.h"
+
+#include <assert.h>
+
+/* Beyond these numbers, the oldest confirmed port of a host is forgotten. */
+enum { KEPT_PER_HOST = 1024, KEPT_IN_ALL = 200 * 1000 };
+
+struct freed_port {
+    struct map_link by_number; /* first member */
+    uint32_t number;
+    uint64_t version;
+    int64_t freed_ms;
+    struct api_job_key job; /* points into `bytes` */
+    char bytes[];
+};
+
+struct freed_host {
+    struct map_link by_name; /* first member */
+    struct map ports;        /* by ascending version */
+    struct map_link in_withholding;
+    bool is_withholding;
+    char name[];
+};
+
+static struct freed_ports *all_of(const struct sched *s)
+{
+    return &s->placement->freed_ports;
+}
+
+static struct freed_host *find_host(const struct sched *s, struct str name)
+{
+    return (struct freed_host *)map_find(&all_of(s)->hosts, name);
+}
+
+/* `host` may be NULL. */
+static struct freed_port *find_port(const struct freed_host *host, uint32_t number)
+{
+    if (!host) return NULL;
+    return (struct freed_port *)map_find(&host->ports, (struct str){ (const char *)&number, sizeof(number) });
+}
+
+/* ---------------- changes ---------------- */
+
+static void forget_port(struct freed_ports *all, struct freed_host *host, struct freed_port *port)
+{
+    map_remove(&host->ports, &port->by_number);
+    all->n_ports--;
+    free(port);
+}
+
+static struct str copy_to(char **at, struct str text)
+{
+    struct str copy = { memcpy(*at, text.p, text.n), text.n };
+    *at += text.n;
+    return copy;
+}
+
+static void add_port(struct freed_ports *all, struct freed_host *host, const struct task *t, uint32_t number)
+{
+    /* A new leader reads the history of jobs in any order. */
+    int64_t freed_ms = task_last_event_ms(t);
+    struct freed_port *old = find_port(host, number);
+    if (old && old->freed_ms > freed_ms) return;
+    if (old) forget_port(all, host, old);
+
+    struct freed_port *oldest = (struct freed_port *)host->ports.first;
+    bool is_full = map_count(&host->ports) >= KEPT_PER_HOST || all->n_ports >= KEPT_IN_ALL;
+    if (is_full && oldest && oldest->version <= all->confirmed) forget_port(all, host, oldest);
+
+    const struct api_job_key *job = task_job(t);
+    struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n);
+    *port = (struct freed_port){ .number = number, .version = all->newest, .freed_ms = freed_ms };
+    char *at = port->bytes;
+    port->job.role = copy_to(&at, job->role);
+    port->job.environment = copy_to(&at, job->environment);
+    port->job.name = copy_to(&at, job->name);
+    map_add(&host->ports, &port->by_number, (struct str){ (const char *)&port->number, sizeof(port->number) });
+    all->n_ports++;
+}
+
+void freed_ports_add(struct sched *s, const struct task *t, uint64_t version)
+{
+    struct freed_ports *all = all_of(s);
+    assert(version >= all->newest);
+    if (!t->n_ports || !t->slave_host.n) return;
+    all->newest = version;
+
+    struct freed_host *host = find_host(s, t->slave_host);
+    if (!host) {
+        host = xcalloc(1, sizeof(*host) + t->slave_host.n);
+        char *at = host->name;
+        map_add(&all->hosts, &host->by_name, copy_to(&at, t->slave_host));
+    }
+    for (uint32_t i = 0; i < t->n_ports; i++) add_port(all, host, t, (uint32_t)t->ports[i].port);
+}
+
+void freed_ports_confirm(struct sched *s, uint64_t version, struct str laggard)
+{
+    struct freed_ports *all = all_of(s);
+    buf_reset(&all->laggard);
+    if (laggard.n) buf_add_str(&all->laggard, laggard);
+
+    /* An agent that returns with old rules withholds the ports again that no task has taken meanwhile. */
+    bool has_advanced = version > all->confirmed;
+    all->confirmed = version;
+    for (uint32_t n = has_advanced ? map_count(&all->withholding) : 0; n; n--) {
+        struct freed_host *host = container_of(all->withholding.first, struct freed_host, in_withholding);
+        map_remove(&all->withholding, &host->in_withholding);
+        host->is_withholding = false;
+
+        const struct api_host_attributes *stored = store_host(s->store, host->by_name.key);
+        if (!stored) continue;
+        offers_renew(s, stored->slave_id);
+        wakeups_on_host(s, stored->host);
+        holds_wake(s, stored->host, HOST_CHANGED);
+    }
+}
+
+bool freed_ports_await_confirmation(const struct sched *s)
+{
+    return all_of(s)->newest > all_of(s)->confirmed;
+}
+
+void freed_ports_release(struct sched *s)
+{
+    struct freed_ports *all = all_of(s);
+    while (all->withholding.first) map_remove(&all->withholding, all->withholding.first);
+    for (struct freed_host *host; (host = (struct freed_host *)all->hosts.first); free(host)) {
+        while (host->ports.first) forget_port(all, host, (struct freed_port *)host->ports.first);
+        map_remove(&all->hosts, &host->by_name);
+    }
+    buf_release(&all->laggard);
+}
+
+/* ---------------- questions ---------------- */
+
+int64_t port_freed_ms(const struct sched *s, struct str host, uint32_t port)
+{
+    const struct freed_port *found = find_port(find_host(s, host), port);
+    return found ? found->freed_ms : 0;
+}
+
+static bool withholds(struct freed_ports *all, struct freed_host *host, const struct freed_port *port,
+                      const struct api_job_key *job)
+{
+    if (!port || port->version <= all->confirmed || job_key_eq(&port->job, job)) return false;
+    if (!host->is_withholding) map_add(&all->withholding, &host->in_withholding, host->by_name.key);
+    host->is_withholding = true;
+    return true;
+}
+
+bool port_is_withheld(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job)
+{
+    struct freed_host *found = find_host(s, host);
+    return withholds(all_of(s), found, find_port(found, port), job);
+}
+
+uint32_t ports_withheld(const struct sched *s, const struct held_offer *o, const struct api_job_key *job)
+{
+    struct freed_host *host = o && freed_ports_await_confirmation(s) ? find_host(s, o->offer.hostname) : NULL;
+    uint32_t n = 0;
+    for (const struct map_link *l = host ? host->ports.last : NULL; l; l = l->prev) {
+        const struct freed_port *port = (const struct freed_port *)l;
+        if (port->version <= all_of(s)->confirmed) break;
+        n += offer_has_port(o, port->number) && withholds(all_of(s), host, port, job);
+    }
+    return n;
+}
+
+struct str freed_ports_laggard(const struct sched *s)
+{
+    return str_c(buf_cstr(&all_of(s)->laggard));
+}
