@@ -89,12 +89,19 @@ static void add_instances(struct completion *c, const struct str parts[3])
         completion_add(c, arena_strf(&client.arena, "%d", status->instances[i].instance_id), "");
 }
 
-static void add_secrets(struct completion *c, struct str role)
+/* Without an environment, it adds the secrets of the whole role, and the environments that have their own. */
+static void add_secrets(struct completion *c, struct str role, struct str environment)
 {
-    struct api_list_secrets_args args = { .role = role };
+    struct api_list_secrets_args args = { .role = role, .environment = environment };
     const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_SECRETS, &args);
     const struct api_secrets_result *all = r ? r->secrets_result : NULL;
-    for (uint32_t i = 0; all && i < all->n_secrets; i++) completion_add(c, all->secrets[i].name, "");
+    for (uint32_t i = 0; all && i < all->n_secrets; i++) {
+        const struct api_secret_summary *s = &all->secrets[i];
+        if (s->environment.p && !environment.p)
+            completion_add(c, s->environment, "/");
+        else
+            completion_add(c, s->name, "");
+    }
 }
 
 static void add_applications(struct completion *c, struct str role, struct str environment)
@@ -114,7 +121,8 @@ enum key_end { ENDS_WITH_ROLE, ENDS_WITH_SECRET, ENDS_WITH_APPLICATION, ENDS_WIT
 static enum key_end key_end_of(const char *what)
 {
     if (strcmp(what, "CLUSTER/ROLE") == 0 || strcmp(what, "CLUSTER[/ROLE]") == 0) return ENDS_WITH_ROLE;
-    if (strcmp(what, "CLUSTER/ROLE/NAME") == 0) return ENDS_WITH_SECRET;
+    if (strcmp(what, "CLUSTER[/ROLE[/ENV]]") == 0) return ENDS_WITH_ROLE;
+    if (strcmp(what, "CLUSTER/ROLE[/ENV]/NAME") == 0) return ENDS_WITH_SECRET;
     if (strstr(what, "/APP")) return ENDS_WITH_APPLICATION;
     if (strstr(what, "INSTANCE")) return ENDS_WITH_INSTANCES;
     return ENDS_WITH_NAME;
@@ -141,7 +149,8 @@ static void add_key_part(struct completion *c, enum key_end end)
     const struct str *job = parts + has_cluster;
     n -= has_cluster;
     if (n == 0) add_roles_of(c, only_role ? "" : "/");
-    if (n == 1 && end == ENDS_WITH_SECRET) add_secrets(c, job[0]);
+    if (n == 1 && end == ENDS_WITH_SECRET) add_secrets(c, job[0], (struct str){ 0 });
+    if (n == 2 && end == ENDS_WITH_SECRET) add_secrets(c, job[0], job[1]);
     if (only_role || end == ENDS_WITH_SECRET) return;
     if (n == 2 && end == ENDS_WITH_APPLICATION)
         add_applications(c, job[0], job[1]);
