@@ -145,11 +145,13 @@ class JobAddresses(unittest.TestCase):
         names.write_bytes(b"198.19.0.0\n" + malformed + b"\n198.19.9.9 Unasked.prod.www.aurora")
         wait_until(lambda: dig(port, DB).data != ["127.0.0.2"], DEADLINE_S)
         request = {"machine": {"name": "test"}}
-        [db] = succeed(c, "getAddressState", request=request)["result"]["addressState"]["jobs"]
+        jobs = succeed(c, "getAddressState", request=request)["result"]["addressState"]["jobs"]
+        db, instance = sorted(jobs, key=lambda job: job["job"])
         self.assertEqual([dig(port, DB, option).data for option in ("+notcp", "+tcp")], [[db["address"]]] * 2)
         self.assertEqual(dig(theirs, DB).data, ["127.0.0.2"])
-        for name in f"0.{DB}", f"all.{DB}", "worker.prod.www.aurora":
-            self.assertEqual(dig(port, name).data, ["198.19.0.2"], "containers reach 127.0.0.2 there")
+        for name in f"0.{DB}", f"all.{DB}", f"0.all.{DB}":
+            self.assertEqual((dig(port, name).data, dig(theirs, name).data), ([instance["address"]], ["127.0.0.2"]))
+        self.assertEqual(dig(port, "worker.prod.www.aurora").data, ["198.19.0.2"], "containers reach 127.0.0.2 there")
 
         c.scheduler.stop()
         self.assertEqual(dig(port, "UNASKED.prod.www.aurora").data, ["198.19.9.9"])

@@ -180,6 +180,19 @@ class ToolsTest(TaskClientTest):
         client = self.spawn("task", "download", "www/prod/large", "big", "-")
         self.assertEqual(client.stdout.readline(), b"first\n")
 
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "only the agent of one server is named 127.0.0.1")
+    def test_a_tunnel_to_one_server_goes_to_the_host_of_the_scheduler(self):
+        self.c = self.enterContext(new_cluster(master_flags=["--agent-hostname=127.0.0.%d"], agents=1))
+        self.c.start()
+        self.deploy("db", ports=["sql"])
+        port = self.c.tasks(jobName="db")[0]["assignedTask"]["assignedPorts"]["sql"]
+        os.chmod(write(self.c.dir, "ssh", '#!/bin/sh\necho "$@"\n'), 0o755)
+        env = self.client_env()
+        url = env["AURORA_URL"].replace("127.0.0.1", "server.localhost")  # libcurl resolves it to the loopback
+        self.client_env = lambda: {**env, "PATH": f"{self.c.dir}:{env['PATH']}", "AURORA_URL": url}
+        self.assertEqual(self.aurora("task", "ssh", "-L", "5432:sql", "www/prod/db/0").stdout.decode(),
+                         f"-t -L 5432:127.0.0.1:{port} -N server.localhost\n")
+
     def test_ssh_runs_nothing_outside_the_sandbox(self):
         self.deploy("remote")
         ssh = write(self.c.dir, "ssh", '#!/bin/sh\nfor line; do :; done\nexec sh -c "$line"\n')
