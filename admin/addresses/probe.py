@@ -4,6 +4,7 @@ closed environments, it also tries a forbidden call.
 The question is a frame on a link of our own. A network namespace would need CAP_SYS_ADMIN, which the units lack.
 """
 import contextlib
+import itertools
 import socket
 import struct
 import threading
@@ -16,7 +17,9 @@ from .wall import mac_of
 
 EVERY_S, RESPONSE_S, ATTEMPTS = 10, 1.0, 3
 FAILURES_TO_REPORT = 2  # in a row, so that the restart of a resolver or a firewall is no problem
-ETH_P_IP, ETH_P_ARP, SOURCE_PORT = 0x0800, 0x0806, 5353
+ETH_P_IP, ETH_P_ARP = 0x0800, 0x0806
+# Each question is a new flow, since a firewall admits one that was established before its rules changed.
+SOURCE_PORTS = itertools.cycle(range(50000, 51000))
 BRIDGE_PORT_MAC = "fe:ff:ff:ff:ff:ff"  # a bridge may take the lowest address of its ports
 # version.bind in the class CHAOS, which dnsmasq answers without asking another server.
 QUERY = struct.pack("!6H", 0xae01, 0, 1, 0, 0, 0) + b"\7version\4bind\0" + struct.pack("!2H", 16, 3)
@@ -43,7 +46,7 @@ def detach_all() -> None:
 
 
 def ip_packet(source: bytes, target: bytes, port: int) -> bytes:
-    datagram = struct.pack("!4H", SOURCE_PORT, port, 8 + len(QUERY), 0) + QUERY
+    datagram = struct.pack("!4H", next(SOURCE_PORTS), port, 8 + len(QUERY), 0) + QUERY
     header = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(datagram), 0, 0, 64, socket.IPPROTO_UDP, 0, source, target)
     checksum = 0xffff - sum(struct.unpack("!10H", header)) % 0xffff
     return header[:10] + checksum.to_bytes(2, "big") + header[12:] + datagram

@@ -268,7 +268,10 @@ class ServerTest(Case):
     def test_a_firewall_that_drops_lookups_is_reported_with_its_cure(self):
         self.machine.apply(*self.JOBS)
         start_resolver()
-        sh("nft 'table inet own { chain input { type filter hook input priority 0; policy drop; iif lo accept; }; }'")
+        self.until(lambda: "aurora-probe0" in sh("ip link"))
+        time.sleep(2)  # lets the first lookups be answered
+        sh("nft 'table inet own { chain input { type filter hook input priority 0; policy drop; iif lo accept; "
+           "ct state established accept; }; }'")
         self.addCleanup(sh, "nft delete table inet own")
         error = wait_until(lambda: self.machine.feed.error, 90, what="the firewall is reported")
         self.assertIn("containers cannot resolve names", error)
