@@ -150,6 +150,7 @@ struct sched {
     struct placement *placement;
     struct storage_checks *storage_checks;
     struct directory_upkeep *directory_upkeep;
+    struct sched_timer *secret_expiry; /* core/secrets/deleted.h */
     struct reconcile *reconcile;
     struct history *history;
     struct gate *gate;

@@ -828,6 +828,8 @@ struct DirectoryCopy {
   /** CREATING: an import fills it. READY: it is a spare. */
   2: VolumeState state
   3: i64 changedMs
+  /** Of the spare that a deletion has left: when it is deleted for good. */
+  4: optional i64 expiresMs
 }
 
 /** A directory of `storage`. Methods for volumes take its key as `job`, with `shared` in place of `instance`. */
@@ -845,6 +847,8 @@ struct SharedDirectory {
   6: optional string site
   /** It is being deleted, and counts as absent. Its files go into this copy, and are removed with it. */
   20: optional string deletionId
+  /** With deletionId: the files become this spare instead. */
+  21: optional string spareId
 }
 
 /** What an instance does while its volume is copied off-site. */
@@ -883,6 +887,8 @@ struct BackupPolicy {
   7: i32 timeLimitSecs
   /** Only with IDLE: a volume that is in use is dumped, so the copy does not wait. */
   8: optional DumpMethod dump
+  /** Whether dumps are loaded on trial. Unset: only those of a Docker job that mounts nothing of its host. */
+  9: optional bool rehearse
 }
 
 enum OffsiteKind {
@@ -914,6 +920,16 @@ struct OffsiteItem {
   12: optional string verifyError
   /** The newest copy is a dump. */
   20: optional bool dump
+  /** Its dumps are rehearsed on a schedule. */
+  21: optional bool rehearsed
+  /** The last dump that a rehearsal has loaded: its id, when that was, and how long it took. */
+  22: optional string loadedCopyId
+  23: optional i64 loadedMs
+  24: optional i64 loadDurationMs
+  /** Why the last dump that was tried does not load. */
+  25: optional string loadError
+  /** Why the last rehearsal has tried no dump. */
+  26: optional string loadSkipped
 }
 
 struct OffsiteStatus {
@@ -994,6 +1010,8 @@ struct VolumeTransfer {
   17: optional bool offsite
   /** It carries a dump in place of an archive. */
   18: optional bool dump
+  /** It loads the dump into a scratch volume, and deletes that. */
+  19: optional bool rehearsal
 }
 
 struct VolumesResult {
@@ -1101,6 +1119,8 @@ struct SecretSummary {
   9: optional string environment
   /** Set if a token of another environment could read it: one of the production jobs that use it. */
   15: optional JobKey exposedJob
+  /** Only of a deleted secret: until when it can be restored. */
+  16: optional i64 expiresMs
 }
 
 struct SecretsResult {
@@ -1108,6 +1128,8 @@ struct SecretsResult {
   1: list<SecretSummary> secrets
   /** The key that encrypts new values. Unset if the leader has no -secrets_key_file. */
   2: optional string keyId
+  /** Those that restoreSecret can bring back. Unset if there are none. */
+  3: optional list<SecretSummary> deleted
 }
 
 struct ReencryptSecretsResult {
@@ -1878,6 +1900,8 @@ struct Application {
   11: optional list<Release> releases
   /** Set while destroyApplication is at work. The state is then STOPPED. */
   30: optional bool destroying
+  /** Why destroyApplication has failed, if no release has followed. */
+  31: optional string destructionError
 }
 
 struct ApplicationsResult {
@@ -2734,9 +2758,9 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response backupVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: bool stop, 5: bool live)
   /** The off-site copies of one instance, of all instances, or of a shared directory. The job need not exist. */
   Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
-  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. */
-  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description)
-  /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared` and no id: an unused directory. */
+  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. */
+  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse)
+  /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared`, an unused directory: no id keeps it as a spare for a week, and the id "current" does not. */
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. */
   Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared)
@@ -2747,11 +2771,13 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Begins to give the instance this one of its volumes. An incomplete one needs `force`. */
   Response useVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool force, 6: bool shared)
   /** Ends what one of these four methods has begun. The instance keeps its volume. */
-  Response abortVolumeTransfer(1: JobKey job, 2: i32 instance, 3: bool shared)
+  Response abortVolumeTransfer(1: JobKey job, 2: i32 instance, 3: bool shared, 4: bool rehearsal)
   /** Stores a secret of the role or of one environment, encrypted. Takes the value as text, or else as bytes. */
   Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes, 5: string environment)
   /** Deletes a stored secret. One that a job uses needs `force`. */
   Response deleteSecret(1: string role, 2: string name, 3: bool force, 4: string environment)
+  /** Brings back a secret that destroyApplication has deleted. It needs its permission, or setSecret. */
+  Response restoreSecret(1: string role, 2: string name, 3: string environment)
   /** Copies the secrets of the environment `source`, in batches. It needs its permission, or setSecret, for both environments. */
   Response copySecrets(1: string role, 2: string source, 3: string environment, 4: bool replace, 5: string after)
   /** Gets a new certificate for a host of the job, without waiting for its time or for the pause after a failure. */

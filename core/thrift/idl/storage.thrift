@@ -226,6 +226,11 @@ struct StoredOffsiteItem {
   /** Since when releases have put the backup off, and how many of its dumps they have aborted. */
   16: optional i64 putOffMs
   17: optional i32 aborts
+  /** The start of the last import or switch that has replaced the data, and when the copy that follows it is due. */
+  18: optional i64 replacedMs
+  19: optional i64 extraDueMs
+  /** When the next rehearsal is due. 0: now. */
+  20: optional i64 rehearsalDueMs
 }
 
 /** See core/certificates/README.md. */
@@ -313,6 +318,9 @@ struct StoredApplication {
   8: list<string> jobNames
   /** Set while it is being destroyed. */
   20: optional api.Destruction destruction
+  /** Why and when its destruction has failed. A further release or destruction clears this. */
+  21: optional string destructionError
+  22: optional i64 destructionFailedMs
 }
 
 struct StoredRelease {
@@ -366,6 +374,7 @@ enum RecordKind {
 
   TOKEN = 4,
   ENVIRONMENT_SECRET = 5,
+  DELETED_SECRET = 6,
 
   SHARED_DIRECTORY = 13,
   RESTORE = 14,
@@ -396,6 +405,8 @@ struct FeatureRecord {
   // 20 to 29: tokens.
   20: optional StoredToken token
   21: optional StoredSecret environmentSecret
+  /** Of a DELETED_SECRET, which is in `sealed`. */
+  22: optional i64 expiresMs
 
   // 50 to 54: core/volumes/restore.h.
   50: optional api.Restore restore
