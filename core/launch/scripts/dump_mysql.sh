@@ -81,11 +81,40 @@ aurora_save_accounts() {
     printf '%s\n' "$aurora_users" | sed 's/^CREATE USER/& IF NOT EXISTS/'
 }
 
+# The server keeps the grants on a table, a column or a routine that was dropped, but rejects them in a load. So this
+# removes the grants on such objects from aurora_grants, and adds those again that are still valid.
+aurora_drop_stale_grants() {
+    aurora_object="concat('\`', replace(p.db, '\`', '\`\`'), '\`.\`', replace(p.table_name, '\`', '\`\`'), '\`')"
+    aurora_table="table_schema = p.db and table_name = p.table_name"
+    aurora_has_table="exists (select 1 from information_schema.tables where $aurora_table)"
+    aurora_has_column="exists (select 1 from information_schema.columns where $aurora_table
+        and column_name = p.column_name collate utf8_general_ci)"
+    aurora_stale=$(aurora_ask "select concat(' ON ', $aurora_object, ' TO ') from mysql.tables_priv p" \
+        "where not $aurora_has_table union select concat(' ON ', $aurora_object, ' TO ') from mysql.columns_priv p" \
+        "where not $aurora_has_column union select concat(' ON ', routine_type, ' ', $aurora_object, ' TO ')" \
+        "from (select db, routine_name table_name, routine_type from mysql.procs_priv) p where not exists (select 1" \
+        "from information_schema.routines r where routine_schema = p.db and r.routine_name = p.table_name)") || exit
+    [ -n "$aurora_stale" ] || return 0
+
+    aurora_to="' ON ', $aurora_object, ' TO ', if(host = '', quote(user), concat($aurora_account_name)), ';'"
+    aurora_column="concat(' (\`', replace(column_name, '\`', '\`\`'), '\`)')"
+    aurora_valid=$(aurora_ask "select concat('GRANT ', replace(replace(table_priv, 'Grant', 'Grant option')," \
+        "'Delete versioning rows', 'Delete history'), $aurora_to) from mysql.tables_priv p" \
+        "where table_priv <> '' and $aurora_has_table; select concat('GRANT '," \
+        "replace(column_priv, ',', concat($aurora_column, ',')), $aurora_column, $aurora_to)" \
+        "from mysql.columns_priv p where column_priv <> '' and $aurora_has_column") || exit
+    aurora_grants=$(printf '%s\n' "$aurora_grants" | grep -viF -e "$aurora_stale"
+        printf '%s\n' "$aurora_valid" | grep -iF -e "$aurora_stale")
+    aurora_stale=$(printf '%s\n' "$aurora_stale" | sed 's/^ ON//; s/ TO $//' | tr -d '\n')
+    printf '%sit omits grants on dropped objects, or on dropped columns of:%.180s\n' "$aurora_warning" "$aurora_stale" >&2
+}
+
 # The account that loads the dump exists, with the privileges of its own version. It only gets its old password.
 aurora_save_grants() {
     aurora_grants=$(aurora_show "select concat('show grants for ', if($aurora_is_role, quote(user)," \
         "concat($aurora_account_name)), ';') $aurora_accounts and $aurora_is_other") || exit
     aurora_own=$(aurora_show "select 'show create user current_user();'") || exit
+    aurora_drop_stale_grants
 
     # Every installation lets some accounts act for others. An account without that right could not load those grants.
     case $(aurora_ask 'show grants') in
@@ -135,6 +164,39 @@ aurora_clear() {
         "concat('drop user ', $aurora_account_name, ';')) $aurora_accounts and $aurora_is_other and user <> 'PUBLIC'"
 }
 
+aurora_quote() {
+    printf "'%s'" "$(printf '%s\n' "$1" | sed "s/[\\\\']/&&/g")"
+}
+
+# Prints the statements that give all accounts of the user $1 the password $2, except those that only a socket admits.
+aurora_set_password() {
+    [ -n "$1" ] && [ -n "$2" ] || return 0
+    printf '%s\n' "select coalesce(concat('alter user ', group_concat($aurora_account_name, ' identified by '," \
+        "quote($(aurora_quote "$2")))), 'do 0') into @change from mysql.user where user = $(aurora_quote "$1")" \
+        "and plugin not like '%socket' and authentication_string <> 'invalid';" \
+        'prepare change_passwords from @change; execute change_passwords;'
+}
+
+# Prints the statements that follow a whole dump: the job's accounts get their present passwords, and the others are
+# listed. The job's user is created as the images do, since another environment may have had another one.
+aurora_adapt_accounts() {
+    aurora_user=$(aurora_setting MARIADB_USER MYSQL_USER) aurora_own=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
+    printf '\n%s\n' "set names utf8mb4, sql_mode = '', group_concat_max_len = 1000000;"
+    aurora_database=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE | sed 's/`/``/g; s/_/\\_/g')
+    if [ -n "$aurora_user" ] && [ -n "$aurora_own" ] && [ -n "$aurora_database" ]; then
+        aurora_grant="grant all on \`$aurora_database\`.* to $(aurora_quote "$aurora_user")"
+        printf '%s\n' "select count(*) = 0 into @is_new from mysql.user where user = $(aurora_quote "$aurora_user");" \
+            "set @create = if(@is_new, $(aurora_quote "create user $(aurora_quote "$aurora_user")"), 'do 0');" \
+            "set @grant = if(@is_new, $(aurora_quote "$aurora_grant"), 'do 0');" \
+            'prepare new_user from @create; execute new_user; prepare new_user from @grant; execute new_user;'
+    fi
+    aurora_set_password "$aurora_user" "$aurora_own"
+    aurora_set_password root "$MYSQL_PWD"
+    printf '%s\n' "select concat('$aurora_warning', 'these accounts have the passwords of the copy: '," \
+        "left(group_concat(distinct user separator ', '), 200)) $aurora_accounts and not ($aurora_is_role)" \
+        "and user not in ('root', $(aurora_quote "$aurora_user")) and authentication_string not in ('', 'invalid');"
+}
+
 aurora_load() {
     aurora_connect 600 "$(sed -n 's/.*GENERATED ROOT PASSWORD: //p' "$MESOS_SANDBOX/stdout" 2>/dev/null)"
     aurora_find_dialect
@@ -149,7 +211,11 @@ aurora_load() {
         aurora_start='set sql_log_bin = 0'
     fi
 
+    aurora_end=
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_end=$(aurora_adapt_accounts)
+
     # The client would also print the statement that has failed, with its data.
-    aurora_errors=$(aurora_sql --init-command="$aurora_start" 2>&1 >/dev/null) ||
-        aurora_fail "$(printf '%s\n' "$aurora_errors" | tail -n 1)"
+    aurora_output=$({ cat && printf '%s\n' "$aurora_end"; } | aurora_sql --init-command="$aurora_start" 2>&1) ||
+        aurora_fail "$(printf '%s\n' "$aurora_output" | tail -n 1)"
+    printf '%s\n' "$aurora_output" | sed -n "/^$aurora_warning/p" >&2
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker and aurora_warning
 # The preset `postgres`. Needs dump.sh.
 
 # Takes the address from the server's own lock file: the default one may lead to another PostgreSQL of the host.
@@ -38,15 +38,33 @@ aurora_connect() {
     aurora_psql -d template1 -c '' </dev/null 2>/dev/null || PGHOST=${aurora_address:-$PGHOST}
 }
 
+# Prints the settings of ALTER SYSTEM as comments, which older loaders skip. Some lists must not be quoted as a whole.
+aurora_save_settings() {
+    aurora_psql -d template1 -c "select format('-- ALTER SYSTEM SET %s = %s;', name, case when setting <> ''
+        and name ~ '_preload_libraries$|^(search_path|temp_tablespaces)$' then setting else quote_literal(setting) end)
+        from pg_file_settings where sourcefile like '%/postgresql.auto.conf' order by seqno"
+}
+
 aurora_save() {
     aurora_connect 30
+
+    # Convert nothing: the names of databases and roles are shared by databases of all encodings.
+    export PGCLIENTENCODING=SQL_ASCII
+    aurora_save_settings || exit
     pg_dumpall -w --clean --if-exists
+}
+
+# Prints statements that close the databases with this condition. Extensions such as pg_cron reconnect by themselves.
+aurora_close() {
+    printf '%s\n' "select format('alter database %I allow_connections false', datname) from pg_database where $1 \\gexec"
+    echo "select pg_terminate_backend(pid) from pg_stat_activity where $1;"
 }
 
 # Removes what the job's first start has created, such as POSTGRES_DB. The dump replaces template1 and postgres itself.
 aurora_clear() {
     aurora_roles="from pg_roles where oid >= 16384 and rolname <> current_user"
-    printf '%s\n' "select format('alter database %I is_template false', datname), format('drop database %I', datname)" \
+    printf '%s\n' "$(aurora_close "datname not in ('template0', 'template1')")" \
+        "select format('alter database %I is_template false', datname), format('drop database %I', datname)" \
         "from pg_database where datname not in ('template0', 'template1') \\gexec" \
         "select format('drop owned by %I cascade', rolname) $aurora_roles \\gexec" \
         "select format('drop role %I', rolname) $aurora_roles \\gexec" \
@@ -54,19 +72,52 @@ aurora_clear() {
 }
 
 # Passes the dump on, without the statements that must fail for the role $1, which loads it, and for the first role $2.
-# So every other error can end the load. The password of $1 changes last, since psql logs in again for each database.
+# So every other error can end the load. $1 keeps its present password. $3: the oid of the database postgres.
 aurora_adapt() {
     aurora_last=
-    while IFS= read -r aurora_line; do
+    while :; do
         case $aurora_line in
         "DROP ROLE IF EXISTS "* | "CREATE ROLE $1;" | "CREATE ROLE $2;") ;;
         "ALTER ROLE $1 WITH "*) aurora_last=$aurora_line ;;
         *) printf '%s\n' "$aurora_line" ;;
         esac
         case $aurora_line in '\connect '*) break ;; esac
+        IFS= read -r aurora_line || break
     done
+
+    # psql has left the database postgres, which the dump drops later, if it has one.
+    case $aurora_line in '\connect template1') aurora_close "datname = 'postgres'" ;; esac
     cat || echo 'the dump is cut off;'
-    printf '%s\n' 'SET default_transaction_read_only = off;' "$aurora_last"
+
+    [ -z "$PGPASSWORD" ] || case $aurora_last in *" PASSWORD '"*)
+        aurora_last="${aurora_last%% PASSWORD \'*}${aurora_last#* PASSWORD \'*\'}" ;;
+    esac
+    printf '%s\n' '\connect template1' "$aurora_last" \
+        "select 'alter database postgres allow_connections true' from pg_database where oid = $3 \\gexec"
+}
+
+# Reads the comments of aurora_save_settings, and leaves the next line in aurora_line.
+aurora_read_settings() {
+    aurora_settings=
+    while IFS= read -r aurora_line; do
+        case $aurora_line in '-- ALTER SYSTEM SET '*) ;; *) return ;; esac
+        aurora_settings="$aurora_settings${aurora_line#-- ALTER SYSTEM SET }
+"
+    done
+}
+
+# Prints the names of the settings that it leaves out: those that this version rejects, and those that name files or
+# other servers. The new volume lacks such files, and staging must not write to production's archive.
+aurora_load_settings() {
+    printf %s "$aurora_settings" | while IFS= read -r aurora_line; do
+        case ${aurora_line%% *} in
+        ssl* | *_file | *_directory | *_command | archive_* | recovery_* | primary_* | synchronous_standby_names | \
+            listen_addresses | port | unix_socket_*) false ;;
+        *.*) printf 'SET %s\nALTER SYSTEM SET %s\n' "$aurora_line" "$aurora_line" | aurora_psql -d template1 ||
+            printf 'ALTER SYSTEM SET %s\n' "$aurora_line" | aurora_psql -d template1 ;;
+        *) printf 'ALTER SYSTEM SET %s\n' "$aurora_line" | aurora_psql -d template1 ;;
+        esac 2>/dev/null || printf ' %s' "${aurora_line%% *}"
+    done
 }
 
 aurora_load() {
@@ -74,9 +125,18 @@ aurora_load() {
     aurora_own=$(aurora_psql -d template1 -c 'select quote_ident(current_user)' </dev/null) || exit
     aurora_first=$(aurora_psql -d template1 -c 'select 10::regrole' </dev/null) || exit
     aurora_clear || exit
+    aurora_oid=$(aurora_psql -d template1 -c "select oid from pg_database where datname = 'postgres'" </dev/null) || exit
     export PGOPTIONS='-c default_transaction_read_only=off'
-    aurora_adapt "$aurora_own" "$aurora_first" | aurora_psql -d postgres || exit
+    aurora_read_settings
+    aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres || exit
 
     # A dump has no statistics, without which the first queries would be slow. Autovacuum makes up for a failure.
     vacuumdb -w --all --analyze-only </dev/null 2>/dev/null || :
+
+    aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
+        from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
+    aurora_omitted=$(aurora_load_settings)
+    aurora_notes=${aurora_others:+"these accounts have the passwords of the copy: $aurora_others"}
+    [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
+    [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }
