@@ -146,7 +146,10 @@ static void write_first(uv_work_t *work)
     assert(after);
 
     p->error = write_files(s->work_dir, p, &a) ? 0 : errno;
-    for (size_t i = 0; !p->error && before && i < before->n_resources; i++) {
+
+    /* On a full disk, remove the destroyed volumes before the list is written. The retry then finds space. */
+    bool may_remove = !p->error || p->error == ENOSPC || p->error == EDQUOT;
+    for (size_t i = 0; may_remove && before && i < before->n_resources; i++) {
         const Mesos__Resource *r = before->resources[i];
         if (!r->disk || !r->disk->persistence || has_volume(after, r->disk->persistence->id)) continue;
         p->has_trash = true;
@@ -177,12 +180,13 @@ static void on_written(uv_work_t *work, int status)
     struct pending *p = s->queue;
     s->is_writing = false;
 
+    s->has_new_trash |= p->has_trash;
+
     /* After a failure, wait for a retry. An exit would also end the tasks that still work. */
     if (p->error) {
         if (p->failures++ % FAILURES_PER_LOG_LINE == 0) log_error("checkpoint-failed", p->agent, p->error);
     } else {
         if (p->trash_error) log_error("volume-not-removed", p->agent, p->trash_error);
-        s->has_new_trash |= p->has_trash;
         drop_first(s);
         volume_store_retry(s);
     }
