@@ -146,8 +146,13 @@ def changed_owners(local: Machine, agents: Sequence[Machine], plan: Plan, reposi
     return (old, new) if old and old != new else None
 
 
+def is_left_over(local: Machine, plan: Plan, name: str) -> bool:
+    """Whether the state has kept this volume after its job was gone."""
+    return name in plan.summary["data"] and calls.lacks_job(local, name)
+
+
 def restore_data(local: Machine, agents: Sequence[Machine], plan: Plan, repository: Repository, copy: Copy) -> None:
-    if not calls.prepare_import(local, copy.name):
+    if is_left_over(local, plan, copy.name) or not calls.prepare_import(local, copy.name):
         return
     try:
         owners = changed_owners(local, agents, plan, repository, copy)
@@ -262,6 +267,10 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
         perform(offsite_steps(schedulers, options.offsite), options.dry_run)
 
     missing = [] if options.dry_run else calls.awaited(local)
+    for name in [name for name in missing if is_left_over(local, plan, name)]:
+        missing.remove(name)
+        say(f"The {title(name)} has no job, and is not restored. Run its job and `aurora volume restore`, or give it "
+            "up with `aurora volume delete`.")
     unavailable = {}
     if not options.dry_run and not missing:
         say(f"Waiting for the services, for up to {options.wait} seconds.")

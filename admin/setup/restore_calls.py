@@ -102,6 +102,19 @@ def find_data(machine: Machine, name: str) -> list[dict[str, Any]]:
     return [volume for volume in result["volumes"] if volume["instance"] == int(instance[0])]
 
 
+def lacks_job(machine: Machine, name: str) -> bool:
+    """Whether this is the volume of a job that is gone, so that no task waits for it, and nothing can load it."""
+    if is_directory(name):
+        return False
+    role, environment, job, instance = name.split("/")
+    try:
+        call(machine, "importVolume?dryRun", job={"role": role, "environment": environment, "name": job},
+             instance=int(instance), stop=True)
+    except Failure as e:
+        return 'is no job with "data"' in str(e)
+    return False
+
+
 def delete_partial_copies(machine: Machine, name: str) -> bool:
     """An import that a restart has ended leaves one, which takes the room of the next. Returns whether none is left."""
     parts = find_data(machine, name)
