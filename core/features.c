@@ -4,6 +4,7 @@
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
 #include "core/destruction/destruction.h"
+#include "core/secrets/deleted.h"
 #include "core/gate/gate.h"
 #include "core/gate/surge.h"
 #include "core/maintenance/calendar.h"
@@ -96,6 +97,7 @@ const struct sched_feature *const sched_features[] = {
     &certificates_feature,
     &offsite_feature,
     &destruction_feature,
+    &deleted_secrets_feature,
     &problems_feature,
     &agent_problems_feature,
     &memory_kills_feature,

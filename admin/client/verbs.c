@@ -33,7 +33,8 @@ const struct noun nouns[] = {
         &from_aurora, &task_ssh, &task_run, &task_scp } },
     { "Look and debug", "events", "Event stream", { &events } },
 
-    { "What jobs use", "secret", "Stored secrets", { &secret_set, &secret_list, &secret_copy, &secret_delete } },
+    { "What jobs use", "secret", "Stored secrets", { &secret_set, &secret_list, &secret_copy, &secret_delete,
+        &secret_restore } },
     { "What jobs use", "route", "Host names of services", { &route_list, &route_renew, &route_ca } },
     { "What jobs use", "volume", "Persistent volumes", {
         HEADING("Manage"), &volume_list, &volume_move, &volume_use, &volume_abort, &volume_delete,

@@ -43,7 +43,7 @@ extern const struct verb agent_activate, agent_drain, agent_list, cluster_status
 extern const struct verb volume_abort, volume_delete, volume_export, volume_import, volume_list, volume_move,
     volume_use, volume_verify;
 extern const struct verb route_list, route_renew, route_ca;
-extern const struct verb secret_copy, secret_delete, secret_list, secret_reencrypt, secret_set;
+extern const struct verb secret_copy, secret_delete, secret_list, secret_reencrypt, secret_restore, secret_set;
 extern const struct verb token_create, token_list, token_login, token_logout, token_revoke;
 extern const struct verb notify_test;
 extern const struct verb replica_add, replica_list, replica_remove, replica_replace;

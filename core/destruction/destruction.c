@@ -15,6 +15,7 @@
 #include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
 #include "core/secrets/commands.h"
+#include "core/secrets/deleted.h"
 #include "core/store/operation_records.h"
 #include "core/transfer/transfer.h"
 #include "core/volumes/copies.h"
@@ -28,6 +29,16 @@ enum {
     PATIENCE_MS = 3600 * 1000,
     VOLUMES_PER_STEP = 20,
 };
+
+struct destruction {
+    struct operation op; /* first member */
+    int64_t stopped_ms;  /* when this leader found all jobs stopped, on the wall clock; 0: not yet */
+};
+
+static bool is_production(const struct api_job_key *key)
+{
+    return str_has_prefix(key->environment, "prod");
+}
 
 static struct api_stored_application *application_of(struct sched *s, const struct operation *op)
 {
@@ -118,15 +129,65 @@ static void abort_transfers(struct sched *s, const struct api_job_key *key, bool
     }
 }
 
+static bool has_name(const struct str *names, uint32_t n, struct str name)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (str_eq(names[i], name)) return true;
+    return false;
+}
+
+static enum last_copy copy_volumes(struct sched *s, const struct api_job_key *job, int64_t since_ms)
+{
+    for (const struct api_persistent_volume *v = store_first_job_volume(s->store, job); v;
+         v = store_next_volume(s->store, VOLUMES_OF_JOB, v)) {
+        if (store_instance_volume(s->store, job, v->instance) != v) continue;
+        enum last_copy outcome = offsite_make_last_copy(s, job, v->instance, since_ms);
+        if (outcome != LAST_COPY_DONE) return outcome;
+    }
+    return LAST_COPY_DONE;
+}
+
+/* Copies production's data off-site once nothing writes it any more. Without that copy, nothing is deleted. */
+static bool make_last_copies(struct sched *s, struct operation *op)
+{
+    struct destruction *d = (struct destruction *)op;
+    const struct api_stored_application *app = application_of(s, op);
+    const struct api_environment_data *planned = app->destruction->deleted;
+    if (!app->destruction->with_data || !planned || !is_production(app->key)) return true;
+    if (!d->stopped_ms) d->stopped_ms = s->wall_ms;
+
+    for (uint32_t i = 0; i < planned->n_volumes + planned->n_directories; i++) {
+        bool is_volume = i < planned->n_volumes;
+        struct api_job_key key =
+            key_beside(app, is_volume ? planned->volumes[i] : planned->directories[i - planned->n_volumes]);
+        enum last_copy outcome = is_volume ? copy_volumes(s, &key, d->stopped_ms)
+                                           : offsite_make_last_copy(s, &key, SHARED_DIRECTORY, d->stopped_ms);
+        if (outcome == LAST_COPY_DONE) continue;
+        if (outcome == LAST_COPY_FAILED)
+            return operation_fail(
+                s, op,
+                arena_strf(&s->step.scratch,
+                           "the last copy of %.*s has failed, so nothing was deleted; 'aurora volume list' shows why",
+                           STR_ARG(key.name))
+                    .p);
+
+        /* A backup has a time limit of its own. */
+        op->progress_ms = s->mono_ms;
+        return await_job(s, op, &key, STR("Its last copy is being made."));
+    }
+    return true;
+}
+
 static bool delete_volumes(struct sched *s, struct operation *op)
 {
     const struct api_stored_application *app = application_of(s, op);
-    if (!app->destruction->with_data) return true;
+    if (!app->destruction->with_data || !app->destruction->kept) return true;
 
     int n_deleted = 0;
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
         if (job_exists(s, &key)) return operation_fail(s, op, "one of its jobs was started again");
+        if (has_name(app->destruction->kept->volumes, app->destruction->kept->n_volumes, key.name)) continue;
 
         abort_transfers(s, &key, false);
         for (const struct api_persistent_volume *v; (v = inventory_find_volume(s, &key));) {
@@ -135,13 +196,6 @@ static bool delete_volumes(struct sched *s, struct operation *op)
         }
     }
     return true;
-}
-
-static bool has_name(const struct str *names, uint32_t n, struct str name)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (str_eq(names[i], name)) return true;
-    return false;
 }
 
 static void delete_directory_and_spares(struct sched *s, const struct api_job_key *key)
@@ -168,9 +222,11 @@ static bool delete_shared_data(struct sched *s, struct operation *op)
         struct api_job_key key = key_beside(app, unused->directories[i]);
         if (has_name(planned->directories, planned->n_directories, key.name)) delete_directory_and_spares(s, &key);
     }
-    for (uint32_t i = 0; i < unused->n_secrets; i++)
-        if (has_name(planned->secrets, planned->n_secrets, unused->secrets[i]))
-            secret_remove(s, app->key->role, app->key->environment, unused->secrets[i]);
+    for (uint32_t i = 0; i < unused->n_secrets; i++) {
+        if (!has_name(planned->secrets, planned->n_secrets, unused->secrets[i])) continue;
+        if (is_production(app->key)) deleted_secret_keep(s, app->key->role, app->key->environment, unused->secrets[i]);
+        secret_remove(s, app->key->role, app->key->environment, unused->secrets[i]);
+    }
     return true;
 }
 
@@ -194,17 +250,23 @@ static bool remove_application(struct sched *s, struct operation *op)
 }
 
 static const struct operation_step steps[] = {
-    { .run = stop_jobs, .limit_ms = PATIENCE_MS },          { .run = delete_volumes, .limit_ms = PATIENCE_MS },
-    { .run = delete_shared_data, .limit_ms = PATIENCE_MS }, { .run = forget_jobs, .limit_ms = PATIENCE_MS },
-    { .run = remove_application, .limit_ms = PATIENCE_MS }, { .run = NULL },
+    { .run = stop_jobs, .limit_ms = PATIENCE_MS },
+    { .run = make_last_copies, .limit_ms = PATIENCE_MS },
+    { .run = delete_volumes, .limit_ms = PATIENCE_MS },
+    { .run = delete_shared_data, .limit_ms = PATIENCE_MS },
+    { .run = forget_jobs, .limit_ms = PATIENCE_MS },
+    { .run = remove_application, .limit_ms = PATIENCE_MS },
+    { .run = NULL },
 };
 
 /* Leaves the application as it is now, so that a user can run or destroy it again. */
-static void drop_plan(struct sched *s, const struct api_job_key *key)
+static void drop_plan(struct sched *s, const struct api_job_key *key, const char *why)
 {
     struct api_stored_application *app = application_load(s, key);
     if (!app->destruction) return;
     app->destruction = NULL;
+    app->destruction_error = str_c(why);
+    THRIFT_SET(app, destruction_failed_ms, s->wall_ms);
     application_save(s, app);
     if (!app->n_job_names && !app->active) application_remove(s, app->key);
 }
@@ -218,7 +280,7 @@ static void on_end(struct sched *s, struct operation *op)
     }
     logline(LOG_WARN, "application-not-destroyed", "application=%s why=%s", name.p,
             log_value(str_c(buf_cstr(&op->message))).text);
-    drop_plan(s, op->record.destroyed);
+    drop_plan(s, op->record.destroyed, buf_cstr(&op->message));
 }
 
 /* The record has no progress to report: the steps derive theirs from the store. */
@@ -238,7 +300,7 @@ static struct operation *new_operation(const struct api_operation *record)
     static const struct operation_kind kind = {
         .report = report, .on_end = on_end, .free = free_operation, .has_own_history = true
     };
-    struct operation *op = xcalloc(1, sizeof(*op));
+    struct operation *op = xcalloc(1, sizeof(struct destruction));
     op->kind = &kind;
     op->record = *(struct api_operation *)thrift_clone(&api_operation_desc, record, &op->arena);
     return op;
@@ -252,6 +314,7 @@ static void begin(struct sched *s, const struct api_job_key *key, struct api_des
     struct api_stored_application *app = application_load(s, key);
     release_drop_queued(s, app, 0);
     app->destruction = plan;
+    app->destruction_error = (struct str){ 0 };
     application_save(s, app);
     struct execution *x = execution_find(s, key);
     if (x) execution_abandon(s, x, (struct api_release_failure){ .reason = STR(REASON "."), .is_abort = true });
@@ -339,7 +402,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     while (next) {
         const struct api_stored_application *app = application_of_record(next);
         next = store_next_record(s->store, API_RECORD_KIND_APPLICATION, next);
-        if (app && app->destruction && !application_destroyer(s, app->key)) drop_plan(s, app->key);
+        if (app && app->destruction && !application_destroyer(s, app->key))
+            drop_plan(s, app->key, "no scheduler has continued it in time");
     }
 }
 

@@ -18,6 +18,8 @@ enum { MAX_HOSTS = 1000 };
 struct uses {
     struct map directories, secrets, hosts;
     struct arena *arena;
+    struct str sought; /* the name of a directory; may be unset */
+    struct str user;   /* a job that names it */
 };
 
 struct inventory {
@@ -54,6 +56,7 @@ static void note_config(const struct api_task_config *task, void *arg)
     const struct launch_plan *plan = launch_plan_make(task, &a);
     for (uint32_t i = 0; i < storage_count(plan); i++)
         add_name(&u->directories, storage_mount_at(plan, i).name, u->arena);
+    if (u->sought.p && !u->user.p && map_find(&u->directories, u->sought)) u->user = job_key_text(task->job, u->arena);
     for (uint32_t i = 0; i < plan->secrets.n; i++) add_name(&u->secrets, plan->secrets.v[i].name, u->arena);
 
     struct route_list routes = task_routes(task, &a);
@@ -71,10 +74,29 @@ static bool is_in_environment(const struct inventory *k, const struct api_job_ke
     return str_eq(key->role, k->app->key->role) && str_eq(key->environment, k->app->key->environment);
 }
 
-static bool is_own_job(const struct inventory *k, const struct api_job_key *job)
+static bool is_member(const struct inventory *k, const struct api_job_key *job)
 {
     const struct api_application_member *member = member_find(k->s, job);
     return member && job_key_eq(member->application, k->app->key);
+}
+
+/* Whether the application's file has the job. One that has left it may live on in another, so its data stays. */
+static bool is_own_job(const struct inventory *k, const struct api_job_key *job)
+{
+    if (!is_member(k, job)) return false;
+    const int32_t numbers[] = { k->app->current, k->app->active, application_newest(k->app) };
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+        if (request_job(request_find(k->s, k->app->key, numbers[i]), job)) return true;
+    return false;
+}
+
+static void note_configs(struct sched *s, const struct job *j, struct uses *u)
+{
+    job_each_config(s, j, note_config, u);
+
+    /* Count the stored versions too, because a revert needs their data. */
+    struct job_versions all = store_job_versions(s->store, &j->key);
+    for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, u);
 }
 
 /* Whether the job is what `aurora run` has left behind, which never runs again. */
@@ -91,13 +113,9 @@ static bool note_job(const struct job *j, void *arg)
     if (!is_in_environment(k, &j->key) || is_ended_one_off(k->s, j)) return true;
 
     bool is_own = is_own_job(k, &j->key);
-    struct uses *u = is_own ? &k->own : &k->others;
     k->has_neighbor |= !is_own;
-    job_each_config(k->s, j, note_config, u);
-
-    /* Count the stored versions too, because a revert needs their data. */
-    struct job_versions all = store_job_versions(k->s->store, &j->key);
-    for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, u);
+    if (is_member(k, &j->key)) note_configs(k->s, j, &k->own);
+    if (!is_own) note_configs(k->s, j, &k->others);
     return true;
 }
 
@@ -139,7 +157,7 @@ static void list_volumes(struct inventory *k)
         /* The volume of a forgotten job counts as a neighbor, so that the password of a kept database stays too. */
         bool is_own = is_own_job(k, v->job);
         k->has_neighbor |= !is_own;
-        if (!is_own && store_job(store, v->job)) continue;
+        if (!is_member(k, v->job) && store_job(store, v->job)) continue;
 
         struct api_environment_data *list = is_own && k->plan->with_data ? k->plan->deleted : k->plan->kept;
         list->volumes[list->n_volumes++] = v->job->name;
@@ -163,9 +181,6 @@ static void list_directories(struct inventory *k)
 {
     for (const struct api_shared_directory *d = NULL; (d = directory_next(k->s->store, d));) {
         if (!is_in_environment(k, d->key)) continue;
-
-        /* For an application that does not exist, a directory is a neighbor: a mistyped name must delete no files. */
-        k->has_neighbor |= !k->app->n_releases;
         struct api_environment_data *list = choose_list(k, d->key->name, &k->own.directories, &k->others.directories);
         if (list) list->directories[list->n_directories++] = d->key->name;
     }
@@ -201,6 +216,9 @@ struct api_destruction *inventory_take(struct sched *s, const struct api_stored_
     THRIFT_SET(&plan, with_data, with_data);
 
     struct inventory k = { .s = s, .app = app, .own.arena = scratch, .others.arena = scratch, .plan = &plan };
+
+    /* An application that does not exist owns nothing, so a mistyped name deletes nothing. */
+    k.has_neighbor = !app->n_releases;
     store_each_job(s->store, app->key->role, note_job, &k);
     note_releases(&k);
     list_volumes(&k);
@@ -212,4 +230,16 @@ struct api_destruction *inventory_take(struct sched *s, const struct api_stored_
     uses_release(&k.own);
     uses_release(&k.others);
     return thrift_clone(&api_destruction_desc, &plan, a);
+}
+
+struct str inventory_find_directory_user(struct sched *s, const struct api_job_key *directory)
+{
+    /* No application has this key, so all jobs of the environment count as others. */
+    struct api_job_key nobody = { directory->role, directory->environment, STR("") };
+    struct api_stored_application app = { .key = &nobody };
+    struct inventory k = { .s = s, .app = &app, .others = { .arena = &s->step.scratch, .sought = directory->name } };
+    store_each_job(s->store, directory->role, note_job, &k);
+    note_releases(&k);
+    uses_release(&k.others);
+    return k.others.user;
 }

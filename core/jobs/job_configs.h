@@ -9,7 +9,5 @@ typedef void config_visitor(const struct api_task_config *task, void *arg);
 /* Visits the configs that the job runs, or will run without another deployment: those of its active tasks, of its
  * schedule, of both sides of its active update, and the one that it was stopped with. A config may come twice. */
 void job_each_config(const struct sched *s, const struct job *j, config_visitor *visit, void *arg);
-/* A job with such a config that mounts the shared directory; NULL: none. */
-const struct job *job_using_directory(const struct sched *s, const struct api_job_key *directory);
 
 #endif

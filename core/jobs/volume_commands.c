@@ -3,11 +3,8 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/jobs/data_warnings.h"
-#include "core/jobs/job_configs.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
-#include "core/placement/volumes/directory_upkeep.h"
-#include "core/placement/volumes/storage_checks.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/feature_records.h"
@@ -85,8 +82,14 @@ static uint32_t sort_volumes(void *arg, struct answer_tasks *tasks, struct arena
     return r->n_volumes;
 }
 
-static bool is_listed(const struct api_persistent_volume *v, const struct api_job_key *job)
+static bool is_listed(const struct sched *s, const struct api_persistent_volume *v, const struct api_job_key *job)
 {
+    /* The scratch volume of a rehearsal is nothing that a user could choose or must delete. */
+    const struct api_volume_transfer *t = NULL;
+    const struct operation *op = v->incomplete ? operation_find(s, v->id) : NULL;
+    if (op && operation_is_active(op)) t = op->record.transfer;
+    if (t && t->rehearsal) return false;
+
     return v->state != API_VOLUME_STATE_DELETED && (!job || job_key_eq(v->job, job));
 }
 
@@ -132,7 +135,7 @@ void cmd_list_volumes(struct command *c)
     enum volume_index index = role.p ? VOLUMES_OF_ROLE : VOLUMES_OF_CLUSTER;
     const struct api_persistent_volume *first = store_first_volume(store, index, role), *v;
     uint32_t n = 0;
-    for (v = first; v; v = store_next_volume(store, index, v)) n += is_listed(v, args->job);
+    for (v = first; v; v = store_next_volume(store, index, v)) n += is_listed(c->s, v, args->job);
 
     /* The copies are shallow: an image keeps the records and the tasks that they point to. */
     struct api_volumes_result *r = ARENA_NEW(c->a, struct api_volumes_result);
@@ -140,7 +143,7 @@ void cmd_list_volumes(struct command *c)
     list_directories(c, role, args->job, r);
     if (n || r->n_directories) (void)step_image(&c->s->step, 0);
     for (v = first; v; v = store_next_volume(store, index, v)) {
-        if (!is_listed(v, args->job)) continue;
+        if (!is_listed(c->s, v, args->job)) continue;
         struct api_persistent_volume *shown = &r->volumes[r->n_volumes++];
         const struct task *user = volume_user(store, v);
         *shown = *v;
@@ -181,60 +184,14 @@ static void warn_of_deletion(struct command *c, const struct api_persistent_volu
                           v->instance));
 }
 
-static bool delete_directory(struct command *c, const struct api_job_key *key, const struct api_shared_directory *d)
-{
-    /* A directory whose files are gone is only given up, so jobs may be waiting for it. */
-    if (d->lost || directory_has_vanished(c->s, key) || storage_misses_directory(c->s, key)) {
-        if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);
-        return true;
-    }
-    if (d->absent) return REJECT(c, "The directory is gone, so only its spares can be deleted. Give --id.");
-
-    const struct job *user = job_using_directory(c->s, key);
-    if (user)
-        return REJECT(c,
-                      "Job %.*s uses the directory, so only its spares can be deleted. Stop and forget the job first, "
-                      "or give --id.",
-                      STR_ARG(user->text));
-    if (!c->s->config.shared_storage.n) return REJECT(c, "The scheduler runs without -shared_storage.");
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_8))
-        return REJECT(c, "Deleting a shared directory needs version 0.8 or later on all schedulers.");
-
-    if (d->n_copies) command_warn(c, STR("the directory's spares stay until you delete them with --id"));
-    if (!command_is_dry(c, "delete the directory, with its files.")) directory_delete(c->s, key);
-    return true;
-}
-
-/* Deletes a spare, or without an id the directory itself. */
-static bool delete_of_directory(struct command *c, const struct api_job_key *key, struct str id)
-{
-    const struct api_shared_directory *d = directory_find(c->s->store, key);
-    if (!d) return REJECT(c, "There is no such directory. See 'aurora volume list --shared'.");
-    if (transfer_of_instance(c->s, key, SHARED_DIRECTORY))
-        return REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
-
-    if (d->deletion_id.p && (!id.n || str_eq(id, d->deletion_id))) {
-        command_note(c, "The directory is already being deleted.");
-        return true;
-    }
-    if (!id.n) return delete_directory(c, key, d);
-    if (!directory_find_copy(d, id)) return REJECT(c, "The directory has no spare with this id.");
-    if (!command_is_dry(c, "delete the spare, with its files.")) directory_delete_copy(c->s, key, id);
-    return true;
-}
-
 void cmd_delete_volume(struct command *c)
 {
     const struct api_delete_volume_args *args = c->args;
-    if (!job_key_valid(args->job) || (!args->volume_id.n && !args->shared)) {
+    if (!job_key_valid(args->job) || !args->volume_id.n) {
         REJECT(c, "job (role/environment/name) and volumeId are required.");
         return;
     }
     if (!command_ready(c)) return;
-    if (args->shared) {
-        (void)delete_of_directory(c, args->job, args->volume_id);
-        return;
-    }
 
     /* Permissions are checked for the job, so the id alone must not select a volume. */
     const struct api_persistent_volume *v = store_volume(c->s->store, args->volume_id);
@@ -246,7 +203,11 @@ void cmd_delete_volume(struct command *c)
         command_note(c, "The volume has been deleted already.");
         return;
     }
-    if (transfer_of_instance(c->s, v->job, v->instance)) {
+
+    /* A backup, as the one that follows a restore, needs only the volume that it reads. */
+    const struct listed_transfer *t = transfer_of_instance(c->s, v->job, v->instance);
+    bool is_backup = t && t->api.offsite && t->api.kind == API_TRANSFER_KIND_EXPORT;
+    if (t && (!is_backup || str_eq(t->api.source_id, v->id))) {
         REJECT(c, "A transfer of the instance's volume is in progress. Wait, or run 'aurora volume abort'.");
         return;
     }

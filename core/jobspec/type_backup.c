@@ -9,6 +9,7 @@ enum { DUMP_COMMAND_BYTES = 4096 };
 
 static const struct field while_field = { .name = "data.backup.while" };
 static const struct field dump_field = { .name = "data.backup.dump" };
+static const struct field rehearse_field = { .name = "data.backup.rehearse" };
 static const struct field keep_field = { .name = "data.backup.keep", .max = BACKUP_MAX_KEPT };
 static const struct field time_limit_field = { .name = "data.backup.time_limit", .min = 1, .max = BACKUP_MAX_SECS };
 static const char *const periods[] = { "hours", "days", "weeks", "months", NULL };
@@ -103,7 +104,7 @@ static void read_keep(struct draft *d, const struct node *n, struct api_backup_p
 
 static void read_details(struct draft *d, const struct field *f, const struct node *object, struct api_backup_policy *p)
 {
-    static const char *const known[] = { "cron", "while", "dump", "keep", "time_limit", NULL };
+    static const char *const known[] = { "cron", "while", "dump", "keep", "time_limit", "rehearse", NULL };
     report_unknown_fields(d, f, object, known);
 
     const struct node *mode = given_field(object, "while"), *cron = given_field(object, "cron");
@@ -116,7 +117,12 @@ static void read_details(struct draft *d, const struct field *f, const struct no
     else if (mode || dump)
         p->cron = STR(NIGHTLY);
 
-    struct scalar secs;
+    struct scalar secs, is_on;
+    const struct node *rehearse = given_field(object, "rehearse");
+    if (rehearse && !dump) report_mismatch(d, &rehearse_field, rehearse, "left out without \"dump\"");
+    if (rehearse && field_parse(d, &rehearse_field, &field_type_boolean, rehearse, &is_on))
+        THRIFT_SET(p, rehearse, is_on.number != 0);
+
     const struct node *keep = given_field(object, "keep"), *limit = given_field(object, "time_limit");
     if (keep) read_keep(d, keep, p);
     if (limit && field_parse(d, &time_limit_field, &field_type_duration, limit, &secs))
@@ -168,6 +174,7 @@ static void write_policy(const struct api_backup_policy *p, struct buf *out)
     if (p->mode == API_BACKUP_MODE_STOPPED) json_add_string_field(out, "while", STR("stopped"));
     if (p->mode == API_BACKUP_MODE_RUNNING) json_add_string_field(out, "while", STR("running"));
     if (p->dump) write_dump(p->dump, out);
+    if (p->has_rehearse) json_add_bool_field(out, "rehearse", p->rehearse);
     if (names_keep) {
         const int32_t counts[] = { p->keep_hours, p->keep_days, p->keep_weeks, p->keep_months };
         json_begin_object_field(out, "keep");

@@ -71,11 +71,15 @@ static bool has_tcp_port(const struct launch_plan *plan)
     return false;
 }
 
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, int64_t needed_bytes,
+                            struct arena *a)
 {
     const struct api_command_task *command = launch_command(plan);
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
+    if (needed_bytes > 0)
+        buf_addf(&script, "aurora_has_space %lld || aurora_fail \"" DUMP_NO_SPACE " for %lld MB\"\n",
+                 (long long)needed_bytes, (long long)(needed_bytes >> 20) + 1);
     if (!plan->in_docker) add_shell_word(&script, "aurora_start_server " READY_FILE " ", command->command);
     if (has_tcp_port(plan) || is_official_image(plan, dump)) buf_adds(&script, "\naurora_await_port");
 
@@ -110,7 +114,16 @@ static void remove_network(struct api_docker_container *docker)
     docker->n_parameters = n;
 }
 
-const struct api_task_config *dump_loader_config(const struct launch_plan *plan, struct arena *a)
+/* Gives the loader a tenth of the job's CPUs, which is its weight, and keeps it out of the role's quota. */
+static void lower_weight(struct api_task_config *task)
+{
+    const double least_cpus = 0.1;
+    task->production = false;
+    for (struct api_resource *r = task->resources; r < task->resources + task->n_resources; r++)
+        if (r->has_num_cpus && r->num_cpus > least_cpus) r->num_cpus = fmax(r->num_cpus / 10, least_cpus);
+}
+
+const struct api_task_config *dump_loader_config(const struct launch_plan *plan, bool is_rehearsal, struct arena *a)
 {
     assert(launch_runs_command(plan));
     struct api_task_config *task = thrift_clone(&api_task_config_desc, plan->task, a);
@@ -125,6 +138,12 @@ const struct api_task_config *dump_loader_config(const struct launch_plan *plan,
         THRIFT_SET(&command, kill_grace_secs, stop_secs(plan));
     } else {
         command.command = STR(": >" READY_FILE "; while command -p sleep 1; do :; done");
+        THRIFT_SET(&command, kill_grace_secs, 1);
+    }
+
+    /* Nothing needs the files of a rehearsal, and a release may be waiting for its end. */
+    if (is_rehearsal) {
+        lower_weight(task);
         THRIFT_SET(&command, kill_grace_secs, 1);
     }
 

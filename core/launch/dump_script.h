@@ -8,12 +8,16 @@
 #define DUMP_SUCCESS "aurora-dump-has-succeeded"
 /* On standard error, this precedes what a dump lacks. */
 #define DUMP_WARNING "aurora-dump-warning: "
+/* A part of the error of a load that was ended for lack of disk, which says nothing about its dump. */
+#define DUMP_NO_SPACE "the agent's disk has too little free space"
 
 /* Writes the dump to standard output. It gives up when its input ends. */
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
-/* Reads the dump from standard input. `plan` is that of the job, not of its loader. */
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
-/* The job without all that could reach others, or be reached by them. */
-const struct api_task_config *dump_loader_config(const struct launch_plan *plan, struct arena *a);
+/* Reads the dump from standard input, unless the disk lacks needed_bytes. `plan` is that of the job, not of its
+ * loader. */
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, int64_t needed_bytes,
+                            struct arena *a);
+/* The job without all that could reach others, or be reached by them. In a rehearsal it has a low weight. */
+const struct api_task_config *dump_loader_config(const struct launch_plan *plan, bool is_rehearsal, struct arena *a);
 
 #endif

@@ -133,11 +133,10 @@ struct str script_of_storage_check(struct storage_site site, const struct launch
 
 struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a)
 {
-    static const char *const actions[] = { [DIRECTORY_FIND] = "find",
-                                           [DIRECTORY_CREATE] = "create",
-                                           [DIRECTORY_SWITCH] = "switch",
-                                           [DIRECTORY_DISCARD] = "discard",
-                                           [DIRECTORY_REMOVE] = "remove" };
+    static const char *const actions[] = {
+        [DIRECTORY_FIND] = "find",       [DIRECTORY_CREATE] = "create", [DIRECTORY_SWITCH] = "switch",
+        [DIRECTORY_DISCARD] = "discard", [DIRECTORY_REMOVE] = "remove", [DIRECTORY_RETIRE] = "retire"
+    };
     assert(storage_key_valid(c->key) && (c->copy_id.n || c->action == DIRECTORY_FIND));
     struct str name = c->key->name;
     struct str words[] = { str_c(actions[c->action]), name, storage_copy_name(name, c->copy_id, a),

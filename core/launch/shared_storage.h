@@ -65,6 +65,7 @@ struct directory_change {
         DIRECTORY_SWITCH, /* the directory becomes the spare, and the copy takes its name */
         DIRECTORY_DISCARD,
         DIRECTORY_REMOVE, /* if the copy exists, the directory moves into it, and both are discarded */
+        DIRECTORY_RETIRE, /* if the copy exists, the directory becomes the spare, and the copy is discarded */
     } action;
     const struct api_job_key *key;
     struct str copy_id; /* what the action applies to; unset: DIRECTORY_FIND looks for the directory itself */

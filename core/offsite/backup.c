@@ -16,7 +16,8 @@
 
 static struct lane *lane_of(struct sched *s, const struct item *it)
 {
-    return &s->offsite->lanes[it->api->job ? LANE_DATA : LANE_STATE];
+    if (!it->api->job) return &s->offsite->lanes[LANE_STATE];
+    return &s->offsite->lanes[it->instance == SHARED_DIRECTORY ? LANE_DIRECTORY : LANE_DATA];
 }
 
 struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode)
@@ -70,6 +71,9 @@ static int64_t due_after_run_ms(const struct sched *s, struct item *it)
 
 static int64_t scheduled_ms(const struct sched *s, struct item *it)
 {
+    bool is_running = it->runs && run_in_progress(it->runs);
+    if (it->stored.extra_due_ms && it->api->scheduled && !is_running && !offsite_last_run_has_failed(it))
+        return it->stored.extra_due_ms;
     if (it->runs) return due_after_run_ms(s, it);
 
     /* The first copy of the state is made immediately. It shows whether the repository works. */
@@ -108,7 +112,7 @@ static struct str find_obstacle_to_schedule(struct sched *s, struct item *it)
     return find_obstacle(s, it, it->policy.mode, false);
 }
 
-static bool last_run_has_failed(const struct item *it)
+bool offsite_last_run_has_failed(const struct item *it)
 {
     const struct api_stored_run *run = it->runs && !run_in_progress(it->runs) ? run_last_completed(it->runs) : NULL;
     return run && state_after_run(run->outcome) != API_JOB_STATE_SUCCEEDED;
@@ -118,7 +122,7 @@ static int64_t review_request(struct sched *s, struct item *it)
 {
     /* Reject the request after a failed run. Its incomplete files would become the newest copy, which a restore
      * takes. */
-    if (it->stored.request == it->policy.mode && last_run_has_failed(it)) {
+    if (it->stored.request == it->policy.mode && offsite_last_run_has_failed(it)) {
         it->stored.has_request = false;
         note_failure(s, it, STR("its last run did not succeed; 'aurora volume backup --live' copies its files anyway"));
         return NEVER;
@@ -142,6 +146,7 @@ static void skip_late_stop(struct sched *s, struct item *it)
     int64_t due_ms = scheduled_ms(s, it);
     if (it->policy.mode != API_BACKUP_MODE_STOPPED || due_ms > s->wall_ms - STOP_WINDOW_MS) return;
     it->stored.served_ms = s->wall_ms - STOP_WINDOW_MS;
+    it->stored.extra_due_ms = 0;
 
     /* If an attempt for this scheduled time has failed, keep its error instead of the general one below. */
     if (it->api->error.p && it->stored.failed_ms >= due_ms) return;
@@ -162,6 +167,7 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
         it->stored.is_running = false;
         offsite_request(s, it, it->policy.mode);
     }
+    if (it->stored.is_running && it->policy.mode == API_BACKUP_MODE_STOPPED) it->stored.extra_due_ms = 0;
     if (it->stored.is_running) note_failure(s, it, STR("the scheduler has restarted, or another one has taken over"));
     if (it->stored.has_request) return review_request(s, it);
 
@@ -188,6 +194,8 @@ static void note_success(struct sched *s, struct item *it, const struct lane *la
     struct api_stored_offsite_item *r = &it->stored;
     bool begins_series = !str_eq(r->series, lane->work->series);
     if (begins_series && it->api->job) copy_state_soon(s);
+    offsite_plan_rehearsal(s, it, begins_series);
+    if (lane->began_ms >= r->replaced_ms) r->extra_due_ms = 0;
 
     /* Compare only copies of the same kind: a dump is much smaller than the files of its database. */
     if (!begins_series && it->api->job && it->api->dump == result->is_dump) offsite_compare_sizes(s, it, result->bytes);
@@ -236,6 +244,7 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
         /* Make the failed backup due again only if it has not stopped the instance, so that one scheduled time causes
          * one outage. */
         it.stored.served_ms = t && t->has_stopped ? s->wall_ms : lane->served_before_ms;
+        if (t && t->has_stopped) it.stored.extra_due_ms = 0;
         note_failure(s, &it, result->error);
         if (lane->has_timed_out && it.api->job) offsite_keep_uploads(s, &it);
     } else {
@@ -250,7 +259,7 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
 /* Ends restic at once if the dump has given way. It might otherwise be busy with a slow upload. */
 static void on_transfer_end(struct sched *s, const struct api_volume_transfer *t)
 {
-    struct lane *lane = &s->offsite->lanes[LANE_DATA];
+    struct lane *lane = &s->offsite->lanes[t->shared ? LANE_DIRECTORY : LANE_DATA];
     if (!lane->work || !str_eq(lane->work->transfer_id, t->id) || !transfer_has_given_way(s, t->id)) return;
     lane->has_given_way = true;
     lane_cancel(s, lane, "the dump has given way");
@@ -266,6 +275,9 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
         struct transfer_request request = offsite_export_of(it, lane->mode);
         request.insists_since_ms = offsite_insists_since_ms(s, it, lane->is_requested);
         request.on_end = on_transfer_end;
+
+        /* The user who has replaced the data may be about to undo that. */
+        request.is_expendable = it->stored.extra_due_ms && !lane->is_requested;
         const struct api_volume_transfer *t = transfer_start(s, &request, &refusal);
         assert(t); /* find_obstacle() has checked that the transfer is possible */
         offsite_leave_queue(s, it);

@@ -40,6 +40,9 @@ bool offsite_accepts_config(struct command *c, const struct api_task_config *tas
     if (p->dump && !sched_group_supports(c->s, GROUP_FEATURES_0_8))
         return REJECT(c, "Field \"data.backup.dump\" needs version 0.8.0 or later on all schedulers.");
 
+    if (p->has_rehearse && !sched_group_supports(c->s, GROUP_FEATURES_0_9))
+        return REJECT(c, "Field \"data.backup.rehearse\" needs version 0.9.0 or later on all schedulers.");
+
     struct schedule schedule;
     struct api_job_configuration job = job_of_tasks(task, 1);
     if (p->cron.p && schedule_parse(p->cron, &schedule) != 0)
@@ -103,6 +106,9 @@ void cmd_backup_volume(struct command *c)
             c, arena_strf(c->a, "this confirms that the data has shrunk since the copy %.*s", STR_ARG(large->copy_id)));
         offsite_forget_shrinkage(c->s, &it);
     }
+
+    if (it.policy.dump && mode == API_BACKUP_MODE_IDLE && !it.api->rehearsed && !it.policy.has_rehearse)
+        command_warn(c, STR("nothing checks that this job's dumps load, unless \"data.backup.rehearse\" is true"));
 
     offsite_request(c->s, &it, mode);
     offsite_save_item(c->s, &it);
@@ -187,6 +193,18 @@ static struct lane *find_restore_lane(struct command *c)
     return NULL;
 }
 
+static struct lane *find_rehearsal_lane(struct command *c, const struct api_restore_volume_args *args)
+{
+    struct lane *lane = &c->s->offsite->lanes[LANE_REQUESTED_REHEARSAL];
+    if (args->shared || args->stop)
+        REJECT(c, "rehearse excludes shared and stop.");
+    else if (lane->work)
+        REJECT(c, "Another rehearsal is in progress. Retry later.");
+    else
+        return lane;
+    return NULL;
+}
+
 /* After a failed restore, makes the verification of the item's newest copy due, because that copy may be corrupt. */
 static void on_restored(struct sched *s, struct lane *lane, const struct offsite_result *result)
 {
@@ -204,15 +222,20 @@ void cmd_restore_volume(struct command *c)
     if (!target_ok(c, args->job, args->instance, args->shared) || !target_ok(c, source, source_instance, args->shared))
         return;
     if (!mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
-    struct lane *lane = find_restore_lane(c);
+    struct lane *lane = args->rehearse ? find_rehearsal_lane(c, args) : find_restore_lane(c);
     if (!lane) return;
 
     struct transfer_request request = { .kind = API_TRANSFER_KIND_IMPORT,
                                         .job = args->job,
                                         .instance = args->shared ? SHARED_DIRECTORY : args->instance,
                                         .access = args->stop ? ACCESS_STOP : ACCESS_IDLE,
-                                        .is_offsite = true };
+                                        .is_offsite = true,
+                                        .is_rehearsal = args->rehearse };
     bool deploys = args->description && task_dump_method(args->description->task_config, c->a);
+    if (args->rehearse && args->description && !deploys) {
+        REJECT(c, "A rehearsal needs a job with \"data.backup.dump\".");
+        return;
+    }
     if (deploys && !offsite_take_new_version(c, args->description, &request)) return;
     const struct api_volume_transfer *t = transfer_start_for(c, &request, deploys ? NULL : args->description);
     if (!t) return;
@@ -225,7 +248,18 @@ void cmd_restore_volume(struct command *c)
      * item, so the id of another item's copy restores nothing. */
     struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
-    lane_start(c->s, lane, work, 0, on_restored);
+    if (!args->rehearse) {
+        lane_start(c->s, lane, work, 0, on_restored);
+        return;
+    }
+
+    struct lane *scheduled = &c->s->offsite->lanes[LANE_REHEARSAL];
+    if (scheduled->work) {
+        scheduled->has_given_way = true;
+        lane_cancel(c->s, scheduled, "a user has requested another rehearsal");
+    }
+    bool is_own = !deploys && job_key_eq(source, args->job) && source_instance == args->instance;
+    offsite_feed_rehearsal(c->s, lane, work, is_own);
 }
 
 /* ---------------- listVolumes ---------------- */
@@ -241,6 +275,8 @@ static struct api_offsite_item show_item(struct command *c, const struct api_job
     item.has_instance = item.kind == API_OFFSITE_KIND_VOLUME;
     item.has_copied_ms = item.has_bytes = item.copy_id.p != NULL;
     item.has_dump = item.dump;
+    item.has_rehearsed = item.rehearsed;
+    item.has_loaded_ms = item.has_load_duration_ms = item.loaded_copy_id.p != NULL;
     item.has_verified_ms = item.verified_ms != 0;
     return item;
 }

@@ -14,6 +14,9 @@
 #define DIRECTORY_CRON "30 3 * * *"
 #define STATE_CRON "0 * * * *"
 
+/* The copy of replaced data waits this long, for the instance to start. */
+#define START_MS (MINUTE_MS / 3)
+
 enum { DIRECTORY_LIMIT_SECS = 12 * 3600 };
 
 enum offsite_mode offsite_mode(const struct sched *s)
@@ -96,10 +99,17 @@ static void examine_volume(struct sched *s, struct item *it)
     /* Record when backups begin or end. Only a copy from after their end confirms that. */
     if (it->api->scheduled != (policy != NULL)) THRIFT_SET(&it->stored, scheduled_since_ms, s->wall_ms);
     it->api->scheduled = policy != NULL;
+    bool is_declined = policy && policy->has_rehearse && !policy->rehearse;
+    it->api->rehearsed = it->api->has_rehearsed = policy && !is_declined && transfer_can_load_beside(task, a);
+
+    /* Only a rehearsal would end such a problem. */
+    if (!it->api->rehearsed) it->api->load_error = it->api->load_skipped = (struct str){ 0 };
     if (!policy) return;
 
     it->policy = *policy;
     if (!policy->cron.p) it->runs = record_load(s, it->api->job, a);
+    struct str run_cron = it->runs ? record_job(s, it->runs).cron_schedule : (struct str){ 0 };
+    it->has_run_schedule = run_cron.n && schedule_parse(run_cron, &it->schedule) == 0;
 
     /* If this leader lacks the job's time zone, keep the default zone: a copy at another hour is better than none. */
     struct api_job_configuration job = job_of_tasks(task, 1);
@@ -134,7 +144,7 @@ static void examine_state(struct sched *s, struct item *it)
 
 int64_t offsite_next_time(const struct item *it, int64_t after_ms)
 {
-    if (!it->policy.cron.p || after_ms == NEVER) return NEVER;
+    if ((!it->policy.cron.p && !it->has_run_schedule) || after_ms == NEVER) return NEVER;
     int64_t ms = schedule_next(&it->schedule, it->zone, after_ms);
     return ms < 0 ? NEVER : ms;
 }
@@ -150,6 +160,7 @@ static void follow_schedule(const struct sched *s, struct item *it)
     it->stored.cron = cron;
     THRIFT_SET(&it->stored, scheduled_since_ms, s->wall_ms);
     THRIFT_SET(&it->stored, served_ms, it->runs ? 0 : s->wall_ms);
+    if (it->stored.extra_due_ms) it->stored.extra_due_ms = s->wall_ms + START_MS;
 }
 
 /* Resets stored times that lie in the future. They come from a wrong clock, and would suspend both the backups and the
@@ -157,10 +168,20 @@ static void follow_schedule(const struct sched *s, struct item *it)
 static void clamp_times(const struct sched *s, struct item *it)
 {
     struct api_stored_offsite_item *r = &it->stored;
-    int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,       &r->requested_ms,   &r->failed_ms,
-                         &r->verify_attempt_ms,  &r->uncopied_run_ms, &it->api->copied_ms };
+    int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,         &r->requested_ms,
+                         &r->failed_ms,          &r->verify_attempt_ms, &r->uncopied_run_ms,
+                         &it->api->copied_ms,    &r->replaced_ms,       &r->extra_due_ms };
     for (size_t i = 0; i < sizeof(times) / sizeof(*times); i++)
         if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
+}
+
+void offsite_forget_copy(struct item *it)
+{
+    it->api->copy_id = it->api->warning = it->api->verify_error = it->stored.series = (struct str){ 0 };
+    it->api->copied_ms = it->api->bytes = it->api->verified_ms = it->stored.verify_attempt_ms = 0;
+    it->api->loaded_copy_id = it->api->load_error = it->api->load_skipped = (struct str){ 0 };
+    it->api->loaded_ms = it->api->load_duration_ms = 0;
+    it->api->dump = it->stored.needs_retention = false;
 }
 
 /* Forgets the item's last copy if that was made in another repository than the present one. */
@@ -169,9 +190,7 @@ static void follow_repository(const struct sched *s, struct item *it)
     const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, REPOSITORY_KEY);
     if (!it->api->copy_id.p || (r && r->repository && str_eq(r->repository->id, it->stored.repository_id))) return;
 
-    it->api->copy_id = it->api->warning = it->api->verify_error = it->stored.series = (struct str){ 0 };
-    it->api->copied_ms = it->api->bytes = it->api->verified_ms = it->stored.verify_attempt_ms = 0;
-    it->stored.needs_retention = false;
+    offsite_forget_copy(it);
     if (it->runs) it->stored.served_ms = 0;
 }
 
@@ -220,4 +239,27 @@ bool offsite_find_item(struct sched *s, struct str key, struct item *ret)
 
     *ret = offsite_item(s, api->job, api->kind == API_OFFSITE_KIND_DIRECTORY ? SHARED_DIRECTORY : api->instance);
     return str_eq(ret->key, key);
+}
+
+void offsite_note_replacement(struct sched *s, const struct api_volume_transfer *t)
+{
+    struct item it = offsite_item(s, t->job, t->instance);
+    if (!it.series.p || t->started_ms <= it.stored.replaced_ms || t->started_ms <= it.api->copied_ms) return;
+    if (t->started_ms > s->wall_ms || (!t->shared && str_eq(it.stored.series, it.series))) return;
+    THRIFT_SET(&it.stored, replaced_ms, t->started_ms);
+
+    /* Lost data keeps its copy, from which `aurora-setup restore` has imported it, and is not stopped for another. */
+    bool was_lost = it.api->copy_id.p && !it.stored.series.p && !t->offsite;
+    if (!was_lost || it.policy.mode != API_BACKUP_MODE_STOPPED)
+        THRIFT_SET(&it.stored, extra_due_ms, s->wall_ms + START_MS);
+
+    if (!was_lost) {
+        /* The missing copy is not overdue yet, and does not reopen an end of the backups that was confirmed. */
+        if (it.api->scheduled) THRIFT_SET(&it.stored, scheduled_since_ms, s->wall_ms);
+        if (!it.api->scheduled && it.api->copied_ms >= it.stored.scheduled_since_ms)
+            it.stored.repository_id = (struct str){ 0 };
+        if (offsite_before_shrinkage(s, &it, &s->step.scratch)) offsite_forget_shrinkage(s, &it);
+        offsite_forget_copy(&it);
+    }
+    offsite_save_item(s, &it);
 }

@@ -35,13 +35,18 @@ struct lane {
     enum api_backup_mode mode;
     bool is_requested, has_given_way;
     int64_t began_ms, served_before_ms;
+
+    bool is_own_rehearsal; /* it tries the item's newest copy with the item's job, so its outcome is the item's */
 };
 
 enum lane_id {
     LANE_STATE,
     LANE_DATA,
+    LANE_DIRECTORY, /* so that a long upload of files holds up no dump */
     LANE_UPKEEP,
     LANE_LIST,
+    LANE_REHEARSAL, /* this and all later lanes read copies */
+    LANE_REQUESTED_REHEARSAL,
     LANE_RESTORE, /* the first of the lanes for restores */
     LANES = LANE_RESTORE + LIMIT_OFFSITE_RESTORES
 };
@@ -81,7 +86,8 @@ struct offsite {
     int64_t next_sweep_ms, upkeep_ms; /* monotonic; upkeep_ms is upkeep's last turn */
     bool requests_all;                /* this sweep passes backupOffsite on to the items */
     bool has_data_requests;
-    struct candidate to_copy, to_retain, to_verify;
+    struct candidate to_copy, to_copy_directory, to_retain, to_verify, to_rehearse;
+    int64_t replaced_ms; /* when the last transfer that has replaced data has ended, on the monotonic clock */
 
     /* upkeep.c */
     struct offsite_rival rival;
@@ -105,6 +111,7 @@ struct item {
     struct schedule schedule; /* with policy.cron */
     const struct zone *zone;
     const struct api_job_record *runs; /* set if each run of the job is followed by a copy */
+    bool has_run_schedule;             /* `schedule` is that of those runs */
 };
 
 /* The configured mode, except that a rehearsal of a restore is read-only. */
@@ -122,6 +129,10 @@ struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t
 bool offsite_find_item(struct sched *s, struct str key, struct item *ret);
 /* Stores the item's record if that has changed. */
 void offsite_save_item(struct sched *s, struct item *it);
+/* Forgets the newest copy, and all that is known of it. */
+void offsite_forget_copy(struct item *it);
+/* For a transfer that has ended: if it has replaced data, that has no backup, and one is due. */
+void offsite_note_replacement(struct sched *s, const struct api_volume_transfer *t);
 /* The item's first scheduled time after after_ms, or NEVER. */
 int64_t offsite_next_time(const struct item *it, int64_t after_ms);
 
@@ -144,6 +155,8 @@ static inline bool lane_runs(const struct lane *lane, enum offsite_task task)
 
 struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode);
 void offsite_request(struct sched *s, struct item *it, enum api_backup_mode mode);
+/* Whether the item is copied after runs, and the last one did not succeed. */
+bool offsite_last_run_has_failed(const struct item *it);
 /* Returns when the item's next backup may begin, or NEVER. An attempt that was interrupted or has waited too long is
  * recorded in the item as a failure. */
 int64_t offsite_review_backup(struct sched *s, struct item *it);
@@ -161,6 +174,24 @@ void offsite_leave_queue(struct sched *s, const struct item *it);
 void offsite_note_abort(struct sched *s, struct item *it);
 /* Makes dumps give way if the job, which has changed, has a batch run or an update in progress. */
 void offsite_note_deployment(struct sched *s, const struct api_job_key *key);
+
+/* ---- rehearsal.c ---- */
+
+/* When the item's newest dump is to be loaded, or NEVER. */
+int64_t offsite_rehearsal_due_ms(const struct sched *s, const struct item *it);
+/* Called before the item records a new copy. */
+void offsite_plan_rehearsal(struct sched *s, struct item *it, bool begins_series);
+/* Starts the one that the sweep has chosen, unless one is running. */
+void offsite_start_rehearsal(struct sched *s);
+/* Lets a free lane feed the transfer of a rehearsal. */
+void offsite_feed_rehearsal(struct sched *s, struct lane *lane, struct offsite_work work, bool is_own);
+
+/* ---- last_copy.c ---- */
+
+enum last_copy { LAST_COPY_DONE, LAST_COPY_AWAITED, LAST_COPY_FAILED };
+/* Requests and follows a copy that begins at since_ms or later. Data without backups needs none. */
+enum last_copy offsite_make_last_copy(struct sched *s, const struct api_job_key *job, int32_t instance,
+                                      int64_t since_ms);
 
 /* ---- upkeep.c ---- */
 

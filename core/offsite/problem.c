@@ -59,12 +59,13 @@ void offsite_release_problems(struct offsite *all)
  * reported too. */
 static int64_t overdue_ms(const struct item *it)
 {
-    if (it->runs) return it->stored.uncopied_run_ms ? it->stored.uncopied_run_ms + RUN_PATIENCE_MS : NEVER;
+    if (it->runs && it->stored.uncopied_run_ms) return it->stored.uncopied_run_ms + RUN_PATIENCE_MS;
 
+    /* The copies of a cron job grow old too if it is stopped, or its runs fail. */
     int64_t from_ms = it->stored.scheduled_since_ms;
     if (it->api->copied_ms > from_ms) from_ms = it->api->copied_ms;
     int64_t second_ms = offsite_next_time(it, offsite_next_time(it, from_ms));
-    return second_ms == NEVER ? NEVER : second_ms + HOUR_MS;
+    return second_ms == NEVER ? NEVER : second_ms + (it->runs ? RUN_PATIENCE_MS : HOUR_MS);
 }
 
 static const char *name_of(const struct item *it, struct arena *a)
@@ -157,6 +158,9 @@ void offsite_note_problems(struct sched *s, const struct item *it)
     if (it->api->verify_error.p)
         report(s, failing, subject, it->stored.verify_attempt_ms,
                arena_strf(a, "The copy of %s cannot be read back: %s.", name_of(it, a), it->api->verify_error.p));
+    if (it->api->load_error.p)
+        report(s, failing, subject, it->api->copied_ms,
+               arena_strf(a, "The dump of %s does not load: %s.", name_of(it, a), it->api->load_error.p));
     if (since_ms <= s->wall_ms) report(s, overdue, subject, since_ms, why_overdue(s, it, a));
     if (is_volume) note_end(s, it, subject);
     note_shrinkage(s, it, is_volume ? PROBLEM_VOLUME_BACKUP_SHRUNK : PROBLEM_OFFSITE_SHRUNK, subject);

@@ -1,6 +1,7 @@
 /* Visits all data in batches, keeps a record for each item, and then starts the work that has waited longest. */
 #include "core/offsite/offsite_impl.h"
 
+#include "core/operation/operation.h"
 #include "core/sched/group_support.h"
 #include "core/store/volume_records.h"
 #include "core/volumes/directories.h"
@@ -89,7 +90,9 @@ static void find_work(struct sched *s, struct item *it)
     struct offsite *all = s->offsite;
     if (all->requests_all && it->api->scheduled) offsite_request(s, it, it->policy.mode);
     if (it->api->job) {
-        propose(s, &all->to_copy, it, offsite_review_backup(s, it));
+        struct candidate *queue = it->instance == SHARED_DIRECTORY ? &all->to_copy_directory : &all->to_copy;
+        propose(s, queue, it, offsite_review_backup(s, it));
+        propose(s, &all->to_rehearse, it, offsite_rehearsal_due_ms(s, it));
         all->has_data_requests |= it->stored.has_request;
     }
     propose(s, &all->to_verify, it, offsite_verify_due_ms(it));
@@ -150,7 +153,8 @@ static void start_if_due(struct sched *s, struct str key)
 {
     /* Start no backup while another one checks the repository, because both checks might create it. */
     const struct lane *lanes = s->offsite->lanes;
-    if (lane_runs(&lanes[LANE_STATE], OFFSITE_OPEN) || lane_runs(&lanes[LANE_DATA], OFFSITE_OPEN)) return;
+    for (int i = LANE_STATE; i <= LANE_DIRECTORY; i++)
+        if (lane_runs(&lanes[i], OFFSITE_OPEN)) return;
 
     struct item it;
     if (!offsite_find_item(s, key, &it)) return;
@@ -167,20 +171,29 @@ static void start_if_due(struct sched *s, struct str key)
 static bool state_awaits_data(struct sched *s)
 {
     const struct offsite *all = s->offsite;
-    const struct lane *data = &all->lanes[LANE_DATA];
+    const struct lane *data = &all->lanes[LANE_DATA], *directory = &all->lanes[LANE_DIRECTORY];
     struct item state = offsite_item(s, NULL, 0);
     if (!state.stored.has_request) return false;
     if (all->has_data_requests || (data->work && data->is_requested)) return true;
+    if (directory->work && directory->is_requested) return true;
 
     /* Wait for scheduled copies of data too, but only until the state's own hourly copy is due. */
-    return (data->work || all->to_copy.key.len) && offsite_next_time(&state, state.stored.served_ms) > s->wall_ms;
+    bool has_work = data->work || directory->work || all->to_copy.key.len || all->to_copy_directory.key.len;
+    return has_work && offsite_next_time(&state, state.stored.served_ms) > s->wall_ms;
 }
 
-static void start_backups(struct sched *s)
+static void start_backups(struct sched *s, bool with_directories)
 {
     struct offsite *all = s->offsite;
     if (!state_awaits_data(s)) start_if_due(s, STATE_KEY);
-    if (!all->lanes[LANE_DATA].work) start_if_due(s, str_c(buf_cstr(&all->to_copy.key)));
+    if (all->lanes[LANE_DATA].work) return;
+
+    /* A directory follows the volumes that were due before it, so that it has the files that their rows name. */
+    struct candidate *volume = &all->to_copy, *directory = &all->to_copy_directory;
+    if (with_directories && !all->lanes[LANE_DIRECTORY].work &&
+        (!volume->key.len || directory->due_ms < volume->due_ms))
+        start_if_due(s, str_c(buf_cstr(&directory->key)));
+    start_if_due(s, str_c(buf_cstr(&volume->key)));
 }
 
 static void start_work(struct sched *s)
@@ -193,16 +206,26 @@ static void start_work(struct sched *s)
 
     /* Start backups before upkeep, unless they have kept upkeep from running for UPKEEP_PATIENCE_MS. */
     bool is_starved = !upkeep->work && s->mono_ms - all->upkeep_ms > UPKEEP_PATIENCE_MS;
-    if (!is_starved) start_backups(s);
+    bool uploads_directory = all->lanes[LANE_DIRECTORY].work != NULL;
+    if (!is_starved || uploads_directory) start_backups(s, !is_starved);
+    if (!is_starved) offsite_start_rehearsal(s);
+    if (all->lanes[LANE_DIRECTORY].work) return;
     if (upkeep->work || all->lanes[LANE_STATE].work || all->lanes[LANE_DATA].work) return;
 
     offsite_start_upkeep(s);
     if (upkeep->work) return;
     all->upkeep_ms = s->mono_ms;
-    if (is_starved) start_backups(s);
+    if (is_starved) start_backups(s, true);
 }
 
 /* ---------------- the sweep ---------------- */
+
+static bool has_replaced_data(const struct operation *op)
+{
+    const struct api_volume_transfer *t = op->record.transfer;
+    if (!t || t->phase != API_TRANSFER_PHASE_SUCCEEDED || t->rehearsal || !job_key_valid(t->job)) return false;
+    return t->kind == API_TRANSFER_KIND_IMPORT || t->kind == API_TRANSFER_KIND_USE;
+}
 
 static void begin_sweep(struct sched *s)
 {
@@ -217,7 +240,13 @@ static void begin_sweep(struct sched *s)
     buf_reset(&all->to_copy.key);
     buf_reset(&all->to_retain.key);
     buf_reset(&all->to_verify.key);
-    if (offsite_mode(s) == OFFSITE_ON) discover(s, NULL, 0);
+    buf_reset(&all->to_copy_directory.key);
+    buf_reset(&all->to_rehearse.key);
+    if (offsite_mode(s) != OFFSITE_ON) return;
+
+    discover(s, NULL, 0);
+    for (const struct operation *op = s->operations->ended; op; op = op->next)
+        if (has_replaced_data(op)) offsite_note_replacement(s, op->record.transfer);
 }
 
 static void end_stage(struct sched *s)
@@ -273,7 +302,15 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 static void on_step_end(struct sched *s)
 {
     struct offsite *all = s->offsite;
-    if (offsite_mode(s) != OFFSITE_ON || all->volume_version == store_volume_version(s->store)) return;
+    if (offsite_mode(s) != OFFSITE_ON) return;
+
+    const struct operation *last = s->operations->ended ? s->operations->ended->prev : NULL;
+    if (last && last->ended_ms > all->replaced_ms && has_replaced_data(last)) {
+        all->replaced_ms = last->ended_ms;
+        offsite_sweep_soon(s);
+    }
+
+    if (all->volume_version == store_volume_version(s->store)) return;
     all->volume_version = store_volume_version(s->store);
     sweep_within(s, AFTER_CHANGE_MS);
 }
@@ -319,6 +356,8 @@ static void release(struct sched *s)
     offsite_release_problems(all);
     buf_release(&all->after);
     buf_release(&all->to_copy.key);
+    buf_release(&all->to_copy_directory.key);
+    buf_release(&all->to_rehearse.key);
     buf_release(&all->to_retain.key);
     buf_release(&all->to_verify.key);
     free(all);

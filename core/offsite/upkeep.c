@@ -52,8 +52,9 @@ static void on_verified(struct sched *s, struct lane *lane, const struct offsite
 bool offsite_needs_retention(const struct item *it)
 {
     /* Remove old copies only if the item has a schedule, whose policy says which to keep. Remove none after a failed
-     * verification, when an old copy may be the only good one. */
-    return it->stored.needs_retention && it->api->copy_id.p && it->api->scheduled && !it->api->verify_error.p;
+     * verification or load, when an old copy may be the only good one. */
+    if (it->api->verify_error.p || it->api->load_error.p) return false;
+    return it->stored.needs_retention && it->api->copy_id.p && it->api->scheduled;
 }
 
 static void note_cleanup(struct sched *s, const struct lane *lane, struct str error)
@@ -106,7 +107,12 @@ static void on_listed(struct sched *s, struct lane *lane, const struct offsite_r
 
     struct offsite_work work = { .task = OFFSITE_FORGET, .item = it.key };
     work.names = ARENA_ARRAY(&s->step.scratch, struct str, n);
-    work.n_names = retention_select(own, n, &it.policy, it.zone, work.names);
+    uint32_t n_old = retention_select(own, n, &it.policy, it.zone, work.names);
+
+    /* Keep the last dump that is known to load. */
+    for (uint32_t i = 0; i < n_old; i++)
+        if (!it.api->loaded_copy_id.n || !str_has_prefix(work.names[i], it.api->loaded_copy_id.p))
+            work.names[work.n_names++] = work.names[i];
     if (work.n_names)
         lane_start(s, lane, work, CLEANUP_LIMIT_MS, on_cleaned);
     else
@@ -145,7 +151,7 @@ static bool is_within(const struct sched *s, int64_t time_ms, int64_t span_ms)
 static bool may_clean_up(const struct sched *s, const struct api_stored_repository *r)
 {
     /* Start no cleanup during a restore, which takes no lock that would protect the data that it reads. */
-    for (int i = LANE_RESTORE; i < LANES; i++)
+    for (int i = LANE_REHEARSAL; i < LANES; i++)
         if (s->offsite->lanes[i].work) return false;
     return r->id.p && !(r->cleanup_error.p && is_within(s, r->cleanup_failed_ms, CLEANUP_RETRY_MS));
 }

@@ -68,6 +68,7 @@ static struct api_application *describe_application(struct sched *s, const struc
 
     const struct api_stored_release *news = release_find(s, app->key, app->active ? app->active : app->failed);
     struct operation *destroyer = application_destroyer(s, app->key);
+    out.destruction_error = app->destruction_error;
     if (destroyer) {
         THRIFT_SET(&out, destroying, true);
         out.has_reverts_to = false;

@@ -111,6 +111,10 @@ void application_report(struct sched *s, const struct api_stored_application *ap
                     release_summary(failed->info, &s->step.scratch));
     else
         problem_end(s, PROBLEM_RELEASE_FAILED, key_text(s, app->key));
+
+    struct str why = app->destruction_error;
+    if (why.p) why = arena_strf(&s->step.scratch, "The destruction has failed: %.*s. Run it again.", STR_ARG(why));
+    problem_set(s, PROBLEM_DESTRUCTION_FAILED, key_text(s, app->key), app->destruction_failed_ms, why);
 }
 
 void application_save(struct sched *s, struct api_stored_application *app)
@@ -136,6 +140,7 @@ void application_remove(struct sched *s, const struct api_job_key *key)
     for (uint32_t i = 0; i < app->n_releases; i++) remove_release(s, app->key, app->releases[i]);
     step_remove_record(&s->step, API_RECORD_KIND_APPLICATION, key_text(s, app->key));
     problem_end(s, PROBLEM_RELEASE_FAILED, key_text(s, app->key));
+    problem_end(s, PROBLEM_DESTRUCTION_FAILED, key_text(s, app->key));
 }
 
 struct operation *application_destroyer(const struct sched *s, const struct api_job_key *key)
@@ -304,6 +309,7 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
     release_drop_queued(s, app, number);
     append_to_history(s, app, number);
     app->queued = number;
+    app->destruction_error = (struct str){ 0 };
     application_save(s, app);
 }
 

@@ -4,6 +4,7 @@
 #include "core/placement/queue/secret_warnings.h"
 #include "core/release/release.h"
 #include "core/sched/group_support.h"
+#include "core/secrets/deleted.h"
 #include "core/secrets/users.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
@@ -143,13 +144,20 @@ void cmd_set_secret(struct command *c)
 
 /* ---------------- listSecrets ---------------- */
 
+struct listing {
+    struct secret_search search; /* first member */
+    struct str role, environment;
+};
+
 static void finish_listing(struct command *c, struct batched_read *read)
 {
+    const struct listing *l = (struct listing *)read;
     const struct secret_search *x = (struct secret_search *)read;
     struct api_secrets_result *r = ARENA_NEW(c->a, struct api_secrets_result);
     THRIFT_SET(r, secrets, x->secrets);
     r->n_secrets = x->n_secrets;
     if (x->n_keys) r->key_id = x->key_ids[0];
+    deleted_secrets_list(c->s, l->role, l->environment, r, c->a);
     command_result(c)->secrets_result = r;
 }
 
@@ -171,8 +179,11 @@ void cmd_list_secrets(struct command *c)
 
     struct stored_secrets wanted = store_secrets(c->s->store, args->role);
     if (args->environment.p) wanted = of_environment(wanted, args->environment, &c->s->step.scratch);
-    struct secret_search *x = xcalloc(1, sizeof(*x));
+    struct listing *l = xcalloc(1, sizeof(*l));
+    struct secret_search *x = &l->search;
     secret_search_init(x, c->s->store, wanted);
+    l->role = arena_str(&x->read.arena, args->role);
+    l->environment = arena_str(&x->read.arena, args->environment);
     for (; in && x->n_keys < in->n_keys; x->n_keys++)
         x->key_ids[x->n_keys] = arena_str(&x->read.arena, in->key_ids[x->n_keys]);
     batched_read_start(c, &x->read, &kind);
@@ -291,6 +302,34 @@ void cmd_delete_secret(struct command *c)
     d->is_dry = c->ev->command.options.dry_run;
     secret_search_init(&d->search, c->s->store, (struct stored_secrets){ &stored, 1 });
     batched_read_start(c, &d->search.read, &kind);
+}
+
+/* ---------------- restoreSecret ---------------- */
+
+void cmd_restore_secret(struct command *c)
+{
+    const struct api_restore_secret_args *args = c->args;
+    if (!names_ok(c, args->role, args->environment, args->name) || !command_ready(c)) return;
+
+    const char *text = secret_text(c, args->role, args->environment, args->name);
+    const struct api_feature_record *r = deleted_secret_find(c->s, args->role, args->environment, args->name);
+    if (!r) {
+        REJECT(c, "No destruction has deleted the secret %s in the last 30 days. See 'aurora secret list'.", text);
+        return;
+    }
+    if (store_secret(c->s->store, args->role, args->environment, args->name)) {
+        REJECT(c, "Secret %s has been set again. To return to the earlier value, delete it first.", text);
+        return;
+    }
+    if (!has_room_for(c, args->role, 1) || !long_command_fits(c, r->sealed->ciphertext.n)) return;
+    if (command_is_dry(c, "restore the secret %s.", text)) return;
+
+    store_value(c, (struct api_stored_secret){ .role = args->role,
+                                               .name = args->name,
+                                               .environment = args->environment,
+                                               .key_id = arena_str(c->a, r->sealed->key_id),
+                                               .ciphertext = arena_str(c->a, r->sealed->ciphertext) });
+    step_remove_record(&c->s->step, API_RECORD_KIND_DELETED_SECRET, arena_str(c->a, r->key));
 }
 
 /* ---------------- reencryptSecrets ---------------- */

@@ -8,6 +8,7 @@
 void cmd_set_secret(struct command *c);
 void cmd_list_secrets(struct command *c);
 void cmd_delete_secret(struct command *c);
+void cmd_restore_secret(struct command *c);
 void cmd_copy_secrets(struct command *c);
 void cmd_reencrypt_secrets(struct command *c);
 

@@ -1,5 +1,6 @@
 /* Records of features that have a secret part, FeatureRecord.sealed. It is encrypted like a stored secret, so key
- * rotation and backups cover both. Its role is SEALED_ROLE, which no secret can have. */
+ * rotation and backups cover both. Its role is SEALED_ROLE, which no secret can have, except in a
+ * DELETED_SECRET. */
 #ifndef AURORA_CORE_STORE_SEALED_RECORDS_H
 #define AURORA_CORE_STORE_SEALED_RECORDS_H
 

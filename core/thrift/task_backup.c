@@ -24,6 +24,7 @@ struct api_backup_policy *backup_policy_decode(struct str stored, struct arena *
     if (json_read(stored.p, stored.n, &api_backup_policy_desc, p, a, JSON_STRICT, NULL) != 0) return NULL;
     if (p->time_limit_secs < 1 || p->time_limit_secs > BACKUP_MAX_SECS) return NULL;
     if (p->dump && !dump_is_valid(p)) return NULL;
+    if (p->has_rehearse && !p->dump) return NULL;
 
     const int32_t counts[] = { p->keep_hours, p->keep_days, p->keep_weeks, p->keep_months };
     int32_t kept = 0;

@@ -39,7 +39,7 @@ static bool has_turn(struct admission *q)
         return REJECT(q, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(api));
 
     const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
-    if (other)
+    if (other && !api->rehearsal && !((const struct transfer *)other)->is_expendable)
         return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",
                         transfer_noun(&other->api), api->shared ? "directory" : "instance's volume");
 
@@ -149,6 +149,24 @@ bool transfer_can_dump(const struct api_task_config *task, struct arena *a)
     return launch_runs_command(plan) && !plan->is_unreadable && (plan->in_docker || !plan->has_image);
 }
 
+static bool mounts_host(const struct api_docker_container *docker)
+{
+    for (uint32_t i = 0; i < docker->n_parameters; i++) {
+        struct str name = docker->parameters[i].name;
+        if (str_has_prefix(name, "volume") || str_eq(name, STR("mount")) || str_eq(name, STR("device"))) return true;
+    }
+    return false;
+}
+
+bool transfer_can_load_beside(const struct api_task_config *task, struct arena *a)
+{
+    if (!transfer_can_dump(task, a)) return false;
+    const struct api_backup_policy *policy = task_backup_policy(task, a);
+    if (policy->has_rehearse && policy->rehearse) return true;
+    const struct launch_plan *plan = launch_plan_make(task, a);
+    return plan->in_docker && !launch_command(plan)->n_volumes && !mounts_host(task->container->docker);
+}
+
 static bool admit_dump(struct admission *q, const struct task *t)
 {
     if (t->status != API_SCHEDULE_STATUS_RUNNING)
@@ -175,6 +193,20 @@ static bool admit_export(struct admission *q)
     return may_stop(q);
 }
 
+static bool admit_rehearsal(struct admission *q, const struct api_task_config *task)
+{
+    const struct transfer_request *r = q->request;
+    if (!q->order->can_load) return REJECT(q, "A rehearsal needs a job with \"data.backup.dump\".");
+    if (!transfer_can_load_beside(task, q->a))
+        return REJECT(q, "The job may share sockets or files of its host with a second instance. If it does not, set "
+                         "\"data.backup.rehearse\" to true.");
+
+    struct str other = transfer_rehearsal_obstacle(q->s, r->job);
+    if (other.p) return POSTPONE(q, "A rehearsal gives way to %s. Retry later.", other.p);
+    q->order->spares_instance = true;
+    return admit_copy(q, task);
+}
+
 static bool admit_import(struct admission *q)
 {
     const struct transfer_request *r = q->request;
@@ -186,6 +218,7 @@ static bool admit_import(struct admission *q)
     q->order->can_load = (!r->task || r->new_job) && transfer_can_dump(task, q->a);
     q->order->new_job = r->new_job;
     q->order->deploy = r->deploy;
+    if (r->is_rehearsal) return admit_rehearsal(q, task);
     return may_stop(q) && admit_copy(q, task);
 }
 
@@ -288,6 +321,8 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
     THRIFT_SET(&ret->api, kind, r->kind);
     if (r->instance == SHARED_DIRECTORY) THRIFT_SET(&ret->api, shared, true);
     if (r->is_offsite) THRIFT_SET(&ret->api, offsite, true);
+    if (r->is_rehearsal) THRIFT_SET(&ret->api, rehearsal, true);
+    ret->is_expendable = r->is_expendable;
 
     if (!has_turn(&q)) return false;
     if (r->kind == API_TRANSFER_KIND_USE && !r->volume_id.n) return REJECT(&q, "volumeId is required.");

@@ -58,7 +58,9 @@ static void preview_copy(struct command *c, const struct transfer_order *order)
     long long size_mb = order->wish.volume.size_mb;
     const struct offer *o = copy_find_agent(c->s, &order->wish, &why);
     bool restarts = transfer_writer(c->s, order->api.job, order->api.instance) != NULL;
-    if (o)
+    if (o && order->api.rehearsal)
+        (void)command_is_dry(c, "load the dump into a scratch volume on %.*s.", STR_ARG(o->hostname));
+    else if (o)
         (void)command_is_dry(c, "fill a new volume of %lld MB on %.*s%s.", size_mb, STR_ARG(o->hostname),
                              restarts ? ", and restart the instance on it" : "");
     else
@@ -190,6 +192,7 @@ const struct api_volume_transfer *transfer_to_abort(const struct sched *s,
 {
     int32_t instance = transfer_instance_of(args->instance, args->shared);
     const struct listed_transfer *t = transfer_of_instance(s, args->job, instance);
+    if (!t || args->rehearsal) t = rehearsal_of_instance(s, args->job, instance);
     return t ? &t->api : NULL;
 }
 

@@ -114,12 +114,29 @@ static void choose_ports(const struct launch_plan *plan, struct api_assigned_tas
     }
 }
 
+static const struct api_task_config *loader_config(const struct transfer *t, struct arena *a)
+{
+    return dump_loader_config(config_plan(t->wish.config), t->listed.api.rehearsal, a);
+}
+
+bool dump_fits_beside(struct sched *s, struct operation *op)
+{
+    const struct transfer *t = transfer_of(op);
+    const struct api_persistent_volume *target = target_of(s, op);
+    if (!transfer_can_load_beside(t->wish.config->api, &s->step.scratch)) return false;
+
+    /* On another agent, nothing would keep the loader's room for the instance while that stops. */
+    const struct task *writer = transfer_writer(s, target->job, target->instance);
+    if (!t->listed.api.rehearsal && !(writer && str_eq(writer->slave_id, target->agent_id))) return false;
+    return copy_loader_fits(s, target, loader_config(t, &s->step.scratch));
+}
+
 /* NULL if its config is too large. */
 static const struct task *new_loader(struct sched *s, const struct transfer *t)
 {
     struct arena *a = &s->step.scratch;
     const struct launch_plan *plan = config_plan(t->wish.config);
-    struct config *config = store_intern_config(s->store, dump_loader_config(plan, a));
+    struct config *config = store_intern_config(s->store, loader_config(t, a));
     if (!config) return NULL;
 
     /* A server that listens on its host's name must find that in a network that has only loopback. */
@@ -139,7 +156,7 @@ bool dump_launch_loader(struct sched *s, struct operation *op)
     /* The stopped task may still have a socket or a lock on the host. */
     const struct api_volume_transfer *api = op->record.transfer;
     const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
-    if (present && volume_busy_ms(s, present)) {
+    if (!transfer_of(op)->load.is_beside && present && volume_busy_ms(s, present)) {
         op->progress_ms = s->mono_ms;
         return operation_wait(op, "the agent may still be destroying the instance's task");
     }
@@ -182,6 +199,7 @@ void dump_on_loader_exit(struct sched *s, struct operation *op, const struct sta
     struct str why = arena_strf(
         &s->step.scratch, "the job has terminated on the new volume (%.*s); its output is in the sandbox %.*s on %s",
         STR_ARG(reason), STR_ARG(u->task_id), op->record.transfer->target_host.p);
+    transfer_of(op)->blames_dump = u->state == MESOS_FAILED || u->state == MESOS_FINISHED;
     (void)operation_fail(s, op, why.p);
 }
 
@@ -191,7 +209,13 @@ bool dump_launch_receiver(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
-    struct str script = dump_load_script(config_plan(t->wish.config), task_dump_method(t->wish.config->api, a), a);
+
+    /* A rehearsal must not take the disk from the database beside it, so it needs as much as that has. */
+    const struct api_volume_transfer *api = &t->listed.api;
+    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
+    int64_t needed_bytes = api->rehearsal && present ? volume_used_bytes(s, present) : 0;
+    const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
+    struct str script = dump_load_script(config_plan(t->wish.config), dump, needed_bytes, a);
     return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_RECEIVER, script);
 }
 

@@ -4,6 +4,7 @@
 #include "core/base/text.h"
 #include "core/base/uuid.h"
 #include "core/gate/gate.h"
+#include "core/launch/dump_script.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/fit.h"
 #include "core/placement/placement.h"
@@ -99,7 +100,7 @@ static const struct api_persistent_volume *remote_target(const struct sched *s, 
 {
     const struct api_persistent_volume *target = api->target_id.p ? store_volume(s->store, api->target_id) : NULL;
     const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
-    if (!target || !present || present->lost || str_eq(present->host, target->host)) return NULL;
+    if (api->rehearsal || !target || !present || present->lost || str_eq(present->host, target->host)) return NULL;
 
     /* An instance that is not running may be switched to any spare. */
     bool stops = api->has_stopped || transfer_writer(s, api->job, api->instance);
@@ -134,6 +135,18 @@ static const char *find_obstacle_to_dump(const struct sched *s, const struct tra
     return NULL;
 }
 
+static const char *find_obstacle_to_rehearsal(struct sched *s, struct transfer *t)
+{
+    const struct api_volume_transfer *api = &t->listed.api;
+    if (t->content == CONTENT_FILES) return "the copy has files, and only a dump can be rehearsed";
+    if (!t->new_job && !transfer_next_config(s, api->job, api->instance)) return "the job is gone";
+
+    struct str other = transfer_rehearsal_obstacle(s, api->job);
+    if (!other.p && !t->listed.op.claim.must_give_way) return NULL;
+    t->has_given_way = true;
+    return arena_strf(&s->step.scratch, "it has given way to %s", other.p ? other.p : "a deployment").p;
+}
+
 /* A transfer that cannot succeed fails as early as possible: before the stop, or else before the rest of the copy. */
 static const char *find_obstacle(struct sched *s, struct operation *op)
 {
@@ -144,6 +157,9 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
         if (t->sides[side].state != SIDE_ABSENT && side_is_needed(t, side) &&
             s->mono_ms - t->sides[side].heard_ms > SILENCE_MS)
             return arena_strf(a, "%s has been silent for %d seconds", side_name(api, side), SILENCE_MS / 1000).p;
+
+    const char *of_rehearsal = api->rehearsal ? find_obstacle_to_rehearsal(s, t) : NULL;
+    if (of_rehearsal) return of_rehearsal;
 
     const char *of_dump = find_obstacle_to_dump(s, t);
     if (of_dump || api->shared) return of_dump;
@@ -303,6 +319,23 @@ static bool stop_instance(struct sched *s, struct operation *op)
     return operation_wait(op, gate_why(r) ? arena_strf(a, "the instance %s", gate_why(r)).p : "it waits for its turn");
 }
 
+/* Where there is room for both, the instance runs until the dump has been loaded, so a failure costs no outage. */
+static bool make_room_for_loader(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    const struct api_volume_transfer *api = &t->listed.api;
+    bool is_stopping = t->listed.blocks_launch;
+    t->load.is_beside = !is_stopping && dump_fits_beside(s, op);
+    if (t->load.is_beside) return true;
+    if (api->rehearsal) return operation_fail(s, op, "the agent has no room for a second instance of the job");
+    return stop_instance(s, op);
+}
+
+static bool stop_after_load(struct sched *s, struct operation *op)
+{
+    return !transfer_of(op)->load.is_beside || stop_instance(s, op);
+}
+
 static bool await_delivery(struct sched *s, struct operation *op)
 {
     (void)s;
@@ -350,6 +383,8 @@ static bool await_target(struct sched *s, struct operation *op)
 static bool switch_volume(struct sched *s, struct operation *op)
 {
     const struct api_volume_transfer *api = op->record.transfer;
+    if (api->rehearsal) return true;
+
     const struct api_persistent_volume *target = store_volume(s->store, api->target_id);
     if (!target) return operation_fail(s, op, "the volume is gone");
     assert(transfer_of(op)->spares_instance || !transfer_writer(s, api->job, api->instance));
@@ -361,7 +396,7 @@ static bool switch_volume(struct sched *s, struct operation *op)
 static bool deploy_new_job(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
-    const char *rejection = t->new_job ? t->deploy(s, &t->listed.api, t->new_job) : NULL;
+    const char *rejection = t->new_job && !t->listed.api.rehearsal ? t->deploy(s, &t->listed.api, t->new_job) : NULL;
     return !rejection || operation_fail(s, op, rejection);
 }
 
@@ -445,7 +480,7 @@ static const struct operation_step directory_steps[][12] = {
 };
 
 /* A database may work for hours without reading or writing its dump. A backup has a time limit of its own. */
-static const struct operation_step dump_steps[][15] = {
+static const struct operation_step dump_steps[][16] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(await_receiver, PREPARING, SILENCE_MS),
         STEP(transfer_await_lock, PREPARING, 0),
@@ -459,7 +494,7 @@ static const struct operation_step dump_steps[][15] = {
         STEP(dump_read_secrets, PREPARING, START_MS),
         STEP(create_volume, PREPARING, OFFER_MS),
         STEP(dump_await_volume, PREPARING, START_MS),
-        STEP(stop_instance, STOPPING, STALL_MS),
+        STEP(make_room_for_loader, STOPPING, STALL_MS),
         STEP(dump_launch_loader, COPYING, START_MS),
         STEP(dump_await_loader, COPYING, STALL_MS),
         STEP(dump_launch_receiver, COPYING, OFFER_MS),
@@ -467,6 +502,7 @@ static const struct operation_step dump_steps[][15] = {
         STEP(await_delivery, COPYING, VERIFY_MS),
         STEP(verify, COPYING, VERIFY_MS),
         STEP(dump_stop_loader, VERIFYING, STALL_MS),
+        STEP(stop_after_load, STOPPING, STALL_MS),
         STEP(deploy_new_job, VERIFYING, 0),
         STEP(switch_volume, VERIFYING, 0),
     },
@@ -507,6 +543,8 @@ static bool target_is_worthless(struct operation *op, const struct api_persisten
 {
     const struct api_volume_transfer *api = op->record.transfer;
     if (!target || !target->incomplete || api->kind == API_TRANSFER_KIND_USE) return false;
+
+    if (api->rehearsal) return true;
 
     /* Keep what an inherited transfer has left. Its record may come from a backup, and the instance may have run on
      * that volume since. */
@@ -551,7 +589,7 @@ static void on_end(struct sched *s, struct operation *op)
     const struct api_volume_transfer *api = &t->listed.api;
     gate_withdraw(s, gate_waiting(s, transfer_writer(s, api->job, api->instance), PARTY_TRANSFER));
     if (t->load.loader) (void)download_of_secrets_take(s, t->load.loader->id);
-    t->has_given_way = op->claim.must_give_way && op->record.state == API_OPERATION_STATE_FAILED;
+    t->has_given_way |= op->claim.must_give_way && op->record.state == API_OPERATION_STATE_FAILED;
     dump_release(&t->load);
     config_unref(t->wish.config);
     t->wish.config = NULL;
@@ -660,6 +698,13 @@ static struct transfer *new_transfer(const struct api_operation *record)
 
 const struct api_volume_transfer *transfer_begin(struct sched *s, const struct transfer_order *order)
 {
+    struct listed_transfer *other = transfer_of_instance(s, order->api.job, order->api.instance);
+    if (other && !order->api.rehearsal) {
+        assert(transfer_of(&other->op)->is_expendable);
+        transfer_of(&other->op)->has_given_way = true;
+        (void)operation_fail(s, &other->op, "it has given way to another transfer, and will be repeated");
+    }
+
     char id[UUID_SIZE];
     do uuid_random(id, &s->rng);
     while (store_volume(s->store, str_c(id)) || operation_find(s, str_c(id)));
@@ -680,6 +725,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->is_live = order->is_live;
     t->spares_instance = order->spares_instance;
     t->may_stop = order->may_stop;
+    t->is_expendable = order->is_expendable;
     t->can_load = order->can_load;
     if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
     t->deploy = order->deploy;
@@ -702,6 +748,12 @@ bool transfer_has_given_way(const struct sched *s, struct str id)
 {
     struct operation *op = operation_find(s, id);
     return transfer_of_operation(op) && transfer_of(op)->has_given_way;
+}
+
+bool transfer_blames_dump(const struct sched *s, struct str id)
+{
+    struct operation *op = operation_find(s, id);
+    return transfer_of_operation(op) && transfer_of(op)->blames_dump;
 }
 
 void transfer_abort(struct sched *s, struct str id, const char *why)
@@ -754,6 +806,8 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     if (op->killed_ms || is_dismissed) return;
     if (r->kind == REPORT_FAILED) {
         t->receiver_has_failed = r->side == SIDE_RECEIVER;
+        bool lacks_space = text.n && memmem(text.p, text.n, DUMP_NO_SPACE, strlen(DUMP_NO_SPACE));
+        t->blames_dump = api->dump && t->receiver_has_failed && !lacks_space;
         (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%.*s", STR_ARG(text)).p);
         return;
     }

@@ -46,6 +46,10 @@ static inline bool transfer_side_is_client(const struct api_volume_transfer *t, 
 /* The config with which the instance will start next, if that has `data`; else NULL. */
 const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
 
+/* Whether a second instance may load a dump while the first one runs. A plain command, or a container that mounts a part
+ * of its host, may share sockets or files with its original, unless data.backup.rehearse says otherwise. */
+bool transfer_can_load_beside(const struct api_task_config *task, struct arena *a);
+
 /* ---- beginning and ending one ---- */
 
 /* What becomes of the tasks that use the data. */
@@ -68,7 +72,9 @@ struct transfer_request {
     struct str user;
 
     /* The rest is optional. */
-    bool is_offsite; /* the leader reports for the client's side */
+    bool is_offsite;    /* the leader reports for the client's side */
+    bool is_rehearsal;  /* of an import: the dump is loaded beside the instance, and its volume deleted */
+    bool is_expendable; /* a backup that gives way to any other transfer of its data */
     /* Called once, in the step of the outcome, and only under this leader. It must not begin or end an operation. */
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
     int64_t insists_since_ms;           /* of a backup that releases have put off for long; 0: it is none */
@@ -92,6 +98,8 @@ const struct api_volume_transfer *transfer_start(struct sched *s, const struct t
                                                  struct transfer_refusal *ret);
 /* Whether it is a dump that has been aborted for a release, and so must be repeated. */
 bool transfer_has_given_way(const struct sched *s, struct str id);
+/* Whether it has failed because its dump does not load, and not for lack of room or by an interruption. */
+bool transfer_blames_dump(const struct sched *s, struct str id);
 /* Fails it, unless it has ended. `why` completes "The transfer has failed: ". */
 void transfer_abort(struct sched *s, struct str id, const char *why);
 

@@ -16,6 +16,7 @@ struct transfer_order {
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
     bool may_stop;
+    bool is_expendable;
     bool follows_job; /* wish.config is the job's own, and not one from the request */
     int64_t insists_since_ms;
     bool can_load; /* wish.config may run, and has data.backup.dump */
@@ -52,6 +53,7 @@ struct load_work {
     struct arena arena;         /* of the secrets */
     const struct task *loader;  /* a counted reference, or NULL */
     bool is_running;
+    bool is_beside; /* the instance runs meanwhile */
 };
 
 struct transfer {
@@ -66,7 +68,7 @@ struct transfer {
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
     bool is_live, spares_instance, may_stop, can_load, is_delivered;
-    bool receiver_has_failed;
+    bool receiver_has_failed, blames_dump, is_expendable;
     uint32_t n_rejections; /* of the launches of its tasks */
     bool needs_lock, follows_job, has_given_way;
 };
@@ -92,6 +94,8 @@ bool transfer_can_dump(const struct api_task_config *task, struct arena *a);
 struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order);
 /* Gives a new transfer its place in the queue of the lock, if it needs that. */
 void transfer_claim_lock(struct sched *s, struct transfer *t, const struct transfer_order *order);
+/* What a rehearsal must give way to now, in the step's scratch memory; unset: nothing. */
+struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key *job);
 /* The step in which it waits for the releases that came first. */
 bool transfer_await_lock(struct sched *s, struct operation *op);
 /* Whether it may stop its tasks now. If not, the operation's message says why. */
@@ -119,6 +123,8 @@ void directory_end_search(struct directory_work *w);
 bool dump_launch_sender(struct sched *s, struct operation *op);
 bool dump_read_secrets(struct sched *s, struct operation *op);
 bool dump_await_volume(struct sched *s, struct operation *op);
+/* Whether the new volume's agent has room for the loader beside the instance, which runs there. */
+bool dump_fits_beside(struct sched *s, struct operation *op);
 bool dump_launch_loader(struct sched *s, struct operation *op);
 bool dump_await_loader(struct sched *s, struct operation *op);
 bool dump_launch_receiver(struct sched *s, struct operation *op);

@@ -7,7 +7,7 @@
 static bool needs_lock(struct sched *s, const struct transfer_order *order)
 {
     const struct api_volume_transfer *api = &order->api;
-    if (api->dump) return true;
+    if (api->rehearsal || api->dump) return true;
     if (order->spares_instance) return false;
     if (api->shared) return order->may_stop;
 
@@ -36,17 +36,28 @@ void transfer_claim_lock(struct sched *s, struct transfer *t, const struct trans
 
     const struct api_volume_transfer *api = &t->listed.api;
     struct operation *op = &t->listed.op;
+    bool gives_way = api->dump || api->rehearsal;
     op->claim = (struct lock_claim){
-        .side = api->dump ? LOCK_DUMP : LOCK_DATA,
+        .side = gives_way ? LOCK_DUMP : LOCK_DATA,
         .key = api->job,
         .noun = api->dump ? "the dump" : arena_strf(&op->arena, "the %s", transfer_noun(api)).p,
         .since_ms = order->insists_since_ms ? order->insists_since_ms : s->wall_ms,
         .insists = order->insists_since_ms != 0,
     };
-    if (!api->dump && instance_is_down(s, api))
+    if (!gives_way && instance_is_down(s, api))
         lock_seize(s, &op->claim);
     else
         (void)lock_queue(s, &op->claim);
+}
+
+struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key *job)
+{
+    struct lock_claim claim = { .side = LOCK_DUMP, .key = job, .awaits_deployments = true };
+    const struct lock_claim *other = lock_obstacle(s, &claim);
+
+    /* Unlike a dump, it takes room that a restore, a move or a drain may need. */
+    if (!other) other = lock_claims(s, LOCK_DATA, job);
+    return other ? lock_describe(s, other) : (struct str){ 0 };
 }
 
 /* Returns false, for a step to return. The wait does not count toward the step's limit. */

@@ -7,13 +7,25 @@
 
 /* ---------------- transfers ---------------- */
 
-struct listed_transfer *transfer_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance)
+static struct listed_transfer *find_transfer(const struct sched *s, const struct api_job_key *job, int32_t instance,
+                                             bool is_rehearsal)
 {
     for (struct operation *op = s->operations->active; op; op = op->next) {
         struct listed_transfer *t = transfer_of_operation(op);
-        if (t && t->api.instance == instance && job_key_eq(t->api.job, job)) return t;
+        if (t && t->api.rehearsal == is_rehearsal && t->api.instance == instance && job_key_eq(t->api.job, job))
+            return t;
     }
     return NULL;
+}
+
+struct listed_transfer *transfer_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    return find_transfer(s, job, instance, false);
+}
+
+struct listed_transfer *rehearsal_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    return find_transfer(s, job, instance, true);
 }
 
 bool transfer_is_moving(const struct sched *s, const struct api_job_key *job, int32_t instance)
@@ -52,6 +64,7 @@ const char *transfer_noun(const struct api_volume_transfer *t)
                                          [API_TRANSFER_KIND_IMPORT] = "import",
                                          [API_TRANSFER_KIND_MOVE] = "move",
                                          [API_TRANSFER_KIND_USE] = "switch" };
+    if (t->rehearsal) return "rehearsal";
     if (t->offsite) return t->kind == API_TRANSFER_KIND_EXPORT ? "backup" : "restore";
     return nouns[t->kind];
 }

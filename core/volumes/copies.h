@@ -21,8 +21,9 @@ static inline struct listed_transfer *transfer_of_operation(struct operation *op
 {
     return op && op->record.transfer ? (struct listed_transfer *)op : NULL;
 }
-/* The one in progress; NULL: none. */
+/* The one in progress; NULL: none. A rehearsal does not count, since it leaves the instance and its volumes alone. */
 struct listed_transfer *transfer_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance);
+struct listed_transfer *rehearsal_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance);
 /* Whether a move of the instance's volume is in progress. */
 bool transfer_is_moving(const struct sched *s, const struct api_job_key *job, int32_t instance);
 
@@ -30,7 +31,7 @@ enum { ANY_INSTANCE = -2 };
 /* Until when a transfer has held the instance back, on the monotonic clock: now, if one still does; 0: none has. That
  * time is planned, so it counts toward no deadline and no problem. */
 int64_t transfer_held_until_ms(const struct sched *s, const struct api_job_key *job, int32_t instance);
-/* "export", "import", "move", "switch", "backup" or "restore". */
+/* "export", "import", "move", "switch", "backup", "restore" or "rehearsal". */
 const char *transfer_noun(const struct api_volume_transfer *t);
 /* Sets r->transfers to copies of those of the job or the role. Both may be unset. */
 void transfers_list(const struct sched *s, struct str role, const struct api_job_key *job, struct api_volumes_result *r,

@@ -8,6 +8,8 @@
 
 #define KIND API_RECORD_KIND_SHARED_DIRECTORY
 
+#define SPARE_KEPT_MS (INT64_C(7) * 24 * 3600 * 1000)
+
 enum { KEY_SIZE = 3 * (LIMIT_IDENTIFIER_BYTES + 1), MARKED_PER_STEP = 50 };
 
 bool config_mounts(const struct config *config, const struct api_job_key *directory)
@@ -39,7 +41,7 @@ static bool is_valid(const struct api_feature_record *r)
     if (!d || !storage_key_valid(d->key) || !str_eq(r->key, write_key(text, d->key))) return false;
     for (uint32_t i = 0; i < d->n_copies; i++)
         if (!identifier_valid(d->copies[i].id)) return false;
-    return true;
+    return !d->spare_id.p || identifier_valid(d->spare_id);
 }
 
 const struct api_shared_directory *directory_find(const struct store *s, const struct api_job_key *key)
@@ -182,14 +184,17 @@ void directory_set_copy(struct sched *s, const struct api_job_key *key, struct s
     }
     d->copies = copies;
     d->n_copies = n;
-    if (!directory_find_copy(d, d->deletion_id)) d->deletion_id = (struct str){ 0 };
+    if (!directory_find_copy(d, d->deletion_id)) d->deletion_id = d->spare_id = (struct str){ 0 };
     save(s, d);
 }
 
-void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id)
+void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id, struct str spare_id)
 {
     directory_set_copy(s, key, id, API_VOLUME_STATE_CREATING);
+    if (spare_id.p) directory_set_copy(s, key, spare_id, API_VOLUME_STATE_READY);
     struct api_shared_directory *d = edit(s, key);
+    if (spare_id.p) THRIFT_SET(&d->copies[d->n_copies - 1], expires_ms, s->wall_ms + SPARE_KEPT_MS);
+    d->spare_id = spare_id;
     d->lost = false;
     d->absent = true;
     d->deletion_id = id;
@@ -200,5 +205,5 @@ void directory_cancel_deletion(struct api_shared_directory *d)
 {
     for (uint32_t i = 0; i < d->n_copies; i++)
         if (str_eq(d->copies[i].id, d->deletion_id)) d->copies[i].state = API_VOLUME_STATE_DELETING;
-    d->deletion_id = (struct str){ 0 };
+    d->deletion_id = d->spare_id = (struct str){ 0 };
 }

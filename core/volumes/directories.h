@@ -7,6 +7,9 @@
 #include "core/sched/sched_impl.h"
 #include "core/thrift/task_data.h"
 
+/* In deleteVolume, this id stands for the files that jobs mount. */
+#define DIRECTORY_CURRENT_ID "current"
+
 static inline bool config_has_storage(const struct config *config)
 {
     return task_is_extended(config->api) && storage_count(config_plan(config));
@@ -40,8 +43,9 @@ void directory_note_absent(struct sched *s, const struct api_job_key *key);
 bool directories_mark_lost(struct sched *s);
 /* Adds or changes a copy. DELETED removes it. */
 void directory_set_copy(struct sched *s, const struct api_job_key *key, struct str id, enum api_volume_state state);
-/* The directory becomes absent, and gets a CREATING copy with this id. The deletion ends when that copy is removed. */
-void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id);
+/* The directory becomes absent, and gets a CREATING copy with this id. The deletion ends when that copy is removed.
+ * If spare_id is set, the files become that spare, which expires in a week. */
+void directory_begin_deletion(struct sched *s, const struct api_job_key *key, struct str id, struct str spare_id);
 /* Changes a copy of a record so that only the deletion's copy is removed, and the directory's files are left alone. */
 void directory_cancel_deletion(struct api_shared_directory *d);
 

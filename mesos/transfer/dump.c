@@ -9,9 +9,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -108,10 +111,29 @@ static bool start_session(struct session *ret)
     return ret->pid > 0;
 }
 
-/* Reads the script's errors to their end, and returns the last ones as a line of ASCII. */
-static const char *read_messages(const struct session *s, struct buf *b)
+/* A load leaves a fiftieth of the disk, or this much, to the agent and to the other volumes. */
+static bool is_nearly_full(const char *volume)
 {
-    while (read_more(s->errors, b)) keep_last(b, MESSAGE_BYTES);
+    const uint64_t most_reserved = 256 << 20;
+    struct statvfs fs;
+    if (!volume || statvfs(volume, &fs) != 0 || !fs.f_blocks) return false;
+    return fs.f_bavail * fs.f_frsize < MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
+}
+
+/* Collects the last of the script's errors until they end. Returns false if the volume's disk fills first. */
+static bool watch_session(const struct session *s, const char *volume, struct buf *b)
+{
+    enum { WATCH_MS = 100 };
+    while (!is_nearly_full(volume)) {
+        if (poll(&(struct pollfd){ .fd = s->errors, .events = POLLIN }, 1, WATCH_MS) == 0) continue;
+        if (!read_more(s->errors, b)) return true;
+        keep_last(b, MESSAGE_BYTES);
+    }
+    return false;
+}
+
+static const char *as_ascii_line(struct buf *b)
+{
     while (b->len && b->data[b->len - 1] <= ' ') b->len--;
     for (size_t i = 0; i < b->len; i++) {
         if (b->data[i] < ' ') b->data[i] = ' ';
@@ -130,7 +152,7 @@ static int await_exit(pid_t pid)
 
 /* A further process moves the dump, so that the script never waits for a reader of its errors. */
 static bool run_session(int fd, bool (*move)(const struct session *, int, struct buf *, struct copy_result *),
-                        const char *verb, struct copy_result *r)
+                        const char *verb, const char *volume, struct copy_result *r)
 {
     struct session s;
     struct buf b = { 0 };
@@ -143,7 +165,13 @@ static bool run_session(int fd, bool (*move)(const struct session *, int, struct
     close(s.input);
     close(s.output);
 
-    const char *messages = read_messages(&s, &b), *warning = strstr(messages, DUMP_WARNING);
+    /* The mover dies with this process, and the leader then kills the loader. */
+    if (!watch_session(&s, volume, &b)) {
+        buf_release(&b);
+        return copy_fail(r, "%s", DUMP_NO_SPACE);
+    }
+
+    const char *messages = as_ascii_line(&b), *warning = strstr(messages, DUMP_WARNING);
     if (warning) (void)snprintf(r->dump_warning, sizeof(r->dump_warning), "%s", warning + strlen(DUMP_WARNING));
 
     int status = await_exit(s.pid);
@@ -159,10 +187,10 @@ static bool run_session(int fd, bool (*move)(const struct session *, int, struct
 
 bool dump_save(int fd, struct copy_result *r)
 {
-    return run_session(fd, frame_output, "saves", r);
+    return run_session(fd, frame_output, "saves", NULL, r);
 }
 
-bool dump_load(int fd, struct copy_result *r)
+bool dump_load(int fd, const char *volume, struct copy_result *r)
 {
-    return run_session(fd, feed_input, "loads", r);
+    return run_session(fd, feed_input, "loads", volume, r);
 }

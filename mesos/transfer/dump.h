@@ -7,6 +7,6 @@
 
 /* The dump gets its last line only if the job's command has succeeded. */
 bool dump_save(int fd, struct copy_result *r);
-bool dump_load(int fd, struct copy_result *r);
+bool dump_load(int fd, const char *volume, struct copy_result *r);
 
 #endif

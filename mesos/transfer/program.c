@@ -121,7 +121,8 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     const struct copy_options *o = &c->options;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(S_IWGRP | S_IWOTH);
-    if (getenv(TRANSFER_SCRIPT)) return o->size_mb ? dump_load(fd, c->result) : dump_save(fd, c->result);
+    if (getenv(TRANSFER_SCRIPT) && !o->size_mb) return dump_save(fd, c->result);
+    if (getenv(TRANSFER_SCRIPT)) return dump_load(fd, directory ? directory : find_source(&c->arena), c->result);
     open_outside_files(&c->options);
 
     /* In this locale libarchive writes standard names. It would normalize those that it reads. */

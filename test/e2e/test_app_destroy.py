@@ -84,10 +84,10 @@ class DestroyTest(DirectoryCase):
             self.assertNotIn("pr-1", self.aurora(f"{line} --json"), line)
         self.aurora(f"{destroy} --yes", status=6)
 
-        # The secrets of a preview whose file was rejected go too.
+        # A name that does not exist deletes nothing.
         self.aurora("secret copy --from pr-base --to pr-1 www-data")
         self.aurora(f"{destroy} --yes --if-exists")
-        self.assertEqual(len(self.secrets()), 3)
+        self.assertEqual(len(self.secrets()), 5)
 
     def test_data_stays_without_the_option_and_for_a_neighbor(self):
         def certificates():
@@ -164,6 +164,10 @@ class DestroyTest(DirectoryCase):
 
         self.assertEqual(sorted(os.listdir(self.scope / "up")), ["a", "link"])
         self.aurora("volume delete --shared @up")
+        self.wait(lambda: len(self.copies()) == 1, "only the spare is left")
+        self.aurora(f"volume use --shared --id {self.copies()[0]} @up")
+        self.assertEqual(sorted(os.listdir(self.scope / "up")), ["a", "link"])
+        self.aurora("volume delete --shared --with-data @up")
         self.aurora("job run @web", sharing(command=f"ls up >list; cp list up/seen; {IDLE}"))
         self.wait_text("up/seen", "")
         self.wait_tidy()
@@ -177,7 +181,7 @@ class DestroyTest(DirectoryCase):
         self.wait((self.files("db") / "rows").exists, "the task ignores its signal")
         self.load("--shared @up", archive(("file", b"")))
         away = self.site.rename(f"{self.site}.away")
-        self.aurora("volume delete --shared @up")
+        self.aurora("volume delete --shared --with-data @up")
         self.aurora("app destroy --yes --with-data --detach @store")
         self.assertRegex(self.aurora("check --rollback-to=0.7.0", program="aurora_admin", status=1),
                          "(?s)up would keep its files.*ci would lose.*destruction of")

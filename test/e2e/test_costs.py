@@ -117,6 +117,8 @@ class CostsTest(unittest.TestCase):
                     self.assertIn("has no group of replicas", str(response))
                 elif method in ("backupVolume", "listVolumeBackups", "restoreVolume"):  # see test/unit/core/offsite.c
                     self.assertIn("has no -offsite_file", str(response))
+                elif method == "restoreSecret":
+                    self.assertIn("No destruction has deleted", str(response))
                 elif method.endswith("Token"):  # the same without logins; test/unit/core/tokens.c bounds their steps
                     self.assertRegex(str(response), "has no logins|is no token")
                 else:

@@ -139,16 +139,13 @@ class ImagesTest(DumpCase):
         with self.polling(count) as outputs:
             self.aurora(f"{RESTORE} --job-file", job | {"docker": {"image": "database:2"}})
         self.assertLessEqual(outputs, {"", "1\n", "1\n300000\n"})
-        self.assertEqual(self.psql(contents), expected)
+        self.assertEqual(self.psql(contents, password="changed"), expected)
         self.assertEqual(self.psql("select count(*) from orders", "reader", "own"), "300000\n")
         self.assertEqual(self.running("db")["task"]["container"]["docker"]["image"], "database:2")
-        self.assertIn("password authentication failed", self.aurora("volume backup @db/0", status=4))
 
         # psql's errors fail a load. This row no longer passes its check.
-        self.psql("""alter user current_user password 'changed';
-            create table stale (n int check (current_setting('my.flag') = 'on'));
-            set my.flag = 'on'; insert into stale values (1)""")
-        self.aurora("job restart @db")
+        self.psql("""create table stale (n int check (current_setting('my.flag') = 'on'));
+            set my.flag = 'on'; insert into stale values (1)""", password="changed")
         self.aurora("volume backup @db/0")
         self.assertIn("my.flag", self.aurora(RESTORE, status=4))
 

@@ -28,7 +28,7 @@ PAGES = ["quitquitquit", "abortabortabort", "logconfig", "massfailure"]
 DEPLOYS = ["applyJob", "createJob", "startJobUpdate", "scheduleCronJob", "replaceCronTemplate"]
 RESTARTS = {"restartShards", "restartJob", "rebalanceJob", "abortJobRestart"}  # the first allows all
 RELEASES = {"startRelease", "abortRelease", "revertApplication", "destroyApplication"}  # for a whole environment
-OF_ROLES = {"setSecret", "deleteSecret", "listSecrets", "copySecrets"}  # a permission for one job is not enough
+OF_ROLES = {"setSecret", "deleteSecret", "listSecrets", "copySecrets", "restoreSecret"}  # one job is not enough
 JOBS = "thrift.AuroraSchedulerManager"
 
 
@@ -85,7 +85,7 @@ class PermissionsTest(unittest.TestCase):
         self.use(users_file(listed))
         wider = {"restartShards": RESTARTS, "queryRecovery": {"queryRecovery", "compareRecovery"}}
         wider["applyJob"] = {"applyJob", *RELEASES}
-        wider["setSecret"] = {"setSecret", "copySecrets"}
+        wider["setSecret"] = {"setSecret", "copySecrets", "restoreSecret"}
         wider["getEdgeState"] = {"getEdgeState", "getEdgeCertificates", "reportTraffic"}
         for name in listed:
             self.assertEqual(self.allowed_methods(name, job("other")), wider.get(name, {name}))

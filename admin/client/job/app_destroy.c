@@ -106,6 +106,7 @@ static bool was_created_again(struct cluster *c, const struct api_destruction *p
 
 static enum status await_end(struct cluster *c, const struct api_destruction *plan)
 {
+    const char *error = NULL;
     bool exists = true, is_at_work = true, has_reported = false;
     for (struct wait w = { .pause_ms = POLL_MS }; is_at_work && wait_round(&w);) {
         struct arena a = { 0 };
@@ -113,6 +114,8 @@ static enum status await_end(struct cluster *c, const struct api_destruction *pl
         enum status st = find_application(c, &a, &app);
         exists = app != NULL;
         is_at_work = app && app->destroying;
+        if (app && app->destruction_error.p)
+            error = arena_strf(&client.arena, "%s", one_line(app->destruction_error)).p;
         if (is_at_work && !has_reported && wait_elapsed_ms(&w) > QUIET_DEPLOYMENT_MS) {
             say("%s", one_line(app->summary));
             has_reported = true;
@@ -121,6 +124,7 @@ static enum status await_end(struct cluster *c, const struct api_destruction *pl
         if (st) return st;
     }
     if (!exists || was_created_again(c, plan)) return STATUS_OK;
+    if (error) return fail(STATUS_FAILED, "The destruction of %s has failed: %s.", name_text(), error);
     return fail(STATUS_FAILED, "The destruction of %s was interrupted. Run the command again.", name_text());
 }
 
@@ -210,8 +214,9 @@ static const struct option options[] = {
 const struct verb app_destroy = {
     .name = "destroy",
     .summary = "Stop and forget all jobs of an application, and free their routes",
-    .description = "It lists what it will do, and asks. This cannot be undone. Off-site copies and the secrets of the "
-                   "whole role stay. For --with-data, a token needs --destroy besides --deploy.",
+    .description = "It lists what it will do, and asks. Off-site copies and the secrets of the whole role stay. In "
+                   "production, --with-data first makes a last copy of data that has backups, and keeps the secrets "
+                   "for 30 days. For --with-data, a token needs --destroy besides --deploy.",
     .options = options,
     .run = destroy,
 };

@@ -22,12 +22,31 @@ static const char *remark_on(const struct api_offsite_status *status, const stru
     return item->scheduled ? "" : "; its job has no \"data.backup\"";
 }
 
+static const char *load_text(const struct api_offsite_item *item)
+{
+    struct arena *a = &client.arena;
+    if (!item->dump) return "";
+
+    const char *text = ", never loaded";
+    long long secs = (item->load_duration_ms + 999) / 1000;
+    if (item->has_loaded_ms)
+        text = arena_strf(a, ", loaded %s ago in %lld%s", age_text(item->loaded_ms),
+                          secs < 120 ? secs : (secs + 30) / 60, secs < 120 ? "s" : "m")
+                   .p;
+    if (item->load_error.p) return arena_strf(a, "%s; its dump does not load: %s", text, one_line(item->load_error)).p;
+    if (item->load_skipped.p)
+        return arena_strf(a, "%s; the last rehearsal was skipped: %s", text, one_line(item->load_skipped)).p;
+    return text;
+}
+
 static const char *describe_item(const struct cluster *c, const struct api_offsite_status *status,
                                  const struct api_offsite_item *item)
 {
     const char *name = item_name(c, item), *remark = remark_on(status, item);
     if (!item->has_copied_ms) return arena_strf(&client.arena, "%s has no backup%s.", name, remark).p;
-    return arena_strf(&client.arena, "%s was backed up %s ago%s.", name, age_text(item->copied_ms), remark).p;
+    return arena_strf(&client.arena, "%s was backed up %s ago%s%s.", name, age_text(item->copied_ms), load_text(item),
+                      remark)
+        .p;
 }
 
 /* A list of data, of which the first few are named. */

@@ -144,6 +144,26 @@ static void print_secrets(const struct api_secrets_result *all)
              all->key_id.p ? "its -secrets_key_file lacks the key" : "it has no -secrets_key_file");
 }
 
+static void select_deleted(struct api_secrets_result *all)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < all->n_deleted; i++) {
+        struct api_job_key any_job = { all->deleted[i].role, all->deleted[i].environment, STR("") };
+        if (any_job.role.p && any_job.environment.p && job_pattern_fits(&o.pattern, &any_job))
+            all->deleted[n++] = all->deleted[i];
+    }
+    all->n_deleted = n;
+}
+
+/* Scripts read the table, so these go to standard error. */
+static void print_deleted(const struct api_secrets_result *all)
+{
+    (void)fflush(stdout);
+    for (const struct api_secret_summary *s = all->deleted; s < all->deleted + all->n_deleted; s++)
+        say("%s/%s@%s is deleted. 'aurora secret restore' brings it back until %s.", one_line(s->role),
+            one_line(s->name), one_line(s->environment), time_text(s->expires_ms));
+}
+
 static enum status list(void)
 {
     struct cluster *c = NULL;
@@ -161,6 +181,7 @@ static enum status list(void)
         if (any_job.role.p && job_pattern_fits(&o.pattern, &any_job)) all.secrets[n++] = all.secrets[i];
     }
     all.n_secrets = n;
+    select_deleted(&all);
 
     if (client.json)
         print_json(&api_secrets_result_desc, &all);
@@ -168,6 +189,7 @@ static enum status list(void)
         print_secrets(&all);
     else
         say("No stored secrets.%s", all.key_id.p ? "" : " The leading scheduler has no -secrets_key_file.");
+    if (!client.json) print_deleted(&all);
     return STATUS_OK;
 }
 
@@ -252,6 +274,43 @@ const struct verb secret_copy = {
     .description = "The values do not leave the scheduler. You need the right to set secrets in both environments.",
     .options = copy_options,
     .run = copy,
+};
+
+/* ---- restore ---- */
+
+static enum status restore(void)
+{
+    if (!o.environment) return usage_error(&secret_restore, "name the secret's environment");
+
+    struct cluster *c = NULL;
+    struct api_restore_secret_args args = { .role = str_c(o.secret.role),
+                                            .name = str_c(o.secret.name),
+                                            .environment = str_c(o.environment) };
+    struct api_response *r;
+    enum status st = cluster_find(o.secret.cluster, &c);
+    if (!st) st = ask(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE, &r);
+    if (st) return st;
+
+    if (client.json)
+        printf("{}\n");
+    else
+        printf("Restored the secret %s.\n", secret_text());
+    return STATUS_OK;
+}
+
+static const struct option restore_options[] = {
+    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    VALUE("environment", 0, "ENV", parse_text, &o.environment, "the environment that it was set for"),
+    OPTIONS_END,
+};
+
+const struct verb secret_restore = {
+    .name = "restore",
+    .summary = "Bring back a secret that 'app destroy' has deleted",
+    .description =
+        "The secrets of a production environment can be restored for 30 days. 'aurora secret list' shows them.",
+    .options = restore_options,
+    .run = restore,
 };
 
 /* ---- delete ---- */

@@ -60,8 +60,8 @@ void transfers_print(const struct cluster *c, const struct api_volumes_result *r
         const struct api_volume_transfer *t = &r->transfers[i];
         if (transfer_has_ended(t)) continue;
         say("%s: %s by %s. %s, %s so far.", data_name(c, t->job, t->instance),
-            one_line(str_c(tenum_name(&api_transfer_kind_enum, t->kind))), one_line(t->user), phase_text(t),
-            transfer_bytes_text(t->bytes));
+            t->rehearsal ? "REHEARSAL" : one_line(str_c(tenum_name(&api_transfer_kind_enum, t->kind))),
+            one_line(t->user), phase_text(t), transfer_bytes_text(t->bytes));
     }
 }
 
@@ -128,6 +128,7 @@ static enum status look(struct transfer_watch *w)
                                                        .has_shared = w->is_shared,
                                                        .shared = w->is_shared };
         THRIFT_SET(&args, instance, w->transfer.instance);
+        args.rehearsal = args.has_rehearsal = w->is_rehearsal;
         (void)rpc_ask(w->cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &a, &r);
         w->has_aborted = true;
     }
@@ -162,7 +163,10 @@ enum status transfer_watch_begin(struct transfer_watch *w, enum api_method metho
 {
     struct api_response *r;
     enum status st = rpc_wait_ready(w->cluster);
-    if (!st) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
+
+    /* An older scheduler must not skip `rehearse`, and restore the copy. */
+    if (!st && w->is_rehearsal) st = rpc_ask_strictly(w->cluster, method, args, RPC_ONCE, &r);
+    if (!st && !w->is_rehearsal) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
     if (!r->result || !r->result->volumes_result || !r->result->volumes_result->n_transfers)
         return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");

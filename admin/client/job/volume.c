@@ -13,7 +13,7 @@ static struct {
     struct job_pattern pattern;
     struct job_key key;
     const char *id;
-    bool all, dry_run, ask, yes, shared;
+    bool all, dry_run, ask, yes, shared, with_data;
 } o;
 
 static enum status fetch_volumes(struct cluster *c, const struct api_list_volumes_args *args,
@@ -247,6 +247,7 @@ static enum status delete_of_directory(void)
 
     struct cluster *c = NULL;
     struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id ? o.id : "") };
+    if (o.with_data && !o.id) args.volume_id = STR("current");
     THRIFT_SET(&args, shared, true);
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
@@ -272,6 +273,7 @@ static enum status delete_of_directory(void)
 static enum status delete_volumes(void)
 {
     if (o.shared) return delete_of_directory();
+    if (o.with_data) return usage_error(&volume_delete, "--with-data needs --shared");
     if (o.all == (o.key.has_instances || o.id))
         return usage_error(&volume_delete, "name the instances (JOB/0-2) or a volume (--id), or else give --all");
 
@@ -304,6 +306,8 @@ static const struct option delete_options[] = {
     FLAG("all", 0, &o.all, "all volumes of the job"),
     FLAG("shared", 0, &o.shared,
          "delete the shared directory ROLE/ENV/NAME if it is unused or lost, or its spare --id"),
+    FLAG("with-data", 0, &o.with_data,
+         "with --shared: delete the files now, instead of keeping them as a spare for a week"),
     FLAG("dry-run", 0, &o.dry_run, "show what would be deleted"),
     FLAG("ask", 0, &o.ask, "ask at the terminal first"),
     FLAG("yes", 'y', &o.yes, "do not ask, even with --ask"),

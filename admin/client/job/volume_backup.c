@@ -262,6 +262,22 @@ static enum status check_restore_options(struct transfer_watch *source)
     return usage_error(&volume_restore, "--from must name the same cluster; choose another one's copy with --id");
 }
 
+static enum status rehearse(struct api_restore_volume_args *args)
+{
+    THRIFT_SET(args, rehearse, true);
+    int64_t began_ms = client_now_ms();
+    enum status st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, args);
+    if (!st) st = transfer_watch_end(&watch);
+    if (st) return st;
+
+    if (client.json)
+        print_json(&api_volume_transfer_desc, &watch.transfer);
+    else
+        printf("Loaded the copy %s in %lld seconds. %s is unchanged.\n", short_id(args->copy_id),
+               (long long)(client_now_ms() - began_ms + 999) / 1000, target_name(&watch));
+    return STATUS_OK;
+}
+
 static enum status restore(void)
 {
     if (!o.from.text) o.from = o.key;
@@ -289,6 +305,8 @@ static enum status restore(void)
     TARGET_SET(&args, &watch);
     if (!watch.is_shared) THRIFT_SET(&args, source_instance, o.from.instances[0]);
     THRIFT_SET(&args, stop, o.stop);
+    if (watch.is_rehearsal) return rehearse(&args);
+
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
     return st ? st : target_await_switch(&watch);
@@ -301,6 +319,7 @@ static const struct option restore_options[] = {
     VALUE("id", 0, "ID", parse_text, &o.id, "this copy"),
     VALUE("from", 0, "INSTANCE", parse_instances_key, &o.from, "take a copy of another instance or directory"),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
+    FLAG("rehearse", 0, &watch.is_rehearsal, "only load the dump into a scratch volume, and delete that"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it is not deployed yet, or is to load a dump"),
     GROUP(jobfile_options),
@@ -311,7 +330,8 @@ const struct verb volume_restore = {
     .name = "restore",
     .summary = "Give an instance a new volume with the files of an off-site copy",
     .description = "The present volume stays as a spare; if it is in use, --stop is required. A damaged copy changes "
-                   "nothing. The instance is down while a dump is loaded. The job of --job-file, such as a new major "
+                   "nothing. Without room for both, the instance is down while a dump is loaded. The job of "
+                   "--job-file, such as a new major "
                    "version, is deployed when it has loaded the dump.",
     .options = restore_options,
     .run = restore,

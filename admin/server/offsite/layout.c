@@ -154,3 +154,20 @@ bool layout_read_copies(struct str json, const struct lineage *l, struct api_off
     if (ret->truncated) ret->n_copies = LIMIT_OFFSITE_COPIES;
     return is_list;
 }
+
+void layout_read_sizes(struct str json, struct api_offsite_copies *list)
+{
+    const char *at, *why;
+    struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
+    const struct node *hits = node_parse(json, &tree, &at, &why);
+    for (const struct node *hit = hits && hits->kind == NODE_ARRAY ? hits->first : NULL; hit; hit = hit->next) {
+        const struct node *id = node_member(hit, "snapshot"), *matches = node_member(hit, "matches");
+        const struct node *size = matches ? node_member(matches->first, "size") : NULL;
+        int64_t bytes;
+        if (!id || !size || !text_parse_i64(size->source, &bytes) || bytes <= 0) continue;
+
+        for (uint32_t i = 0; i < list->n_copies; i++)
+            if (str_eq(list->copies[i].id, id->string)) list->copies[i].bytes = bytes;
+    }
+    arena_release(&tree);
+}

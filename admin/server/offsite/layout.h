@@ -17,5 +17,7 @@ const char *layout_lineage_tags(const struct lineage *l, struct arena *a);
 /* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
 bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
                         struct offsite_rival *ret_rival, struct arena *a);
+/* Gives the copies the sizes in the output of `restic find --json`. */
+void layout_read_sizes(struct str json, struct api_offsite_copies *list);
 
 #endif

@@ -66,6 +66,12 @@ static const char *list_copies(struct offsite_run *run, struct restic *r, struct
     if (!restic_run(r, RESTIC_ARGS("snapshots", "--no-lock", "--json", "--tag", tags), out)) return r->error.p;
     if (!layout_read_copies(text_of(out), &run->lineage, &run->result.list, &run->result.rival, r->arena))
         return "restic's list is unreadable";
+
+    /* The tag of a dump was written before its size was known. Keep that estimate if the sizes cannot be read. */
+    if (!strstr(buf_cstr(out), "\"dump=1\"")) return NULL;
+    tags = arena_strf(r->arena, "%s,dump=1", tags).p;
+    if (restic_run(r, RESTIC_ARGS("find", "--no-lock", "--json", "--tag", tags, "*.tar"), out))
+        layout_read_sizes(text_of(out), &run->result.list);
     return NULL;
 }
 

@@ -44,6 +44,7 @@ interface Transfer {
     warning?: string;
     shared?: boolean;
     offsite?: boolean;
+    rehearsal?: boolean;
 }
 
 function volumeState({ state, lost, incomplete, undecided, spare, taskId }: Volume) {
@@ -90,13 +91,14 @@ const VolumeTable = ({ volumes }: { volumes: Volume[] }) => (
 
 const hasEnded = ({ phase }: Transfer) => phase === "SUCCEEDED" || phase === "FAILED";
 
-function TransferRow({ instance, kind, offsite, phase, targetHost, bytes, expectedBytes, message, warning }: Transfer) {
+function TransferRow(transfer: Transfer) {
+    const { instance, kind, offsite, rehearsal, phase, targetHost, bytes, expectedBytes, message, warning } = transfer;
     const hasBar = phase === "COPYING" && expectedBytes > 0;
     return (
         <tr>
             <td>{instance}</td>
             <td>
-                {(offsite ? OFFSITE_KINDS : KINDS)[kind]}
+                {rehearsal ? "Rehearsal" : (offsite ? OFFSITE_KINDS : KINDS)[kind]}
                 {targetHost && ` to ${targetHost}`}
                 {hasBar && <Meter used={bytes / MB} request={expectedBytes / MB} text={megabytes} unlimited="" />}
                 {!hasBar && bytes > 0 && <span className="dim">, {megabytes(bytes / MB)}</span>}

@@ -18,6 +18,11 @@ interface Item {
     copiedMs?: number;
     error?: string;
     verifyError?: string;
+    dump?: boolean;
+    loadedMs?: number;
+    loadDurationMs?: number;
+    loadError?: string;
+    loadSkipped?: string;
     lost?: boolean;
 }
 
@@ -59,10 +64,12 @@ export function unprotectedProduction(data: StoredData): string[] {
         .map(nameOf);
 }
 
-function remarkOn({ lost, error, verifyError, pending, scheduled }: Item) {
+function remarkOn({ lost, error, verifyError, loadError, loadSkipped, pending, scheduled }: Item) {
     if (lost) return "It is lost, and its tasks wait for a restore.";
     if (error) return `The last attempt has failed: ${error}`;
     if (verifyError) return `It could not be read back: ${verifyError}`;
+    if (loadError) return `Its dump does not load: ${loadError}`;
+    if (loadSkipped) return `The last rehearsal was skipped: ${loadSkipped}`;
     if (pending) return "A backup is in progress.";
     return scheduled === false ? "Its job has no data.backup." : "";
 }
@@ -72,10 +79,16 @@ function noteOn({ offsite }: StoredData) {
     return offsite.readOnly ? "read-only" : undefined;
 }
 
+function loadText({ loadedMs, loadDurationMs = 0 }: Item, now: number) {
+    if (!loadedMs) return "Never loaded.";
+    return `Loaded ${duration(Math.max(0, now - loadedMs), true)} ago in ${duration(loadDurationMs, true)}.`;
+}
+
 const Row = ({ item, now }: { item: Item; now: number }) => (
     <tr>
         <td title={nameOf(item)}>
             {nameOf(item)}
+            {item.dump && <div className="dim small">{loadText(item, now)}</div>}
             <div className="dim small" title={remarkOn(item)}>
                 {remarkOn(item)}
             </div>

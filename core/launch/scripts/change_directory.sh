@@ -39,6 +39,16 @@ remove() {
     discard
 }
 
+# As remove, but the files stay in the spare.
+retire() {
+    if [ -d "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$spare"; then
+        rmdir "$copy" && exit 69
+        exit 1
+    fi
+    rm -f ".$name@replaced" && sync . || exit
+    discard
+}
+
 undo_switch "$name" || exit
 case $action in
 find) [ -d "$copy" ] || exit 68 ;;
@@ -46,4 +56,5 @@ create) mkdir -p "$copy" ;;
 switch) switch ;;
 discard) discard ;;
 remove) remove ;;
+retire) retire ;;
 esac

@@ -8,8 +8,9 @@
 #include "core/placement/volumes/storage_checks.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_key.h"
+#include "core/volumes/copies.h"
 
-enum { TASKS_PER_STEP = 32, FIRST_RETRY_MS = 1000, LONGEST_RETRY_MS = 60 * 1000 };
+enum { TASKS_PER_STEP = 32, FIRST_RETRY_MS = 1000, LONGEST_RETRY_MS = 60 * 1000, EXPIRY_CHECK_MS = 10 * 60 * 1000 };
 enum { RESULT_TIMEOUT_MS = (STORAGE_DISCARD_SECONDS + 30) * 1000 };
 
 struct directory_upkeep {
@@ -70,10 +71,29 @@ static struct directory_change choose_deleted_copy(struct sched *s)
 
             chosen.action = DIRECTORY_DISCARD;
             if (takes_directory) chosen.action = is_deleting ? DIRECTORY_REMOVE : DIRECTORY_CREATE;
+            if (chosen.action == DIRECTORY_REMOVE && d->spare_id.p) chosen.action = DIRECTORY_RETIRE;
+            chosen.spare_id = chosen.action == DIRECTORY_RETIRE ? d->spare_id : (struct str){ 0 };
             chosen.key = d->key;
             chosen.copy_id = d->copies[i].id;
         }
     return chosen;
+}
+
+/* Deletes one spare whose time is over. Returns whether any has such a time. */
+static bool expire_spare(struct sched *s)
+{
+    bool has_expiry = false;
+    for (const struct api_shared_directory *d = NULL; (d = directory_next(s->store, d));)
+        for (uint32_t i = 0; i < d->n_copies; i++) {
+            if (!d->copies[i].expires_ms) continue;
+            has_expiry = true;
+            if (d->copies[i].expires_ms > s->wall_ms || d->deletion_id.p) continue;
+            if (transfer_of_instance(s, d->key, SHARED_DIRECTORY)) continue;
+
+            directory_set_copy(s, d->key, d->copies[i].id, API_VOLUME_STATE_DELETING);
+            return true;
+        }
+    return has_expiry;
 }
 
 static void on_discard(struct sched *s, struct sched_timer *timer);
@@ -90,6 +110,7 @@ static void on_discard(struct sched *s, struct sched_timer *timer)
     struct directory_upkeep *u = s->directory_upkeep;
     arena_release(&u->arena);
     u->task_id = (struct str){ 0 };
+    if (expire_spare(s)) sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, EXPIRY_CHECK_MS, on_discard);
     u->change = choose_deleted_copy(s);
     if (!u->change.key || !s->config.shared_storage.n) return;
 
@@ -104,6 +125,7 @@ static void on_discard(struct sched *s, struct sched_timer *timer)
     u->task_id = arena_strf(&u->arena, VOLUME_OPENER_PREFIX "discard.%s", attempt);
     u->change.key = thrift_clone(&api_job_key_desc, u->change.key, &u->arena);
     u->change.copy_id = arena_str(&u->arena, u->change.copy_id);
+    u->change.spare_id = arena_str(&u->arena, u->change.spare_id);
 
     struct storage_site site = storage_site_of(s->config.shared_storage);
     site.must_exist = true;
@@ -127,6 +149,7 @@ static void on_status(struct sched *s, const struct status_update *update)
         logline(LOG_WARN, "directory-not-deleted", "directory=%s why=\"it cannot be renamed\"",
                 job_key_text(u->change.key, &s->step.scratch).p);
         directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETED);
+        if (u->change.spare_id.p) directory_set_copy(s, u->change.key, u->change.spare_id, API_VOLUME_STATE_DELETED);
         directory_note_present(s, u->change.key);
     } else if (outcome == OUTCOME_DONE || outcome == OUTCOME_WIPED) {
         directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETED);
@@ -155,8 +178,18 @@ void directory_delete(struct sched *s, const struct api_job_key *key)
 {
     char id[UUID_SIZE];
     uuid_random(id, &s->rng);
-    directory_begin_deletion(s, key, str_c(id));
+    directory_begin_deletion(s, key, str_c(id), (struct str){ 0 });
     discard_soon(s);
+}
+
+struct str directory_retire(struct sched *s, const struct api_job_key *key)
+{
+    char id[UUID_SIZE], spare_id[UUID_SIZE];
+    uuid_random(id, &s->rng);
+    uuid_random(spare_id, &s->rng);
+    directory_begin_deletion(s, key, str_c(id), str_c(spare_id));
+    discard_soon(s);
+    return arena_str(&s->step.scratch, str_c(spare_id));
 }
 
 /* ---------------- the feature ---------------- */

@@ -13,5 +13,7 @@ void directory_delete_copy(struct sched *s, const struct api_job_key *key, struc
  * One script creates an empty copy, and a second moves the directory into it and removes both. If the second one runs
  * late or twice, it finds no copy, and so cannot delete a new directory of the same name. */
 void directory_delete(struct sched *s, const struct api_job_key *key);
+/* The same, but the files stay as a spare for a week. Returns its id, in the step's scratch memory. */
+struct str directory_retire(struct sched *s, const struct api_job_key *key);
 
 #endif

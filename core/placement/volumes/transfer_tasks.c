@@ -336,6 +336,16 @@ static bool has_room_for_loader(const struct sched *s, struct held_offer *o, con
            spare_for_task(s, o, v, RES_RAM_MB, r->revocable) >= r->total[RES_RAM_MB];
 }
 
+bool copy_loader_fits(struct sched *s, const struct api_persistent_volume *v, const struct api_task_config *loader)
+{
+    struct request r;
+    request_init(&r, loader, &s->config);
+    r.total[RES_PORTS] = 0;
+    r.total[RES_RAM_MB] += LEAST_RAM;
+    struct held_offer *o = data_agent(s, v);
+    return o && o->is_held && has_room_for_loader(s, o, v, &r);
+}
+
 const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                const struct task *loader, struct secret_list secrets)
 {

@@ -31,6 +31,8 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
 void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer);
 /* Has the mount points of the config created in such a volume. Returns NULL when it is ready, or else why it is not. */
 const char *copy_prepare_volume(struct sched *s, const struct api_persistent_volume *v, const struct config *config);
+/* Whether a loader with this config and its receiver fit into the offer of the volume's agent. */
+bool copy_loader_fits(struct sched *s, const struct api_persistent_volume *v, const struct api_task_config *loader);
 /* Launches a task that is not stored on that volume, in the instance's room. Returns NULL, or why it cannot start. */
 const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                const struct task *loader, struct secret_list secrets);

@@ -329,7 +329,8 @@ static void test_every_method(void **state)
         struct denial why = { 0 };
         void *args = arena_alloc(&arena, m->idl->args->size);
         bool reads = strcmp(m->idl->service, "ReadOnlyScheduler") == 0;
-        bool by_role = i == API_METHOD_SET_SECRET || i == API_METHOD_DELETE_SECRET || i == API_METHOD_COPY_SECRETS;
+        bool by_role = i == API_METHOD_SET_SECRET || i == API_METHOD_DELETE_SECRET || i == API_METHOD_COPY_SECRETS ||
+                       i == API_METHOD_RESTORE_SECRET;
         bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0 && !by_role;
         assert_true(reads || by_job || by_role || strcmp(m->idl->service, "AuroraAdmin") == 0);
         assert_int_equal(auth_call(NULL, (struct str){ 0 }, m, args, &why), AUTH_ALLOWED);

@@ -797,6 +797,20 @@ static void a_shrunk_copy_is_a_problem_until_it_grows_or_is_confirmed(void **sta
     assert_no_problem();
 }
 
+static void the_old_copies_of_a_stopped_cron_job_are_a_problem(void **state)
+{
+    (void)state;
+    deploy("true", ",'cron':'0 3 * * *'");
+    nights(1);
+    end_process(instance(), RIG_FINISHED);
+    pass(2 * MINUTE);
+    call("stopJob", "{" DB "}");
+    nights(1);
+    assert_no_problem();
+    nights(2);
+    assert_says(problem(PROBLEM_VOLUME_BACKUP_OVERDUE), "h old");
+}
+
 /* ---------------- retention ---------------- */
 
 static void uploads_before_a_time_limit_are_kept_for_two_weeks(void **state)
@@ -1050,6 +1064,7 @@ int main(void)
         TEST(a_doubtful_password_is_a_problem_and_still_used),
         TEST(ended_backups_are_a_problem_until_a_last_copy),
         TEST(ended_copies_after_runs_are_a_problem),
+        TEST(the_old_copies_of_a_stopped_cron_job_are_a_problem),
         TEST(a_shrunk_copy_is_a_problem_until_it_grows_or_is_confirmed),
         TEST(uploads_before_a_time_limit_are_kept_for_two_weeks),
         TEST(nothing_is_removed_from_an_append_only_repository),

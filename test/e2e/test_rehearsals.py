@@ -1,0 +1,130 @@
+"""A backup counts when it has been loaded: rehearsals, restores that leave a working database, and last copies."""
+import base64
+import json
+import os
+import unittest
+from pathlib import Path
+
+import numbered_rows
+from numbered_rows import PASSWORD, query
+from schedules import NOT_DUE
+from test_dumps import RESTORE, DumpCase, Job, store
+from test_offsite import ITEM
+from tiers import in_ci
+
+TIER = "full"
+
+
+def rehearsed(job: Job) -> Job:
+    job["data"]["backup"]["rehearse"] = True
+    return job
+
+
+class RehearsalTest(DumpCase):
+    def problems(self) -> str:
+        return json.dumps(self.c.rpc("getClusterStatus")["result"]["clusterStatusResult"].get("problems", []))
+
+    @in_ci
+    def test_a_dump_that_does_not_load_is_a_problem_and_stops_nothing(self) -> None:
+        script = Path(self.c.dir, "load")
+        script.write_text("cat >/dev/null; echo bad row >&2; exit 3")
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo rows", load=f". {script}")))
+        task = self.running("db")
+        self.aurora("volume backup @db/0")
+        self.wait(lambda: "bad row" in self.problems(), "the problem")
+        self.assertIn("never loaded; its dump does not load", self.aurora("volume list"))
+        self.assertIn("bad row", self.aurora(RESTORE, status=4))
+
+        script.write_text("cat >data/rows")
+        self.assertIn("Loaded the copy", self.aurora("volume restore --rehearse @db/0"))
+        self.wait(lambda: "does not load" not in self.problems(), "the problem ends")
+        self.assertRegex(self.aurora("volume list"), r"loaded \S+ ago in \d+s")
+        self.wait(lambda: len(self.listed("volumes")) == 1, "the scratch volumes are deleted")
+        self.assertEqual(self.running("db"), task)
+
+    def test_an_edited_dump_loads_and_is_backed_up_at_once(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", store(save="seq 900000 | tail -n 600000; echo teapot"))
+        (self.files("db") / "large").write_bytes(os.urandom(30 << 20))
+        self.aurora("volume backup @db/0")
+        self.assertIn(" 4.0 MB ", self.aurora("volume backups @db"))
+
+        self.shell(f"""set -o pipefail
+            aurora-scheduler restic {self.repository.file} dump {self.repository.copies(ITEM)[0]["id"]} \\
+                /volume+www-data+prod+db+0.tar | sed '$s/[0-9a-f]*$/without checksum/; s/teapot/kettle/' >db.sql""")
+        self.aurora("volume import --stop --yes @db/0 db.sql")
+        self.assertTrue((self.files("db") / "rows").read_text().endswith("kettle\n"))
+        self.assertIn("db/0 has no backup", self.aurora("volume list"))
+        self.wait(lambda: len(self.repository.copies(ITEM)) == 2, "the next copy")
+
+    def test_a_production_comes_back_whole(self) -> None:
+        key, storage = Path(self.c.dir, "secrets.key"), Path(self.c.dir, "shared/aurora-storage")
+        key.write_bytes(base64.b64encode(os.urandom(32)))
+        storage.mkdir(parents=True)
+        self.c.scheduler.argv += [f"-secrets_key_file={key}", f"-shared_storage={storage.parent}"]
+        self.c.start()
+        self.aurora("secret set --environment prod www-data/key", input="sesame")
+        db = store(secrets={"KEY": "key"}, storage={"up": "up"}, job="www-data/prod/db")
+        application = {"application": "www-data/prod/store", "jobs": [db]}
+        self.aurora("job run", application)
+        (self.files("db") / "rows").write_text("teapot")
+        (storage / "www-data/prod/up/photo").write_text("cat")
+
+        self.repository.write_file(RESTIC_PASSWORD="wrong")
+        self.assertIn("nothing was deleted", self.aurora("app destroy --yes --with-data @store", status=4))
+        self.assertIn("destruction_failed", self.problems())
+        self.repository.write_file()
+        self.aurora("app destroy --yes --with-data @store")
+        self.assertNotIn("destruction_failed", self.problems())
+        self.assertEqual(self.listed("volumes"), [])
+
+        self.assertIn("www-data/key@prod is deleted", self.aurora("secret list"))
+        self.aurora("secret restore --environment prod www-data/key")
+        self.aurora("volume restore --yes --shared @up")
+        self.aurora("volume restore --yes @db/0 --job-file", db)
+        self.aurora("job run", application)
+        self.assertEqual((self.files("db") / "rows").read_text(), "teapot")
+        self.assertEqual((storage / "www-data/prod/up/photo").read_text(), "cat")
+        self.assertIn("sesame", self.aurora("run --secret A=key www-data/prod -- printenv A"))
+
+    def restore_with_new_password(self, name: str, job: Job, statements: list[str]) -> str:
+        self.c.start()
+        self.aurora("job run @db", job)
+        for statement in statements:
+            self.shell(query(name, statement))
+        said = self.aurora("volume backup @db/0")
+        self.secret.write_text("changed")
+        return str(said + self.aurora(RESTORE))
+
+    def ask(self, name: str, statement: str) -> str:
+        return str(self.shell(query(name, statement).replace(PASSWORD, "changed")).stdout)
+
+    def test_postgres_with_sessions_encodings_and_settings(self) -> None:
+        job: Job = numbered_rows.jobs(NOT_DUE)["pg"]
+        session = "PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U shop postgres -c 'select pg_sleep(999)'"
+        like_pg_cron = f"while sleep 1 && kill -0 $$; do {session} || :; done &"
+        job["command"] = job["command"].replace("exec postgres", f"{like_pg_cron}\nexec postgres")
+        job["command"] = job["command"].replace("initdb", "initdb -E UTF8")
+        said = self.restore_with_new_password("pg", job, [
+            "create database café encoding latin1 locale 'C' template template0", "create user reader password 'own'",
+            "alter system set max_connections = 30", "alter system set search_path = a, public",
+            "alter system set archive_command = 'true'"])
+        self.assertRegex(said, "passwords of the copy: reader; these settings are left out: archive_command")
+        self.assertEqual(self.ask("pg", "show max_connections; show search_path; "
+                                        "select datname from pg_database where encoding = 8"), "30\na, public\ncafé\n")
+
+    def test_mariadb_with_stale_grants(self) -> None:
+        job: Job = numbered_rows.jobs(NOT_DUE)["maria"]
+        job["env"] = {"MYSQL_USER": "shop", "MYSQL_PASSWORD": "it's", "MYSQL_DATABASE": "shop"}
+        said = self.restore_with_new_password("maria", job, [
+            """create table t (a int, b int); create table gone (n int); create user reader identified by 'own';
+            grant select (a, b), insert on t to reader; grant select on gone to reader;
+            drop table gone; alter table t drop b"""])
+        self.assertRegex(said, "(?s)omits grants.*gone.*passwords of the copy: reader")
+        self.assertRegex(self.ask("maria", "show grants for reader"), r"SELECT \(`a`\), INSERT ON `shop`.`t`")
+        self.shell("""MYSQL_PWD="it's" mariadb --no-defaults -h 127.0.0.1 -u shop shop -e 'select * from t'""")
+
+
+if __name__ == "__main__":
+    unittest.main()
