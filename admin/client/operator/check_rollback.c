@@ -14,6 +14,7 @@
 #include "core/thrift/task_routes.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <stdio.h>
 
 /* Each lacks all that the next one lacks. */
@@ -205,6 +206,40 @@ static void find_in_transfers(struct check *c, enum target target)
     }
 }
 
+static void find_in_copies(struct check *c, enum target target)
+{
+    const struct api_volumes_result *all =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
+    for (uint32_t i = 0; all && all->offsite && i < all->offsite->n_items; i++) {
+        const struct api_offsite_item *item = &all->offsite->items[i];
+        if (item->job && item->dump && target <= TARGET_0_7)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The newest copy of %s is a dump, which could not be restored. Copy its files first, "
+                              "with 'aurora volume backup --stop'.",
+                              data_name(c->cluster, item->job, item->instance));
+        else if (item->job && item->rehearsed)
+            check_add_finding(c, LEVEL_NOTE, NULL, "The dumps of %s would no longer be rehearsed.",
+                              data_name(c->cluster, item->job, item->instance));
+    }
+
+    for (uint32_t i = 0; all && i < all->n_directories; i++)
+        if (all->directories[i].spare_id.p)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The deleted shared directory %s would not become a spare. Let its deletion end first.",
+                              job_text(c->cluster->name, all->directories[i].key));
+}
+
+static void find_in_deleted_secrets(struct check *c)
+{
+    if (!may_list(c, API_METHOD_LIST_SECRETS, "Deleted secrets")) return;
+    const struct api_secrets_result *all =
+        ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 }).secrets_result;
+    for (uint32_t i = 0; all && i < all->n_deleted; i++)
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "The deleted secret %s/%s of the environment %s could no longer be restored.",
+                          all->deleted[i].role.p, all->deleted[i].name.p, all->deleted[i].environment.p);
+}
+
 /* ---- jobs ---- */
 
 /* What keeps the target from launching this config; NULL: nothing. */
@@ -280,6 +315,12 @@ static void find_fields_of_0_9(struct check *c, const struct api_task_config *ta
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
+    const struct api_backup_policy *policy = task_backup_policy(task, &client.arena);
+    if (policy && policy->has_rehearse)
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "The volumes of %s would no longer be copied off-site. Remove its \"data.backup.rehearse\".",
+                          job_text(c->cluster->name, task->job));
+
     if (target >= TARGET_0_7) {
         find_fields_of_0_9(c, task);
         if (target == TARGET_0_7) find_fields_of_0_8(c, task);
@@ -328,6 +369,56 @@ static void find_in_jobs(struct check *c, enum target target)
                               job_text(c->cluster->name, s->job->key));
         else if (is_stopped || s->job->cron_schedule.n)
             find_in_config(c, target, s->job->task_config);
+    }
+}
+
+/* Whether a setting of the config has the host: as HOST:PORT, after the @ of a URL, or as its whole value. */
+static bool mentions(const struct api_task_config *task, const char *host, int32_t port)
+{
+    struct str text = task->executor_config ? arena_str(&client.arena, task->executor_config->data) : STR("");
+    const char *port_text = arena_strf(&client.arena, ":%d", port).p;
+    for (const char *at = text.p; at && (at = strstr(at, host)); at++) {
+        const char *rest = at + strlen(host);
+        if (at < text.p + 2 || isalnum((unsigned char)*rest) || *rest == '-' || isalnum((unsigned char)at[-1]) ||
+            strchr("_-.", at[-1]))
+            continue;
+        if (str_has_prefix(str_c(rest), port_text) || at[-1] == '@' || (at[-1] == '"' && at[-2] == ':' && *rest == '"'))
+            return true;
+    }
+    return false;
+}
+
+/* Without addresses, a name and a container's port lead to their job only if that is its host port too. */
+static void find_callers_of(struct check *c, const struct api_job_summary_result *all,
+                            const struct api_task_config *task)
+{
+    const struct api_command_task *command = launch_command(launch_plan_make(task, &client.arena));
+    for (const struct api_resource *r = task->resources; r < task->resources + task->n_resources; r++) {
+        const struct api_port_details *port =
+            r->named_port.p ? command_task_port_details(command, r->named_port) : NULL;
+        if (!port || !port->container || port->host == port->container) continue;
+
+        for (uint32_t i = 0; i < all->n_summaries; i++) {
+            const struct api_task_config *caller = all->summaries[i].job ? all->summaries[i].job->task_config : NULL;
+            if (!caller || !caller->job || caller == task || !str_eq(caller->job->role, task->job->role)) continue;
+            if (!str_eq(caller->job->environment, task->job->environment) ||
+                !mentions(caller, task->job->name.p, port->container))
+                continue;
+            check_add_finding(
+                c, LEVEL_WARNING, NULL, "%s calls %s by name, which needs its address. Give that job the host port %d.",
+                job_text(c->cluster->name, caller->job), job_text(c->cluster->name, task->job), port->container);
+            break;
+        }
+    }
+}
+
+static void find_callers_by_name(struct check *c)
+{
+    const struct api_job_summary_result *all =
+        ask(c, API_METHOD_GET_JOB_SUMMARY, &(struct api_get_job_summary_args){ 0 }).job_summary_result;
+    for (uint32_t i = 0; all && i < all->n_summaries; i++) {
+        const struct api_task_config *task = all->summaries[i].job ? all->summaries[i].job->task_config : NULL;
+        if (task && task->job) find_callers_of(c, all, task);
     }
 }
 
@@ -435,6 +526,9 @@ static void find_losses(struct check *c, enum target target)
     if (target < TARGET_0_8) find_in_applications(c, target);
     find_in_jobs(c, target);
     find_in_updates(c, target);
+    find_in_copies(c, target);
+    find_in_deleted_secrets(c);
+    if (target <= TARGET_0_7) find_callers_by_name(c);
     if (target < TARGET_0_3) check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");
     if (target < TARGET_0_2) check_add_finding(c, LEVEL_NOTE, NULL, "The job history would be lost.");
     if (target < TARGET_0_7)
