@@ -107,6 +107,9 @@ class Operations(ShopServer):
     def restore(self, _: Action) -> Callable[[], Result]:
         return self.aurora(f"volume restore --stop --yes {DB}/0")
 
+    def rehearsal(self, _: Action) -> Callable[[], Result]:
+        return self.aurora(f"volume restore --rehearse {DB}/0")
+
     def move(self, a: Action) -> Callable[[], Result]:
         a.must_fail = True  # there is no other agent
         return self.aurora(f"volume move --yes {DB}/0")
@@ -156,6 +159,8 @@ def may_fail(a: Action, other: Action) -> bool:
     # Workers do not start while the database is down, and a job takes one update or restart at a time.
     if a.name in ("scaling", "changed_secret"):
         return bool(other.effects & {"DEPLOYS", "STOPS_DB"}) or other.name in ("scaling", "changed_secret")
+    if a.name == "rehearsal" and ("way to" in a.output or other.name == "rehearsal"):
+        return True
     if a.name == "destruction":
         return "DEPLOYS" in other.effects or other.name in ("dump", "restore")
     return "ENDS_COPY" in other.effects or (other.name == "dump" and a.name in ("dump", "restore", "restart"))

@@ -96,6 +96,7 @@ struct model_transfer {
     bool is_done[TRANSFER_SIDES];
     bool is_dump;               /* whoever begins the import of a dump sets this */
     bool is_corrupt;            /* the receiver gets other bytes than were sent */
+    bool is_rehearsal;          /* its volume never becomes the instance's */
     bool has_succeeded;         /* by the word of the leader */
     int sent_mb, size_mb;       /* of the archive */
     int64_t began_ms, ended_ms; /* NOT_YET */

@@ -22,6 +22,7 @@ struct model_transfer *model_transfer(struct model *m, struct str id)
         .instance = arena_strf(&m->arena, "%s/%d", job_key_text(api->job, &m->arena).p, api->instance),
         .kind = api->kind,
         .is_dump = api->dump,
+        .is_rehearsal = api->rehearsal,
         .size_mb = model_draw(m, 1, 100),
         .began_ms = m->rig.now_ms,
         .ended_ms = NOT_YET,
@@ -144,7 +145,7 @@ void model_run_transfers(struct model *m)
         t->has_succeeded = api && api->phase == API_TRANSFER_PHASE_SUCCEEDED;
         t->ended_ms = m->changed_ms = m->rig.now_ms;
         model_trace(m, "the transfer of %s has %s", t->instance.p, t->has_succeeded ? "succeeded" : "failed");
-        if (!t->has_succeeded || !t->target) continue;
+        if (!t->has_succeeded || !t->target || t->is_rehearsal) continue;
 
         model_require(m, t->target->content != CONTENT_PARTIAL, "data: %s is switched to a bad copy", t->instance.p);
         model_make_current(m, t->target);

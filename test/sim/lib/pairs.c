@@ -198,6 +198,14 @@ static enum outcome restore(struct pair *p, struct action *a)
     return begin_transfer(p, a, is_accepted);
 }
 
+static enum outcome rehearsal(struct pair *p, struct action *a)
+{
+    if (a->outcome != NOT_BEGUN) return follow_transfer(p, a);
+    return begin_transfer(
+        p, a,
+        model_call(p->m, "restoreVolume", "{" SHOP_JOB ",'instance':0,'copyId':'0123abcd','rehearse':true}", SHOP_DB));
+}
+
 static enum outcome move(struct pair *p, struct action *a)
 {
     if (a->outcome != NOT_BEGUN) return follow_transfer(p, a);
@@ -360,6 +368,7 @@ static bool may_fail(struct pair *p, const struct action *a)
     if (is(a, changed_secret)) return others & (DEPLOYS | STOPS_DB) || is(other, scaling);
     if (is(a, restart)) return others & STOPS_DB && !is(other, restart);
 
+    if (is(a, rehearsal) && strstr(a->why.p, "given way")) return true;
     if (is(a, drain)) return is(other, drain) || (others & STOPS_DB && other < a);
     return others & ENDS_COPY || (is(a, dump) && other->changes_db);
 }

@@ -48,6 +48,13 @@ static void on_launch(void *observer, struct model_process *p, const struct task
     if (p->job == SHOP_WORKER) p->shutdown_ms = model_draw(m, 0, 1) ? 200 : model_draw(m, SECOND, 40 * SECOND);
     if (p->job != SHOP_DB || own->is_neighbor) return;
 
+    /* A restore that has loaded its dump first starts the database before the model has seen its end. */
+    for (const struct model_transfer *x = m->transfers; x < m->transfers + m->n_transfers; x++) {
+        if (x->target != p->volume || x->source || x->is_rehearsal || x->ended_ms != NOT_YET) continue;
+        const struct api_volume_transfer *api = transfer_find(m->rig.s, x->id);
+        if (api && api->phase == API_TRANSFER_PHASE_SUCCEEDED) shop->acknowledged = shop->restored;
+    }
+
     SHOP_RULE(shop, "rows", data_of(shop, p->volume)->rows == shop->acknowledged.rows,
               "the database starts with %d of %d rows", (int)data_of(shop, p->volume)->rows,
               (int)shop->acknowledged.rows);
@@ -120,7 +127,7 @@ static void follow_transfers(struct shop *shop)
     struct model *m = shop->m;
     for (struct model_transfer *t = m->transfers; t < m->transfers + m->n_transfers; t++) {
         bool has_just_ended = t->ended_ms >= m->rig.now_ms - m->tick_ms && t->ended_ms != NOT_YET;
-        if (!t->target || (t->ended_ms != NOT_YET && !has_just_ended)) continue;
+        if (!t->target || t->is_rehearsal || (t->ended_ms != NOT_YET && !has_just_ended)) continue;
         if (t->is_done[SIDE_RECEIVER] && !t->target->was_used)
             *data_of(shop, t->target) = t->source ? *data_of(shop, t->source) : shop->restored;
         if (t->has_succeeded && !t->source) shop->acknowledged = *data_of(shop, t->target);
@@ -226,7 +233,7 @@ int shop_send(struct shop *shop, int version, int db_version, bool is_forced)
                    "common: &c {command: '@%d', cpus: 1, ram: 100, disk: 1, where: {rack: r0}}\n"
                    "jobs:\n"
                    "- {<<: *c, job: web/prod/j1, command: '@%d', " HEALTH ", update: {watch: 5s},\n"
-                   "   data: {size: 100, backup: {cron: '0 0 29 2 *', dump: postgres}}}\n"
+                   "   data: {size: 100, backup: {cron: '0 0 29 2 *', dump: postgres, rehearse: true}}}\n"
                    "- {<<: *c, job: web/prod/j2, service: false, time_limit: 10m}\n"
                    "- {<<: *c, job: web/prod/j3, " HEALTH ", update: {watch: 15s, surge: 1, progress_deadline: 10m}}\n"
                    "- {<<: *c, job: web/prod/j4, instances: %d, stop: 60s, update: {watch: 15s}}\n"
