@@ -50,7 +50,8 @@ static void on_launch(void *observer, struct model_process *p, const struct task
 
     /* A restore that has loaded its dump first starts the database before the model has seen its end. */
     for (const struct model_transfer *x = m->transfers; x < m->transfers + m->n_transfers; x++) {
-        if (x->target != p->volume || x->source || x->is_rehearsal || x->ended_ms != NOT_YET) continue;
+        bool is_old = x->ended_ms != NOT_YET && x->ended_ms < m->rig.now_ms - m->tick_ms;
+        if (x->target != p->volume || x->source || x->is_rehearsal || is_old) continue;
         const struct api_volume_transfer *api = transfer_find(m->rig.s, x->id);
         if (api && api->phase == API_TRANSFER_PHASE_SUCCEEDED) shop->acknowledged = shop->restored;
     }
