@@ -115,7 +115,8 @@ class Operations(ShopServer):
         return self.aurora(f"volume move --yes {DB}/0")
 
     def drain(self, _: Action) -> Callable[[], Result]:
-        return self.aurora("agent drain --yes --even-if-blocked 127.0.0.1; s=$?; aurora agent activate 127.0.0.1; exit $s")
+        return self.aurora("agent drain --yes --even-if-blocked 127.0.0.1; s=$?; "
+                           "aurora agent activate 127.0.0.1; exit $s")
 
     def restart(self, _: Action) -> Callable[[], Result]:
         return self.aurora(f"job restart --fail-on-give-up {DB}")
@@ -236,7 +237,8 @@ class Judge(Operations):
     def judge_success(self, actions: list[Action], code_before: int) -> None:
         instances = self.instances()
         last = max(actions, key=lambda a: a.release)
-        if any(a.name == "destruction" and a.status == 0 and (not last.release or last.began < a.ended) for a in actions):
+        destructions = [a for a in actions if a.name == "destruction" and a.status == 0]
+        if any(not last.release or last.began < a.ended for a in destructions):
             self.assertEqual(instances, [], "success: they have outlasted the destruction")
             return
 

@@ -11,7 +11,7 @@ enum group_features {
     GROUP_FEATURES_0_6 = 3,  /* the job fields with .needs_0_6 */
     GROUP_FEATURES_0_7 = 4,  /* the records of core/store/feature_records.h, and the job fields with .needs_0_7 */
     GROUP_FEATURES_0_8 = 5,  /* the addresses of jobs */
-    GROUP_FEATURES_0_9 = 6,  /* the addresses of instances; `password` and `rate` of routes */
+    GROUP_FEATURES_0_9 = 6,  /* addresses of instances; guards of routes; rehearsals; spares of deletions */
     GROUP_FEATURES_OWN = GROUP_FEATURES_0_9,
 };
 

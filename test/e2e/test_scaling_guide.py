@@ -27,8 +27,8 @@ class ScalingTest(TokenCase):
         c = self.prepare(simulate=False)
         c.start()
         port = str(free_port())
-        redis = self.enterContext(subprocess.Popen(["redis-server", "--port", port, "--bind", "127.0.0.1", "--save", ""],
-                                                   stdout=subprocess.DEVNULL))
+        argv = ["redis-server", "--port", port, "--bind", "127.0.0.1", "--save", ""]
+        redis = self.enterContext(subprocess.Popen(argv, stdout=subprocess.DEVNULL))
         self.addCleanup(redis.kill)
         push = ["redis-cli", "-e", "-p", port, "rpush", "tasks", *["task"] * 250]
         wait_until(lambda: subprocess.run(push, capture_output=True, check=False).returncode == 0)

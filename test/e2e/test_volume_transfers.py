@@ -232,8 +232,8 @@ class ClusterTest(TransferCase):
         for host, message in ((source["host"], "already"), ("none", "No agent has the host name")):
             self.assertIn(message, self.aurora(f"volume move --yes --to {host} @db/0", status=10))
         self.aurora("job run @rival", rival | {"cpus": 0.1, "ports": whole["ports"]})
-        self.wait(lambda: "Port 9100 is in use by www-data/prod/rival" in self.aurora("volume move --dry-run @db/0", status=10),
-                  "who has the port")
+        holder = "Port 9100 is in use by www-data/prod/rival"
+        self.wait(lambda: holder in self.aurora("volume move --dry-run @db/0", status=10), "who has the port")
         self.aurora("job stop @rival")
         self.assertEqual(self.running("db"), task)
 

@@ -136,7 +136,8 @@ class ShopServer(ServerTest):
 
     def command(self, line: str, timeout_s: int) -> subprocess.CompletedProcess[str]:
         """As ops. Its status is 124 if it has not ended in time."""
-        return self.server.run(f"runuser -u ops -- timeout {timeout_s} bash -c {shlex.quote(f'cd; {line}')}", check=False)
+        script = shlex.quote(f"cd; {line}")
+        return self.server.run(f"runuser -u ops -- timeout {timeout_s} bash -c {script}", check=False)
 
     def numbers(self, query: str) -> set[int]:
         psql = f"docker exec $(docker ps -qf publish=5432) psql -U postgres -Atc {shlex.quote(query)}"
@@ -144,7 +145,8 @@ class ShopServer(ServerTest):
 
     def instances(self) -> list[Instance]:
         """Those of web and worker that have loaded, according to their containers."""
-        lines = self.server.run("for c in $(docker ps -q); do docker exec $c cat /tmp/works 2>/dev/null; done; :").stdout
+        script = "for c in $(docker ps -q); do docker exec $c cat /tmp/works 2>/dev/null; done; :"
+        lines = self.server.run(script).stdout
         return [Instance(job, int(code), int(secret)) for job, code, secret in map(str.split, lines.splitlines())]
 
     def start_visitors(self) -> None:

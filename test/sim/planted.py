@@ -120,7 +120,9 @@ CORE_BUGS = {
     "lock-spans-the-role": (
         "releases", "rows", ("core/operation/lock.c", {"STR_ARG(key->environment)": "STR_ARG(key->role)"}),
     ),
-    "dump-holds-no-lock": ("releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"})),
+    "dump-holds-no-lock": (
+        "releases", "waits", ("core/transfer/turns.c", {"dump) return true;": "dump) return false;"}),
+    ),
     "force-restarts-nothing": (
         "releases", "success", ("core/release/forward.c", {"!has_task_from_before(job, j->started_ms)": "true"}),
     ),

@@ -346,6 +346,11 @@ static bool is_excused(struct pair *p, unsigned effects)
     return false;
 }
 
+static bool says(const struct action *a, const char *text)
+{
+    return a->why.p && strstr(a->why.p, text);
+}
+
 static bool is(const struct action *a, operation_fn *operation)
 {
     return a->row->advance == operation;
@@ -361,7 +366,7 @@ static bool may_fail(struct pair *p, const struct action *a)
     if (others & STOPS_ALL) return true;
 
     /* A revert overtakes a release, and a queued release replaces another. */
-    if (own & DEPLOYS) return is(other, revert) || (others & DEPLOYS && strstr(a->why.p, "replaced"));
+    if (own & DEPLOYS) return is(other, revert) || (others & DEPLOYS && says(a, "replaced"));
 
     /* A restart ends when an update of its job begins. Workers do not start while the database is down. */
     if (is(a, scaling)) return is(other, revert) || others & STOPS_DB;
@@ -489,8 +494,8 @@ static void judge_rollback(struct pair *p, const struct action *a)
     const struct action *other = other_than(p, a);
     if (other->row->effects & DEPLOYS || is(a, revert) || a->number == 1) return;
     if (!(other->row->effects & STOPS_ALL))
-        RULE(p, "waits", !strstr(a->why.p, " Job j3 ") && !strstr(a->why.p, " Job j4 "), "%s", a->why.p);
-    if (strstr(a->why.p, " Job j3 ") || strstr(a->why.p, " Job j4 ")) return;
+        RULE(p, "waits", !says(a, " Job j3 ") && !says(a, " Job j4 "), "%s", a->why.p);
+    if (says(a, " Job j3 ") || says(a, " Job j4 ")) return;
 
     int n_web = count_instances(p, SHOP_WEB, 2, 0), n_workers = count_instances(p, SHOP_WORKER, 2, 0);
     RULE(p, "success", n_web == 1 && n_workers >= SHOP_WORKERS, "after the rollback, %d web and %d workers work", n_web,

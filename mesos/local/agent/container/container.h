@@ -71,7 +71,7 @@ struct container_config {
     bool always_pull;
     bool has_login; /* registry_login_copy() */
     enum container_stop stop;
-    const struct sandbox *sandbox; /* receives the output; it outlives the container */
+    const struct sandbox *sandbox;               /* receives the output; it outlives the container */
     void (*on_image)(const char *id, void *arg); /* optional: it will be created from this image */
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
