@@ -280,14 +280,16 @@ const struct verb secret_copy = {
 
 static enum status restore(void)
 {
-    if (!o.environment) return usage_error(&secret_restore, "name the secret's environment");
+    enum status st = settle_environment(&secret_restore);
+    if (st) return st;
+    if (!o.environment) return usage_error(&secret_restore, "name the secret's environment, as in shop/prod/db");
 
     struct cluster *c = NULL;
     struct api_restore_secret_args args = { .role = str_c(o.secret.role),
                                             .name = str_c(o.secret.name),
                                             .environment = str_c(o.environment) };
     struct api_response *r;
-    enum status st = cluster_find(o.secret.cluster, &c);
+    st = cluster_find(o.secret.cluster, &c);
     if (!st) st = ask(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE, &r);
     if (st) return st;
 
@@ -299,7 +301,7 @@ static enum status restore(void)
 }
 
 static const struct option restore_options[] = {
-    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    ARGUMENT("CLUSTER/ROLE[/ENV]/NAME", parse_secret_path, &o.secret, "the secret"),
     VALUE("environment", 0, "ENV", parse_text, &o.environment, "the environment that it was set for"),
     OPTIONS_END,
 };
