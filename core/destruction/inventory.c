@@ -84,9 +84,10 @@ static bool is_member(const struct inventory *k, const struct api_job_key *job)
 static bool is_own_job(const struct inventory *k, const struct api_job_key *job)
 {
     if (!is_member(k, job)) return false;
+    int32_t left_after = member_find(k->s, job)->left_after;
     const int32_t numbers[] = { k->app->current, k->app->active, application_newest(k->app) };
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
-        if (request_job(request_find(k->s, k->app->key, numbers[i]), job)) return true;
+        if (numbers[i] > left_after && request_job(request_find(k->s, k->app->key, numbers[i]), job)) return true;
     return false;
 }
 

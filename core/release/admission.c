@@ -437,6 +437,9 @@ static void decide(struct command *c, struct batched_read *read)
         return;
     }
 
+    /* A destruction must know that a job has left the file, although that changes nothing now. */
+    if (!m->is_plan) members_note_file(c->s, app, m->request);
+
     /* Running the file of the present release again ends the problem of a later, failed release. */
     if (!m->is_plan && (app->failed || app->is_mixed)) {
         app->failed = 0;

@@ -338,6 +338,28 @@ void member_leave(struct sched *s, const struct api_job_key *job)
     if (!n && !app->active && !app->destruction) application_remove(s, app->key);
 }
 
+static void member_save(struct sched *s, const struct api_job_key *job, struct api_application_member *member)
+{
+    step_save_record(&s->step, &(struct api_feature_record){ .kind = API_RECORD_KIND_APPLICATION_MEMBER,
+                                                             .key = key_text(s, job),
+                                                             .member = member });
+}
+
+void members_note_file(struct sched *s, const struct api_stored_application *app,
+                       const struct api_release_request *file)
+{
+    for (uint32_t i = 0; i < app->n_job_names; i++) {
+        struct api_job_key job = application_job(app, i);
+        const struct api_application_member *stored = member_find(s, &job);
+        int32_t left_after = request_job(file, &job) ? 0 : application_newest(app);
+        if (!stored || stored->left_after == left_after) continue;
+
+        struct api_application_member *member = thrift_clone(&api_application_member_desc, stored, &s->step.scratch);
+        THRIFT_SET(member, left_after, left_after);
+        member_save(s, &job, member);
+    }
+}
+
 void member_join(struct sched *s, const struct api_job_key *application, const struct api_job_key *job,
                  int32_t started_by)
 {
@@ -347,9 +369,7 @@ void member_join(struct sched *s, const struct api_job_key *application, const s
 
     struct api_application_member member = { .application = (struct api_job_key *)application };
     THRIFT_SET(&member, started_by, started_by);
-    step_save_record(&s->step, &(struct api_feature_record){ .kind = API_RECORD_KIND_APPLICATION_MEMBER,
-                                                             .key = key_text(s, job),
-                                                             .member = &member });
+    member_save(s, job, &member);
     if (is_member) return;
 
     struct api_stored_application *app = application_load(s, application);

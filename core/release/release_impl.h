@@ -18,6 +18,9 @@ const struct api_stored_application *application_find(struct sched *s, const str
 const struct api_stored_release *release_find(struct sched *s, const struct api_job_key *application, int32_t number);
 const struct api_release_request *request_find(struct sched *s, const struct api_job_key *application, int32_t number);
 const struct api_application_member *member_find(struct sched *s, const struct api_job_key *job);
+/* Records which of the application's jobs are missing in a file that makes no release. */
+void members_note_file(struct sched *s, const struct api_stored_application *app,
+                       const struct api_release_request *file);
 
 /* A copy to change, in the step's scratch memory; blank for an unknown application. */
 struct api_stored_application *application_load(struct sched *s, const struct api_job_key *key);

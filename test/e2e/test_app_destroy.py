@@ -7,6 +7,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
+from clock import restart_later
 from releases import build_release
 from schedules import NOT_DUE
 from secured import require_logins
@@ -117,6 +118,52 @@ class DestroyTest(DirectoryCase):
         self.assertEqual(plan["kept"], {"volumes": [], "directories": ["up"], "secrets": ["later"]})
         self.assertEqual((self.secrets(), self.listed("volumes")), (["later@prod"], []))
         self.wait_text("up/seen", "aa")
+
+    def planned_deletions(self):
+        return json.loads(self.aurora("app destroy --dry-run --with-data --json @store"))["deleted"]["volumes"]
+
+    def test_the_data_of_a_job_that_has_left_the_file_stays(self):
+        self.set_secret("prod", "db")
+        application = store("prod")
+        self.aurora("job run", application)
+        rows = self.files("db") / "rows"
+        self.wait(rows.exists, "the task has written")
+
+        # No other job changes, so these files make no release.
+        without_db = application | {"jobs": application["jobs"][1:]}
+        self.aurora("job run", without_db)
+        self.aurora("job run", application)
+        self.assertEqual(self.planned_deletions(), ["db"])
+        self.aurora("job run", without_db)
+        self.assertEqual(self.planned_deletions(), [])
+
+        # The same with releases.
+        for file, volumes in ((application, ["db"]), (without_db, [])):
+            self.aurora("job run --force", file)
+            self.assertEqual(self.planned_deletions(), volumes)
+
+        plan = json.loads(self.aurora("app destroy --yes --with-data --json @store"))
+        self.assertEqual((plan["kept"]["volumes"], plan["deleted"]["volumes"]), (["db"], []))
+        self.assertEqual((len(self.listed("volumes")), rows.exists()), (1, True))
+
+    def test_a_spare_lasts_a_week_and_a_deleted_secret_30_days(self):
+        self.set_secret("prod", "db")
+        self.aurora("job run", store("prod"))
+        self.aurora("app destroy --yes --with-data @store")
+        self.load("--shared @up", archive(("file", b"")))
+        self.aurora("volume delete --shared @up")
+        self.wait(lambda: len(self.copies()) == 1, "only the spare is left")
+
+        restart_later(self.c.scheduler, days=6)
+        self.aurora("job run @neighbor", service())
+        self.assertEqual(len(list(self.scope.rglob("file"))), 1)
+        restart_later(self.c.scheduler, days=8)
+        self.wait(lambda: not self.copies() and not list(self.scope.rglob("file")), "the spare is deleted")
+
+        restart_later(self.c.scheduler, days=29)
+        self.assertIn("db@prod is deleted", self.aurora("secret list"))
+        restart_later(self.c.scheduler, days=31)
+        self.assertIn("in the last 30 days", self.aurora("secret restore www-data/prod/db", status=10))
 
     def test_it_outlasts_its_leader_and_ends_transfers(self):
         self.set_secret("prod", "db", "a")

@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 import test_docs
-from clock import LIBRARY
+from clock import restart_later
 from container_agents import container_agents
 from engines import Engine
 from offsite import LOGIN, PASSWORD, Repository
@@ -299,10 +299,7 @@ class FaultsTest(OffsiteCase):
         self.repository.start()
         self.repository.write_file(AURORA_APPEND_ONLY="true")
         self.start()
-        self.c.scheduler.stop()
-        self.c.scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": "+8d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                                 "ASAN_OPTIONS": "verify_asan_link_order=0"}
-        self.c.scheduler.start()
+        restart_later(self.c.scheduler, days=8)
         self.wait(lambda: self.item("STATE")["verifiedMs"] > (time.time() + 86400) * 1000, "the next verification")
         self.shell("aurora_admin offsite_backup_now")
         self.assertNotRegex(self.c.scheduler.log, "offsite-(pruned|cleanup-failed)")
@@ -343,10 +340,7 @@ class FaultsTest(OffsiteCase):
         self.assertEqual(self.current("db")["id"], volume)
 
         # Eight days later, the next leader reads the copy back, and prunes.
-        self.c.scheduler.stop()
-        self.c.scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": "+8d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                                 "ASAN_OPTIONS": "verify_asan_link_order=0"}
-        self.c.scheduler.start()
+        restart_later(self.c.scheduler, days=8)
         self.wait(lambda: "verifyError" in self.item("VOLUME"), "the verification")
         self.wait(lambda: "offsite-pruned" in self.c.scheduler.log, "the cleanup")
 

@@ -13,6 +13,14 @@ STOP = START + datetime.timedelta(minutes=10)  # later than any start ends
 LIBRARY = "/usr/$LIB/faketime/libfaketimeMT.so.1"  # the dynamic linker expands $LIB
 
 
+def restart_later(scheduler, days):
+    """Restarts it with a wall clock that is so many days ahead."""
+    scheduler.stop()
+    scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": f"+{days}d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                      "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    scheduler.start()
+
+
 class Clock:
     """Create it before the scheduler starts. It runs normally until freeze()."""
 

@@ -337,6 +337,8 @@ struct ApplicationMember {
   1: api.JobKey application
   /** The last release that has started the job when it did not run. */
   2: i32 startedBy
+  /** A file without the job has been run after this release, and has changed nothing, so no release records it. */
+  3: optional i32 leftAfter
 }
 
 struct RouteClaim {
