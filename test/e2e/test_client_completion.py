@@ -127,7 +127,8 @@ class CompletionTest(unittest.TestCase):
                          {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
                          {f"aurora volume {verb}" for verb in ("export", "verify", "import", "move", "use", "abort")} |
                          {"aurora_admin notify test", "aurora job rebalance"} |
-                         {f"aurora secret {verb}" for verb in ("set", "list", "copy", "delete")} | {"aurora_admin secret reencrypt"} |
+                         {f"aurora secret {verb}" for verb in ("set", "list", "copy", "delete", "restore")} |
+                         {"aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
                           "export endpoints plan run history revert scale stop start forget".split()} |
                          {f"aurora token {verb}" for verb in ("create", "list", "revoke")} |

@@ -6,6 +6,7 @@ import unittest
 from pathlib import Path
 
 import numbered_rows
+from clock import restart_later
 from numbered_rows import PASSWORD, query
 from schedules import NOT_DUE
 from test_dumps import RESTORE, DumpCase, Job, store
@@ -41,6 +42,71 @@ class RehearsalTest(DumpCase):
         self.wait(lambda: "does not load" not in self.problems(), "the problem ends")
         self.assertRegex(self.aurora("volume list"), r"loaded \S+ ago in \d+s")
         self.wait(lambda: len(self.listed("volumes")) == 1, "the scratch volumes are deleted")
+        self.assertEqual(self.running("db"), task)
+
+    def loaded_copy(self) -> str:
+        return str(self.item("VOLUME").get("loadedCopyId", ""))
+
+    def back_up(self) -> str:
+        self.aurora("volume backup @db/0")
+        return str(self.item("VOLUME")["copyId"])
+
+    def test_the_first_dump_is_loaded_and_kept_until_the_next_rehearsal_a_week_later(self) -> None:
+        job = rehearsed(store(save="date +%N"))
+        job["data"]["backup"]["keep"] = {"months": 1}
+        self.c.start()
+        self.aurora("job run @db", job)
+        first = self.back_up()
+        self.wait(lambda: self.loaded_copy() == first, "the first rehearsal")
+
+        second = self.back_up()
+
+        # All copies of the last day stay in any case.
+        restart_later(self.c.scheduler, days=2)
+        third = self.back_up()
+        self.wait(lambda: second not in self.aurora("volume backups @db"), "an old copy is removed")
+        self.assertRegex(self.aurora("volume backups @db"), f"(?s){third}.*{first}|{first}.*{third}")
+        self.assertEqual(self.loaded_copy(), first)
+
+        restart_later(self.c.scheduler, days=8)
+        self.wait(lambda: self.loaded_copy() != first, "the weekly rehearsal")
+
+    def test_the_first_dump_after_a_migration_is_loaded(self) -> None:
+        def release(version: int) -> None:
+            migrate = {"job": "www-data/prod/migrate", "service": False, "command": f"echo {version}", "cpus": 0.1,
+                       "ram": 32, "disk": 16}
+            db = rehearsed(store(save="date +%N", job="www-data/prod/db"))
+            self.aurora("job run", {"application": "www-data/prod/store", "jobs": [db, migrate]})
+
+        self.c.start()
+        for version in 1, 2:
+            release(version)
+            self.back_up()
+            self.wait(lambda: self.loaded_copy() == self.item("VOLUME")["copyId"], "the rehearsal")
+
+    def test_a_job_file_is_rehearsed_and_not_deployed(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo rows")))
+        task, first = self.running("db"), self.back_up()
+        self.wait(lambda: self.loaded_copy() == first, "the first rehearsal")
+
+        rehearse = "volume restore --rehearse @db/0 --job-file"
+        newer = store(load="cat >/dev/null; echo too old >&2; exit 3", job="www-data/prod/db")
+        self.assertIn("too old", self.aurora(rehearse, rehearsed(newer), status=4))
+        self.assertIn("Loaded the copy", self.aurora(rehearse, rehearsed(store(job="www-data/prod/db"))))
+        self.assertEqual(self.running("db"), task)
+        self.assertNotIn("does not load", self.problems())
+        self.assertRegex(self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1),
+                         "Remove its .data.backup.rehearse")
+
+    def test_without_room_it_is_skipped_and_blames_no_dump(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo rows", ram=3000)))
+        task = self.running("db")
+        self.back_up()
+        self.wait(lambda: "skipped: the agent has no room" in self.aurora("volume list"), "the reason")
+        self.wait(lambda: len(self.listed("volumes")) == 1, "the scratch volume is deleted")
+        self.assertNotIn("does not load", self.problems())
         self.assertEqual(self.running("db"), task)
 
     def test_an_edited_dump_loads_and_is_backed_up_at_once(self) -> None:
@@ -80,7 +146,9 @@ class RehearsalTest(DumpCase):
         self.assertEqual(self.listed("volumes"), [])
 
         self.assertIn("www-data/key@prod is deleted", self.aurora("secret list"))
-        self.aurora("secret restore --environment prod www-data/key")
+        self.assertIn("could no longer be restored",
+                      self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1))
+        self.aurora("secret restore www-data/prod/key")
         self.aurora("volume restore --yes --shared @up")
         self.aurora("volume restore --yes @db/0 --job-file", db)
         self.aurora("job run", application)

@@ -97,7 +97,9 @@ class RestartTest(Case):
 
     def test_a_crash_ends_it_with_the_reason(self):
         broken = f"{self.c.dir}/broken"
-        self.serve(command=f"test -e {broken} && exit 3; {SLEEP}")
+        self.serve(command=f"test -e {broken} && exit 3; echo up; {SLEEP}")
+        wait_until(lambda: all(self.aurora(f"task logs KEY/{i}").stdout == "up\n" for i in range(3)), 60,
+                   what="the first tasks are past their test")
         os.mkdir(broken)
         done = self.aurora("job restart --watch-secs=10h --json KEY")
         self.assertEqual(done.stdout, f'{{"job":"local/{self.key}","failures":1}}\n')

@@ -229,6 +229,19 @@ class RestoreTest(unittest.TestCase):
         self.assertEqual(repository(), before)
 
     @extended
+    def test_a_kept_volume_without_a_job_is_passed_over(self) -> None:
+        notes = {"command": "sleep 9999", "data": {"size": "10 MB"}, "update": {"watch": "1s"}}
+        self.shop.old.run(f"""set -e
+            aurora job run {NOTES} - <<<'{json.dumps(notes)}'
+            aurora volume backup --live {NOTES}/0
+            aurora job killall {NOTES}
+            aurora job forget {NOTES}""")
+        self.shop.back_up_and_lose()
+        new = self.shop.new_server("new")
+        self.assertIn(f"volume {NOTES}/0 has no job, and is not restored", new.run(RESTORE).stdout)
+        self.shop.compare(new)
+
+    @extended
     def test_a_corrupt_copy_holds_only_its_own_tasks(self) -> None:
         self.shop.back_up_and_lose()
         new = self.shop.new_server("new")
