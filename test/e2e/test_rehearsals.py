@@ -61,8 +61,10 @@ class RehearsalTest(DumpCase):
 
         second = self.back_up()
 
-        # All copies of the last day stay in any case.
-        restart_later(self.c.scheduler, days=2)
+        # The newest 24 copies of a day stay in any case.
+        tags = ",".join(self.repository.copies(ITEM)[0]["tags"])
+        for _ in range(24):
+            self.repository.restic("backup", "--stdin", "--tag", tags, input=b"x")
         third = self.back_up()
         self.wait(lambda: second not in self.aurora("volume backups @db"), "an old copy is removed")
         self.assertRegex(self.aurora("volume backups @db"), f"(?s){third}.*{first}|{first}.*{third}")
