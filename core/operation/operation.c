@@ -8,7 +8,7 @@
 
 enum {
     TICK_MS = 250,
-    TICKS_PER_STEP = 8,
+    TICKS_PER_STEP = 6,
     EXIT_MS = 5000, /* in which the tasks of an operation that has succeeded exit by themselves */
 };
 
