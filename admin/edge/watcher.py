@@ -8,6 +8,7 @@ from typing import Any
 from .addresses import Addresses
 from .containers import read_containers
 from .edge import Edge
+from .guards import Logins
 from .routing import idle_tasks
 from .scheduler import SchedulerError
 from .state import MALFORMED, Job, State, read_job, read_logins, save_state
@@ -100,7 +101,7 @@ class Watcher:
             return
 
         names = [{"job": job, "secret": secret} for job, secret in sorted(wanted)]
-        logins = {}
+        logins: dict[tuple[str, str], Logins] = {}
         try:
             for at in range(0, len(names), LOGINS_PER_CALL):
                 response = self.edge.scheduler.call("getEdgeCertificates", {"logins": names[at:at + LOGINS_PER_CALL]},

@@ -223,6 +223,9 @@ void locks_release(struct sched *s)
 {
     struct locks *locks = &s->operations->locks;
     for (struct map *all = locks->job_claims; all < locks->job_claims + LOCK_SIDES; all++)
-        while (all->first) free_claim(s, (struct owned_claim *)all->first);
+        for (struct map_link *link = all->first, *next; link; link = next) {
+            next = link->next;
+            free_claim(s, (struct owned_claim *)link);
+        }
     assert(!locks->environments.first);
 }

@@ -10,6 +10,8 @@
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 
+#include <assert.h>
+
 static void show_restart(struct command *c, const struct api_job_restart *r)
 {
     command_result(c)->job_restart = thrift_clone(&api_job_restart_desc, r, c->a);
@@ -138,6 +140,7 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
     restart_choose_surge(c, store_job(c->s->store, args->job), &r);
 
     if (!restart_may_begin(c, args->job, &r)) return;
+    assert(ids.n && ids.v);
     struct str release = gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first));
     if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
 

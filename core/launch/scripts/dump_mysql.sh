@@ -182,6 +182,7 @@ aurora_set_password() {
 aurora_adapt_accounts() {
     aurora_user=$(aurora_setting MARIADB_USER MYSQL_USER) aurora_own=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
     printf '\n%s\n' "set names utf8mb4, sql_mode = '', group_concat_max_len = 1000000;"
+    # shellcheck disable=SC2016 # the backquotes are SQL's
     aurora_database=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE | sed 's/`/``/g; s/_/\\_/g')
     if [ -n "$aurora_user" ] && [ -n "$aurora_own" ] && [ -n "$aurora_database" ]; then
         aurora_grant="grant all on \`$aurora_database\`.* to $(aurora_quote "$aurora_user")"

@@ -373,7 +373,7 @@ static bool may_fail(struct pair *p, const struct action *a)
     if (is(a, changed_secret)) return others & (DEPLOYS | STOPS_DB) || is(other, scaling);
     if (is(a, restart)) return others & STOPS_DB && !is(other, restart);
 
-    if (is(a, rehearsal) && strstr(a->why.p, "given way")) return true;
+    if (is(a, rehearsal) && says(a, "given way")) return true;
     if (is(a, drain)) return is(other, drain) || (others & STOPS_DB && other < a);
     return others & ENDS_COPY || (is(a, dump) && other->changes_db);
 }
