@@ -176,7 +176,7 @@ class ProductionTest(ServerTest):
         print(f"{len(statuses)} requests have succeeded", flush=True)
 
         # The restore removes an order that is newer than the copy.
-        self.follow_until(page, "Make a copy")
+        self.follow_until(page, "To see it now")
         self.await_orders(1)
         self.outside.run(ORDER)
         self.await_orders(2)
