@@ -29,8 +29,8 @@ static inline bool address_is_loopback(uint32_t address)
 {
     return address >> 24 == 127;
 }
-/* Whether instances get addresses too. Jobs need all of a small range, and in the trial, whose range is on the loopback,
- * each address costs a container. */
+/* Whether instances get addresses too. Jobs need all of a small range, and in the trial, whose range is on the
+ * loopback, each address costs a container. */
 static inline bool range_covers_instances(struct address_range r)
 {
     return r.size >= 256 && !address_is_loopback(r.base);

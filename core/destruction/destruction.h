@@ -1,6 +1,6 @@
 /* destroyApplication. It is an operation (core/operation/operation.h) with these steps:
  *
- *     stop the jobs ─► in production, copy the data ─► delete it ─► forget the jobs ─► remove the certificates and the application
+ *     stop the jobs ─► copy production's data ─► delete data ─► forget the jobs ─► remove certificates, application
  *
  * Its plan is stored in the application's record. While that is set, no command deploys the application or its jobs.
  * Each step can be repeated, so a new leader begins with the first. Agents remove the files afterwards. */

@@ -1,4 +1,4 @@
-/* Decides which data goes with an application. Volumes go with the jobs of its file. A shared directory or a secret of the
+/* Decides which data goes with an application. Volumes go with the jobs of its file. A directory or a secret of the
  * environment goes if no other job names it, and if either the application names it or nothing else is left there. */
 #ifndef AURORA_CORE_DESTRUCTION_INVENTORY_H
 #define AURORA_CORE_DESTRUCTION_INVENTORY_H

@@ -1,4 +1,4 @@
-/* The engine's side of the lock (core/operation/lock.h). An *outage* is the time for which an instance of a service with
+/* The engine's side of the lock (core/operation/lock.h). An *outage* lasts while an instance of a service with
  * data is down because something has stopped it on purpose. The job holds the lock until that instance is back. */
 #include "core/gate/gate_impl.h"
 

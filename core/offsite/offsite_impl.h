@@ -177,7 +177,7 @@ void offsite_note_deployment(struct sched *s, const struct api_job_key *key);
 
 /* ---- rehearsal.c ---- */
 
-/* When the item's newest dump is to be loaded, or NEVER. */
+/* When the item's newest dump must be loaded, or NEVER. */
 int64_t offsite_rehearsal_due_ms(const struct sched *s, const struct item *it);
 /* Called before the item records a new copy. */
 void offsite_plan_rehearsal(struct sched *s, struct item *it, bool begins_series);

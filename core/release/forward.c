@@ -33,8 +33,8 @@ static void note_failure(struct sched *s, struct execution *x, const struct api_
     execution_fail(x, failure);
 }
 
-/* succeed() and forward_fail() record the job's outcome. They return true, as forward_advance() does for a job that it has
- * finished. */
+/* succeed() and forward_fail() record the job's outcome. They return true, as forward_advance() does for a job that it
+ * has finished. */
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     bool has_bad_run =

@@ -1,5 +1,5 @@
-/* A probe asks an agent for an image by starting it, as a job's launch would: with its login and its pull. The container
- * has no network, files or variables, and runs `true` in place of the image's program. */
+/* A probe asks an agent for an image by starting it, as a job's launch would: with its login and its pull. The
+ * container has no network, files or variables, and runs `true` in place of the image's program. */
 #include "core/release/release_impl.h"
 
 #include "core/base/uuid.h"

@@ -46,8 +46,8 @@ static inline bool transfer_side_is_client(const struct api_volume_transfer *t, 
 /* The config with which the instance will start next, if that has `data`; else NULL. */
 const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
 
-/* Whether a second instance may load a dump while the first one runs. A plain command, or a container that mounts a part
- * of its host, may share sockets or files with its original, unless data.backup.rehearse says otherwise. */
+/* Whether a second instance may load a dump while the first one runs. A plain command, or a container that mounts a
+ * part of its host, may share sockets or files with its original, unless data.backup.rehearse says otherwise. */
 bool transfer_can_load_beside(const struct api_task_config *task, struct arena *a);
 
 /* ---- beginning and ending one ---- */

@@ -1,4 +1,4 @@
-/* A worker that is slow to stop hands its instance over, so that its successor need not wait for its last piece of work.
+/* A worker that is slow to stop hands its instance over, so that its successor need not wait for its last work.
  * The old task becomes an extra (core/gate/surge.h), and so an instance still has only one task. It applies to the
  * updates of releases, and all that it knows is in the store. */
 #include "core/update/update.h"

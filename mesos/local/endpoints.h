@@ -1,4 +1,4 @@
-/* The HTTP endpoints of mesos-local: its state, what tasks use, and their files. mesos/local/README.md describes them. */
+/* The HTTP endpoints of mesos-local: its state, what tasks use, and their files. See mesos/local/README.md. */
 #ifndef AURORA_MESOS_LOCAL_ENDPOINTS_H
 #define AURORA_MESOS_LOCAL_ENDPOINTS_H
 

@@ -1,7 +1,7 @@
 /* The world of pairs.c: the application of the production guide, and a smaller one beside it.
  *
- * Services take time to load, and exit if they then lack the database. A migration waits for a dump, and all queries for
- * the migration. The worker has no health check, and is slow to stop. The shop writes a row in each tick. */
+ * Services take time to load, and exit if they then lack the database. A migration waits for a dump, and all queries
+ * for the migration. The worker has no health check, and is slow to stop. The shop writes a row in each tick. */
 #ifndef AURORA_SIM_PAIRS_SHOP_H
 #define AURORA_SIM_PAIRS_SHOP_H
 

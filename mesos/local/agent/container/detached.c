@@ -2,7 +2,7 @@
  *
  *   start ─ look ─ follow its output ─ look at any news ─ copy the rest of its output ─ container_note_end()
  *
- * A look is an inspection, and only a look decides. While Docker is down, everything but a stop waits for its return. */
+ * A look is an inspection, and only a look decides. While Docker is down, all but a stop waits for its return. */
 #include "mesos/local/agent/container/container_impl.h"
 
 #include <stdlib.h>

@@ -70,8 +70,8 @@ bool engine_has_leftovers(const struct engine *e);
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);
 void engine_swept(struct engine *e);
 
-/* The records of pulled_images.sh: whether pulls make them, a use of an image, its use by a job that may be reverted, and
- * prune_images. */
+/* The records of pulled_images.sh: whether pulls make them, a use of an image, its use by a job that may be reverted,
+ * and prune_images. */
 void engine_record_pulls(const struct engine *e);
 void engine_touch_image(const struct engine *e, const char *id);
 void engine_keep_image(const struct engine *e, const char *job, const char *id);
