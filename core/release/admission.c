@@ -432,13 +432,15 @@ static void decide(struct command *c, struct batched_read *read)
     /* Make a release even without changes while another one is active: that may replace what matches the file now. */
     const struct api_stored_release *current = release_find(c->s, app->key, app->current);
     bool is_settled = current && !app->active && app->current == m->compared;
-    if (check_left_jobs(c, app, m->request) || m->has_changes || m->request->force || !is_settled) {
-        if (is_within_limits(c, app, m->request)) make_release(c, m, app);
+    bool needs_release = check_left_jobs(c, app, m->request) || m->has_changes || m->request->force || !is_settled;
+    if (needs_release && !is_within_limits(c, app, m->request)) return;
+
+    /* A destruction must know that a job has left the file, even if the file makes no release, or one that fails. */
+    if (!m->is_plan) members_note_file(c->s, app, m->request);
+    if (needs_release) {
+        make_release(c, m, app);
         return;
     }
-
-    /* A destruction must know that a job has left the file, although that changes nothing now. */
-    if (!m->is_plan) members_note_file(c->s, app, m->request);
 
     /* Running the file of the present release again ends the problem of a later, failed release. */
     if (!m->is_plan && (app->failed || app->is_mixed)) {

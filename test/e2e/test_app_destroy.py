@@ -142,6 +142,11 @@ class DestroyTest(DirectoryCase):
             self.aurora("job run --force", file)
             self.assertEqual(self.planned_deletions(), volumes)
 
+        # The same with a release that fails, after which the present one still has the job.
+        self.aurora("job run", application)
+        failing = {"job": "www-data/prod/migrate", "service": False, "command": "false", "cpus": 0.1, "ram": 32}
+        self.aurora("job run", without_db | {"jobs": [failing, *without_db["jobs"]]}, status=4)
+
         plan = json.loads(self.aurora("app destroy --yes --with-data --json @store"))
         self.assertEqual((plan["kept"]["volumes"], plan["deleted"]["volumes"]), (["db"], []))
         self.assertEqual((len(self.listed("volumes")), rows.exists()), (1, True))
