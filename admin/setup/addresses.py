@@ -6,7 +6,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 from typing import Any
 
-from . import adoption, checks, client, server, services, settings
+from . import adoption, checks, client, credentials, server, services, settings
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import HTTP_PORT, MESOS_SETTINGS
@@ -117,6 +117,8 @@ def token_step(here: Machine, machine: Machine, agent: Callable[[], str] | None 
         return str(json.loads(p.stdout)["name"]) if p and p.returncode == 0 else ""
 
     def is_done() -> bool:
+        if credentials.names_replaced_ca(here, machine.read(TOKEN) or b""):
+            return False
         name = present_name()
         return bool(name) and (not agent or valid_tokens(here).get(name) == [wanted()[1]])
 

@@ -2,7 +2,7 @@
 import subprocess
 from collections.abc import Iterator
 
-from .credentials import PASSWORD
+from .credentials import PASSWORDS
 from .machine import TIMEOUT_S, Failure, Machine, bash, text_of
 from .paths import CA, HTTP_PORT
 from .steps import Step, holds_soon, say, wait_until
@@ -10,12 +10,19 @@ from .steps import Step, holds_soon, say, wait_until
 CHECK_WARNING = 1  # an exit status of `aurora_admin check`
 
 # A home of its own keeps out root's other clusters. The login is for any host, since a standby redirects to the leader.
+# During a rotation, this scheduler and the leader may each have either of two passwords.
 AS_OPERATOR = f"""
 HOME=$(mktemp -d /run/aurora-setup.XXXXXX)
 trap 'rm -rf "$HOME"' EXIT
-password=$({PASSWORD})
-echo "default login operator password $password" >"$HOME/.netrc"
 [[ ! -e {CA} ]] || export SSL_CERT_FILE={CA}
+passwords=$({PASSWORDS})
+for own in $passwords; do
+  for leaders in $passwords; do
+    printf '%s login operator password %s\\n' 'machine 127.0.0.1' "$own" default "$leaders" >"$HOME/.netrc"
+    [[ $own != "$passwords" ]] || break 2
+    ! curl -sfLn -m 10 --fail-early http://127.0.0.1:{HTTP_PORT}/{{replica,api/v1/getRoleSummary}} >/dev/null || break 2
+  done
+done
 AURORA_CONFIG_ROOT=$HOME AURORA_URL=http://127.0.0.1:{HTTP_PORT} "$@"
 """
 

@@ -1,16 +1,18 @@
-"""The cluster's keys, and the caller's login. A key that exists is never replaced."""
+"""The cluster's first keys, and the caller's login. Only mesos_rotation.py replaces a key that exists."""
 import base64
+import hashlib
 import os
 import re
 from collections.abc import Iterator, Sequence
 
 from . import adoption, settings
 from .machine import Failure, Home, Machine, caller
-from .paths import BUNDLES, CA, MAKE_BUNDLES, OWN_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS, SECRETS_KEY
+from .paths import (BUNDLES, CA, HTTPS_CERTIFICATE, MAKE_BUNDLES, OWN_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS,
+                    SECRETS_KEY)
 from .steps import Step
 
-# Prints the operator's password. Running make-bundles for that could change files.
-PASSWORD = rf"tar -xzOf {SCHEDULER_BUNDLE} shiro.ini | sed -n 's/^operator = \([^, ]*\).*/\1/p'"
+# Prints the operator's password, and during a rotation the other one. Running make-bundles could change files.
+PASSWORDS = rf"tar -xzOf {SCHEDULER_BUNDLE} --wildcards '*shiro.ini' | sed -n 's/^operator = \([^, ]*\).*/\1/p'"
 
 
 def configured_key(machine: Machine) -> str | None:
@@ -31,6 +33,10 @@ def problems(machine: Machine) -> Iterator[str]:
         yield f"{caller().pw_name} needs a home directory for the login. Create {caller().pw_dir}."
 
 
+def new_secrets_key() -> bytes:
+    return base64.b64encode(os.urandom(32)) + b"\n"
+
+
 def key_steps(machine: Machine) -> Iterator[Step]:
     yield Step(machine, f"create the certificates and passwords in {BUNDLES}",
                lambda: machine.run(MAKE_BUNDLES, "--strict", BUNDLES),
@@ -39,17 +45,25 @@ def key_steps(machine: Machine) -> Iterator[Step]:
     configured = configured_key(machine)
     key = configured or SECRETS_KEY
     yield Step(machine, f"create {key}",
-               lambda: machine.write(key, base64.b64encode(os.urandom(32)) + b"\n", owner="aurora"),
+               lambda: machine.write(key, new_secrets_key(), owner="aurora"),
                lambda: machine.exists(key))
     if "secrets_key_file" not in settings.flags(machine):
         yield settings.step(machine, SCHEDULER_SETTINGS, {"SECRETS_KEY_FILE": key})
 
 
 def operator_password(machine: Machine) -> str:
-    password = machine.sh(PASSWORD)
+    password = machine.sh(PASSWORDS).partition("\n")[0]
     if not password:
         raise Failure(f"{SCHEDULER_BUNDLE} on {machine.name} has no user operator")
     return password
+
+
+def names_replaced_ca(server: Machine, token: bytes) -> bool:
+    """Its holder then trusts no scheduler. It looks for the token's CA among the certificates that they show."""
+    named = re.search(rb"aurora_[0-9a-f]{64}_([0-9a-f]{64})_", token)
+    shown = re.findall(rb"(?s)BEGIN CERTIFICATE-+(.*?)-", server.read(HTTPS_CERTIFICATE) or b"")
+    fingerprints = {hashlib.sha256(base64.b64decode(text)).hexdigest().encode() for text in shown}
+    return bool(named and shown and named[1] not in fingerprints)
 
 
 def with_logins(netrc: bytes, hosts: Sequence[str], password: str) -> bytes:

@@ -2,7 +2,7 @@
 import json
 from collections.abc import Iterator, Sequence
 
-from . import checks, client, services, settings
+from . import checks, client, credentials, services, settings
 from .machine import Machine
 from .paths import EDGE_SETTINGS, EDGE_TOKEN, HTTP_PORT
 from .steps import Step, wait_until
@@ -27,11 +27,11 @@ def package_problems(machine: Machine) -> Iterator[str]:
         yield f"its {UNIT} is missing, or of an earlier version. Install the same packages on all machines."
 
 
-def has_valid_token(machine: Machine, path: str) -> bool:
+def has_valid_token(here: Machine, machine: Machine, path: str) -> bool:
     token = machine.read(path)
-    if not token or not client.is_ready(machine):
+    if not token or not client.is_ready(here) or credentials.names_replaced_ca(here, token):
         return False
-    return client.attempt(machine, "aurora", "login", input=token).returncode == 0
+    return client.attempt(here, "aurora", "login", input=token).returncode == 0
 
 
 def token_name(host: str) -> str:
@@ -51,19 +51,29 @@ def forget_step(here: Machine, host: str) -> Step:
     return Step(here, f"revoke the token {token_name(host)}, and forget its edge", forget)
 
 
-def create_token(machine: Machine, path: str) -> None:
+def create_token(here: Machine, machine: Machine, path: str) -> None:
     name = token_name(machine.run("uname", "-n"))
 
     # Revoke one of that name first: an interrupted run may have created it and lost its value.
-    client.attempt(machine, "aurora", "token", "revoke", name)
-    token = client.aurora(machine, "token", "create", "--edge", "--expires", "never", name)
+    client.attempt(here, "aurora", "token", "revoke", name)
+    token = client.aurora(here, "token", "create", "--edge", "--expires", "never", name)
     machine.write(path, f"{token}\n".encode(), 0o640, "root:aurora-edge")
 
 
+def token_file(machine: Machine) -> str:
+    return settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE") or EDGE_TOKEN
+
+
+def token_step(here: Machine, machine: Machine) -> Step:
+    """here: a server, which may be the edge's own machine."""
+    path = token_file(machine)
+    return Step(machine, f"create the edge's token in {path}", lambda: create_token(here, machine, path),
+                lambda: has_valid_token(here, machine, path))
+
+
 def steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:
-    path = settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE") or EDGE_TOKEN
-    yield Step(machine, f"create the edge's token in {path}", lambda: create_token(machine, path),
-               lambda: has_valid_token(machine, path))
+    path = token_file(machine)
+    yield token_step(machine, machine)
     if not settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE"):
         yield settings.step(machine, EDGE_SETTINGS, {"TOKEN_FILE": path})
     yield from follow_steps(machine, scheduler_urls)

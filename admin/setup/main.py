@@ -6,7 +6,8 @@ import signal
 import sys
 from types import ModuleType
 
-from . import init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server, restore, upgrade
+from . import (init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server, mesos_rotation,
+               restore, upgrade)
 from .machine import Failure
 from .paths import LOCK
 from .steps import printable
@@ -19,6 +20,7 @@ SUBCOMMANDS: dict[str, ModuleType] = {
     "add-servers": mesos_add_servers,
     "restore": restore,
     "replace-server": mesos_replace_server,
+    "rotate-credentials": mesos_rotation,
     "upgrade": upgrade,
 }
 INTERRUPTED = 130

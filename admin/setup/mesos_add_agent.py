@@ -4,10 +4,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import addresses, checks, client, closed, mesos_checks, mesos_growth, services, settings
+from . import addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, services, settings
 from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
-from .mesos_zookeeper import CLIENT_PORT
 from .paths import BUNDLES, DNS_PORT, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, perform, say
 
@@ -83,10 +82,9 @@ def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
     yield from mesos_checks.knows(cluster.here, agent.name, agent.ip)
     yield from mesos_checks.reaches(cluster.here, agent.ip, [AGENT_PORT])
 
-    # Once it has a bundle, the agent's own firewall lets only Mesos reach ZooKeeper.
     ports = [MASTER_PORT, LIBPROCESS_PORT, HTTPS_PORT, DNS_PORT]
-    if cluster.setting("ZK_ENDPOINTS") and not agent.machine.exists(BUNDLE):
-        ports.append(CLIENT_PORT)
+    if cluster.setting("ZK_ENDPOINTS"):
+        ports.append(mesos_roster.present_port(cluster))
     yield from mesos_checks.reaches(agent.machine, cluster.ip, ports)
 
     # The other servers are not contacted, so that an agent can be added while one is down.
@@ -133,7 +131,7 @@ def activation_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
 
 
 def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
-    values = {"MASTER": mesos_growth.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
+    values = {"MASTER": mesos_roster.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
     if agent.machine in cluster.servers():
         del values["MASTER"]
     if agent.name != agent.ip:
@@ -142,7 +140,7 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
     for flag, default in ("dns_port", str(DNS_PORT)), ("dns_domain", "aurora"):
         if flags.get(flag, default) != default:
             values[flag.upper()] = flags[flag]
-    values |= mesos_growth.own_list(agent.machine, cluster.server_names())
+    values |= mesos_roster.own_list(agent.machine, cluster.server_names())
 
     yield from cluster.remember_steps(agent.name, agent.machine)
     yield cluster.bundle_step(agent.machine, "agent")

@@ -1,14 +1,15 @@
-"""Turn this server into one of three or five, through ssh."""
+"""Turn this server into one of three or five, or three into five, through ssh."""
 import argparse
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, mesos_schedulers, mesos_zookeeper, paths,
-               proxies, services, settings)
-from .machine import Failure, Home, Machine
-from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, urls_of
+from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, mesos_roster, mesos_schedulers,
+               mesos_zookeeper, paths, proxies, services, settings)
+from .machine import Failure, Home, Machine, text_of
+from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, in_bundle, urls_of
 from .mesos_growth import Growth
+from .mesos_zookeeper import ELECTION_PORT, QUORUM_PORT
 from .steps import Step, perform, say
 
 GROUP_SIZES = 3, 5
@@ -16,26 +17,30 @@ SERVER_PORTS = paths.MASTER_PORT, paths.LIBPROCESS_PORT, paths.HTTPS_PORT
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("hosts", nargs="+", metavar="HOST", help="a machine with Mesos, zookeeperd and our packages")
+    parser.add_argument("hosts", nargs="+", metavar="HOST", help="a machine with Mesos, zookeeper and our packages")
     parser.add_argument("--without", action="append", default=[], metavar="HOST",
                         help="leave out an agent or edge that is down, whose tasks are then replaced; may be repeated")
 
 
+def is_growing(cluster: Cluster, growth: Growth) -> bool:
+    """Whether a group becomes larger."""
+    return mesos_growth.has_group(cluster) and len(growth.servers) > len(cluster.server_names())
+
+
 def plan(cluster: Cluster, options: argparse.Namespace) -> Growth:
-    new = {machine.name for machine in map(cluster.machine, options.hosts) if machine is not cluster.here}
-    wanted = [cluster.name, *sorted(new)]
-
     growth = mesos_growth.recorded(cluster.here)
-    if growth:
-        servers = growth.servers
-    else:
-        servers = cluster.server_names() if cluster.setting("ZK_ENDPOINTS") else wanted
+    known = growth.servers if growth else cluster.server_names()
+    new = {machine.name for machine in map(cluster.machine, options.hosts) if machine is not cluster.here} - set(known)
+    servers = [*known, *sorted(new)]
 
-    if set(servers) != set(wanted):
-        raise Failure(f"this cluster has its servers already: {', '.join(servers)}. To finish adding them, name "
-                      "them all. To replace one, use `aurora-setup replace-server`.")
-    if len(wanted) not in GROUP_SIZES:
-        raise Failure(f"name two or four other machines, since a majority must outlast a failure (got {len(new)})")
+    if growth and new:
+        raise Failure(next(mesos_growth.unfinished(cluster.here)))
+    if new and cluster.setting("ZK_ENDPOINTS") and not (mesos_growth.has_group(cluster) and len(known) == 3):
+        raise Failure(f"this cluster has its servers already: {', '.join(known)}. To replace one, use "
+                      "`aurora-setup replace-server`.")
+    if len(servers) not in GROUP_SIZES:
+        count = "two or four other" if len(known) == 1 else "two new"
+        raise Failure(f"name {count} machines, since a majority must outlast a failure (got {len(new)})")
 
     growth = growth or Growth(servers, sorted(cluster.agents()), cluster.edges())
     if unknown := set(options.without) - {*growth.agents, *growth.edges}:
@@ -91,15 +96,11 @@ def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str]
     own = {str(address.ip) for _, address in mesos_checks.interfaces(machine)}
     is_server, is_agent = (not own.isdisjoint(addresses.values()) for addresses in (servers, agents))
 
-    # ZooKeeper's ports cannot be tried from an agent, whose own firewall lets only its services reach them. A former
-    # agent keeps those rules until it reboots.
     ports = [paths.HTTPS_PORT]
     if is_agent:
-        ports = [*SERVER_PORTS, paths.DNS_PORT]
-    elif is_server and machine.succeeds("iptables", "--wait", "-t", "mangle", "-S", "AURORA-ZOOKEEPER"):
-        ports = list(SERVER_PORTS)
-    elif is_server:
-        ports = [*SERVER_PORTS, *mesos_zookeeper.PORTS]
+        ports = [*SERVER_PORTS, paths.DNS_PORT, mesos_roster.present_port(cluster)]
+    if is_server:
+        ports = sorted({*ports, *SERVER_PORTS, mesos_roster.present_port(cluster), QUORUM_PORT, ELECTION_PORT})
 
     targets = [(name, ip, ports) for name, ip in servers.items()]
     if is_server and machine is not cluster.here:
@@ -121,6 +122,8 @@ def check(cluster: Cluster, growth: Growth) -> None:
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     for machine in map(cluster.machine, growth.servers):
         found[machine].append(server_problems(cluster, machine, growth))
+    for machine in cluster.servers() if is_growing(cluster, growth) else []:
+        found[machine] += [mesos_checks.needed_server(machine), mesos_roster.member_problems(machine)]
     for machine in map(cluster.machine, growth.agents):
         found[machine].append(agent_problems(cluster, machine))
     for machine in map(cluster.machine, growth.edges):
@@ -158,7 +161,7 @@ def credential_steps(cluster: Cluster, machine: Machine) -> Iterator[Step]:
     """A server gets the agents' bundle too, so that it can add them when the first one is gone."""
     yield from (cluster.bundle_step(machine, kind) for kind in BUNDLE_KINDS)
     yield Step(machine, f"write {paths.CA}", lambda: machine.run(paths.MAKE_BUNDLES, paths.BUNDLES),
-               lambda: machine.exists(paths.CA))
+               lambda: text_of(machine.read(paths.CA) or b"") == in_bundle(machine, "scheduler", "trusted.pem"))
 
 
 def scheduler_steps(cluster: Cluster, others: list[Machine], growth: Growth) -> Iterator[Step]:
@@ -178,27 +181,37 @@ def scheduler_steps(cluster: Cluster, others: list[Machine], growth: Growth) -> 
             yield from edge.follow_steps(machine, urls_of(growth.servers))
 
     for machine in [*others, here]:
-        yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"QUORUM_SIZE": growth.quorum})
+        yield growth.roster(cluster).scheduler_step(machine)
         yield from cluster.restart_steps(machine)
 
 
-def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
-    servers = {name: cluster.machine(name) for name in growth.servers}
-    others = [machine for machine in servers.values() if machine is not cluster.here]
+def group_steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
+    """Adds masters to their group: new servers, or one that was installed anew. The others first get the new quorum,
+    so that no two majorities can form."""
+    roster = growth.roster(cluster)
+    yield from roster.master_steps([machine for machine in roster.servers if services.is_enabled(machine, MASTER)])
+    yield from roster.master_steps(roster.servers)
+    yield from roster.agent_steps({name: cluster.machine(name) for name in growth.agents})
 
-    if not cluster.here.exists(mesos_growth.RECORD):
+
+def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
+    servers = growth.roster(cluster).servers
+    others = [machine for machine in servers if machine is not cluster.here]
+    has_record = cluster.here.exists(mesos_growth.RECORD)
+
+    if not has_record:
         yield credentials.login_step(growth.servers)
         for machine in others:
             yield from cluster.remember_steps(machine.name, machine)
             yield from credential_steps(cluster, machine)
             yield login_step(machine, growth.servers)
-        yield from mesos_zookeeper.steps(cluster, list(servers.values()))
+    if is_growing(cluster, growth):
+        yield mesos_growth.record_step(cluster.here, growth)
+    if not has_record or mesos_growth.has_group(cluster):
+        yield from mesos_zookeeper.steps(cluster, servers)
 
     if mesos_growth.has_group(cluster):
-        # A server that was installed anew needs its master again.
-        for machine in others:
-            if not services.is_enabled(machine, MASTER):
-                yield from mesos_growth.master_steps(cluster, machine, growth)
+        yield from group_steps(cluster, growth)
     else:
         yield from mesos_growth.steps(cluster, growth)
     yield from scheduler_steps(cluster, others, growth)

@@ -20,8 +20,10 @@ CONTROLLERS = {"cgroups/cpu": "cpu", "cgroups/mem": "memory"}  # by the isolator
 
 # $1: a program of Mesos. It asks the function with which the units would refuse to start.
 HAS_TLS = f'fail() {{ exit 1; }}; . {SCRIPTS}/locked-master.sh; command=("$1"); require_tls'
+# An agent's own firewall lets only its cgroup reach ZooKeeper.
+AS_AGENT = f"for g in {CGROUPS}/mesos/agent{{/leaf,}}; do ! echo $$ 2>/dev/null >$g/cgroup.procs || break; done"
 # Prints those of the ports $2... of the host $1 that neither accept nor refuse a connection.
-BLOCKED_PORTS = """
+BLOCKED_PORTS = AS_AGENT + """
 for port in "${@:2}"; do
   error=$(timeout 10 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$port" 2>&1) || [[ $error == *refused* ]] || echo "$port" &
 done
@@ -53,7 +55,7 @@ def reaches(machine: Machine, ip: str, ports: Iterable[int]) -> Iterator[str]:
 
 
 def accepts(machine: Machine, host: str, port: int) -> bool:
-    return machine.succeeds("timeout", "5", *bash(': <"/dev/tcp/$1/$2"', host, str(port)))
+    return machine.succeeds("timeout", "5", *bash(AS_AGENT + '; : <"/dev/tcp/$1/$2"', host, str(port)))
 
 
 def add_without_option(parser: argparse.ArgumentParser) -> None:

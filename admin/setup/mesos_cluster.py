@@ -19,6 +19,7 @@ BUNDLE_KINDS = "scheduler", "master", "agent"
 STRICT_ENFORCED = "3"  # as in bundle.sh
 AGENT_PORT = 5051
 AGENT_WAIT_S = 300
+ROTATION = "/var/lib/aurora-setup/rotate-credentials"  # exists during one, with the agents that it has drained
 LOGINS = f"{OWN_SETTINGS}/ssh"  # lines of NAME=[USER@]HOST, for machines that ssh does not reach by their names
 
 
@@ -44,6 +45,14 @@ def parse(text: str, source: str) -> Any:
         raise Failure(f"the response of {source} is not JSON") from None
 
 
+def job_text(key: Any) -> str:
+    return f"{key['role']}/{key['environment']}/{key['name']}"
+
+
+def instance_text(of: Any) -> str:
+    return f"{job_text(of['job'])}/{of['instance']}"
+
+
 def scheduler_role(machine: Machine) -> Role:
     own = client.run(machine, "curl", "-sfn", "--max-time", "10", f"http://127.0.0.1:{HTTP_PORT}/replica")
     if not parse(own, "the scheduler").get("votes") or not client.is_ready(machine):
@@ -56,7 +65,7 @@ def ask_master(machine: Machine, ip: str, path: str, *options: str) -> Any:
                         f"https://{ip}:{MASTER_PORT}{path}")
     if p.returncode:
         raise Failure(f"no leading Mesos master responds. See `journalctl -u {MASTER}`; a group also needs "
-                      "the service zookeeper.")
+                      "the service aurora-zookeeper.")
     return parse(text_of(p.stdout), "the master")
 
 
@@ -152,6 +161,12 @@ class Cluster:
         holds_soon(lambda: self.agents() is not None)
         return {name: self.machine(name) for name in sorted(self.agents()) if name not in without}
 
+    def missed_agents(self, without: Sequence[str]) -> dict[str, Machine]:
+        """Those that Mesos no longer lists, and that the scheduler misses. It misses no drained one."""
+        problems = parse(client.aurora(self.here, "status", "--json"), "the scheduler").get("problems", [])
+        names = [problem["host"] for problem in problems if problem["kind"] == "agent_lost"]
+        return {name: self.machine(name) for name in names if name not in without}
+
     def edge_machines(self, servers: Sequence[Machine], without: Sequence[str]) -> list[Machine]:
         own = [machine for machine in servers if services.is_enabled(machine, edge.UNIT)]
         listed = [self.machine(name) for name in self.edges() if name not in without]
@@ -177,9 +192,13 @@ class Cluster:
                 yield f"{BUNDLES}/{kind} is missing or outdated. Copy it from the server that made the bundles."
 
     def bundle_problems(self) -> Iterator[str]:
-        if in_bundle(self.here, "scheduler", "round") not in ("", "drop"):
-            yield "the credentials are being replaced. Finish the round `drop` first."
-        elif in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:
+        if in_bundle(self.here, "scheduler", "round") not in ("", "drop") or self.here.exists(ROTATION):
+            yield "the credentials are being replaced. Finish that with `aurora-setup rotate-credentials`."
+        else:
+            yield from self.strictness_problems()
+
+    def strictness_problems(self) -> Iterator[str]:
+        if in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:
             yield ("its cluster has no strict bundles. Lock it (docs/reference/locking.md), and make it strict "
                    "(docs/reference/credentials.md).")
 

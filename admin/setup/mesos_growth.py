@@ -2,16 +2,16 @@
 
 A group cannot take over the registry of a single master, so it begins without agents, and would report the tasks of
 each absent one as lost. Therefore no scheduler runs until all are back. Meanwhile no service knows the cluster's
-machines, so this is the one place where aurora-setup keeps a record.
+machines, so aurora-setup keeps a record of them. It does so too while three servers become five.
 """
 import json
-import re
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 
 from . import mesos_zookeeper, services, settings
 from .machine import Failure, Machine
 from .mesos_cluster import AGENT, MASTER, SCHEDULER, Cluster, has_log
+from .mesos_roster import Roster, present_port
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, file_step
 
@@ -26,13 +26,8 @@ class Growth:
     agents: list[str]
     edges: list[str]
 
-    @property
-    def quorum(self) -> str:
-        return str(len(self.servers) // 2 + 1)
-
-    @property
-    def masters(self) -> str:
-        return f"zk://{mesos_zookeeper.endpoints(self.servers)}/mesos"
+    def roster(self, cluster: Cluster) -> Roster:
+        return Roster(cluster, self.servers, present_port(cluster))
 
 
 def recorded(machine: Machine) -> Growth | None:
@@ -54,20 +49,13 @@ def unfinished(machine: Machine) -> Iterator[str]:
         yield f"`aurora-setup add-servers {' '.join(growth.servers[1:])}` has not finished. Run it again first."
 
 
+def record_step(machine: Machine, growth: Growth) -> Step:
+    return file_step(machine, RECORD, json.dumps(asdict(growth)).encode())
+
+
 def forget_step(machine: Machine) -> Step:
     return Step(machine, f"remove {RECORD}", lambda: machine.run("rm", "-f", RECORD),
                 lambda: not machine.exists(RECORD))
-
-
-def without_login(masters: str) -> str:
-    """Agents only read ZooKeeper, and their tasks can read their settings."""
-    return re.sub(r"^zk://.*@", "zk://", masters)
-
-
-def own_list(agent: Machine, server_names: list[str]) -> dict[str, str]:
-    """An agent's resolver asks the hosts in MASTER, unless it has this setting."""
-    listed = settings.read(agent, MESOS_SETTINGS).get("SCHEDULERS", "").replace(",", " ").split()
-    return {"SCHEDULERS": ",".join(dict.fromkeys(listed + server_names))} if listed else {}
 
 
 def has_group(cluster: Cluster) -> bool:
@@ -81,7 +69,7 @@ def stop_step(machine: Machine) -> Step:
                 lambda: machine.run("systemctl", "disable", "--now", SCHEDULER))
 
 
-def master_steps(cluster: Cluster, machine: Machine, growth: Growth) -> Iterator[Step]:
+def master_steps(cluster: Cluster, machine: Machine, roster: Roster) -> Iterator[Step]:
     def is_member() -> bool:
         return settings.read(machine, MESOS_SETTINGS).get("MASTER", "").startswith("zk://")
 
@@ -89,29 +77,28 @@ def master_steps(cluster: Cluster, machine: Machine, growth: Growth) -> Iterator
     if machine is cluster.here:
         yield Step(machine, "stop the single master, and remove its list of agents",
                    lambda: machine.sh(f'systemctl stop {MASTER}; rm -rf "$1"; sync -f /var/lib', REGISTRY), is_member)
-    values = {"MASTER": growth.masters, "IP": cluster.address_of(machine), "QUORUM": growth.quorum}
-    yield settings.step(machine, MESOS_SETTINGS, values | own_list(machine, growth.servers))
+    yield roster.mesos_step(machine)
     yield services.start_step(machine, MASTER, [MESOS_SETTINGS])
 
 
 def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
-    here, servers = cluster.here, [cluster.machine(name) for name in growth.servers]
+    here, roster = cluster.here, growth.roster(cluster)
+    servers = roster.servers
     # A cluster that was set up by hand may have several schedulers on its one master.
     schedulers = [*(machine for machine in servers if machine is not here and has_log(machine)), here]
 
     if not here.exists(RECORD):
         yield mesos_zookeeper.protect_step(here)
-        yield file_step(here, RECORD, json.dumps(asdict(growth)).encode())
+        yield record_step(here, growth)
     yield from map(stop_step, schedulers)
     for machine in servers:
-        yield from master_steps(cluster, machine, growth)
+        yield from master_steps(cluster, machine, roster)
 
     for machine in map(cluster.machine, growth.agents):
-        yield settings.step(machine, MESOS_SETTINGS, {"MASTER": growth.masters} | own_list(machine, growth.servers))
+        yield roster.mesos_step(machine)
         yield services.start_step(machine, AGENT, [MESOS_SETTINGS])
     for name in growth.agents:
         yield cluster.connected_step(name, f"To give up its tasks, add `--without {name}`.")
 
-    values = {"ZK_ENDPOINTS": mesos_zookeeper.endpoints(growth.servers), "MESOS_MASTER": growth.masters}
     for machine in schedulers:
-        yield settings.step(machine, SCHEDULER_SETTINGS, values)
+        yield settings.step(machine, SCHEDULER_SETTINGS, roster.scheduler_values())

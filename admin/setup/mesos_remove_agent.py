@@ -10,7 +10,7 @@ from typing import Any
 from . import addresses, checks, client, mesos_checks, mesos_storage, settings
 from .machine import Failure, Machine, bash, text_of
 from .mesos_add_agent import BUNDLE, cluster_problems
-from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, parse, resolve
+from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, instance_text, job_text, parse, resolve
 from .mesos_storage import COPY_S, ENDED, Move
 from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
 from .restore_calls import Rejection, call
@@ -74,14 +74,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def name_of_dead(r: Removal) -> str:
     """Also tries the host's addresses, because the agent of a server is named by its address."""
     return next(filter(r.is_known, [r.name, *resolve(r.cluster.here, r.name)]), r.name)
-
-
-def job_text(key: Any) -> str:
-    return f"{key['role']}/{key['environment']}/{key['name']}"
-
-
-def instance_text(of: Any) -> str:
-    return f"{job_text(of['job'])}/{of['instance']}"
 
 
 # ---------------- volumes ----------------
@@ -243,11 +235,14 @@ def loses_storage(r: Removal) -> bool:
 
 # ---------------- the agent ----------------
 
+def work_dir_of(machine: Machine) -> str:
+    return settings.read(machine, MESOS_SETTINGS).get("WORK_DIR", "/var/lib/aurora-mesos")
+
+
 def identity_problems(r: Removal) -> Iterator[str]:
-    """An agent whose removal was interrupted at the last step has no bundle either, but Mesos has forgotten it."""
-    if not r.machine.exists(BUNDLE) and any(agent["host"] == r.name for agent in r.agents()):
-        yield (f"it lacks {BUNDLE}, so it is not the agent {r.name}, and only has its name. If that agent is gone for "
-               "good, add --dead.")
+    """A machine keeps this directory after its removal, so the command can be repeated."""
+    if not r.machine.exists(MESOS_SETTINGS) or not r.machine.exists(f"{work_dir_of(r.machine)}/agent/meta/slaves"):
+        yield f"it has never run an agent, and only has the name {r.name}. If that agent is gone for good, add --dead."
 
 
 def agent_problems(r: Removal) -> Iterator[str]:
@@ -317,7 +312,7 @@ def token_steps(r: Removal) -> Iterator[Step]:
 
 def erase_credentials(r: Removal) -> None:
     """Without its old id, the machine can be added again. A server keeps the bundle, which it gives to new agents."""
-    work_dir = settings.read(r.machine, MESOS_SETTINGS).get("WORK_DIR", "/var/lib/aurora-mesos")
+    work_dir = work_dir_of(r.machine)
     paths = [f"{work_dir}/agent/meta/slaves/latest", addresses.TOKEN, f"/run/{AGENT}"]
     if not r.machine.exists(f"{BUNDLES}/scheduler") and not r.machine.exists(f"{BUNDLES}/master"):
         paths += [BUNDLE, f"{work_dir}/locked"]
@@ -377,4 +372,4 @@ def run(options: argparse.Namespace) -> None:
         say(f"\n{machine.name} is no longer an agent, but is still one of the cluster's servers.")
     else:
         say(f"\n{name} is no longer an agent. Its disk still has sandboxes and any old shared directories, and had "
-            "the credentials that all agents share. Erase it, or replace those (docs/reference/credentials.md).")
+            "the credentials that all agents share. Erase it, or run `aurora-setup rotate-credentials`.")

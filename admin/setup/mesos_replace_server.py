@@ -4,18 +4,17 @@ The old server leaves before the new one joins, so no group ever has more member
 machine's ZK_ENDPOINTS changes last, and so shows whether a replacement under a new name is complete.
 """
 import argparse
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from . import (checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth, mesos_schedulers,
-               mesos_zookeeper, proxies, services, settings)
+from . import (checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth, mesos_roster,
+               mesos_schedulers, mesos_zookeeper, proxies, services, settings)
 from .machine import Failure, Machine
-from .mesos_cluster import AGENT, MASTER, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, Cluster, resolve, urls_of
+from .mesos_cluster import AGENT, MASTER, SCHEDULER, SCHEDULERS, Cluster, resolve, urls_of
 from .mesos_growth import Growth
-from .mesos_zookeeper import ENSEMBLE
-from .paths import LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .mesos_zookeeper import DEBIAN_UNIT, ENSEMBLE
+from .paths import LIBPROCESS_PORT, MASTER_PORT, SCHEDULER_SETTINGS
 from .steps import Step, perform, say, wait_until
 
 
@@ -37,15 +36,11 @@ class Replacement:
     def growth(self) -> Growth:
         return Growth(self.names, list(self.agents), [machine.name for machine in self.edges])
 
-    def renamed(self, hosts: str) -> str:
-        """hosts: a list of HOST[:PORT], or a zk:// URL."""
-        return re.sub(rf"(^|//|[\s,@]){re.escape(self.old.name)}(?=[\s,:]|$)", rf"\g<1>{self.new.name}", hosts)
-
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("old", metavar="OLD", help="the server that goes")
     parser.add_argument("new", nargs="?", metavar="NEW",
-                        help="a machine with Mesos, zookeeperd and our packages; by default one with the old name")
+                        help="a machine with Mesos, zookeeper and our packages; by default one with the old name")
     mesos_checks.add_without_option(parser)
 
 
@@ -96,14 +91,6 @@ def old_server_problems(cluster: Cluster, r: Replacement) -> Iterator[str]:
         yield f"the old server still runs at {host}, and ssh does not reach it there. Turn it off first."
 
 
-def staying_problems(machine: Machine) -> Iterator[str]:
-    mesos_checks.command_of(machine, "master")  # fails if it could not start again
-    for group in ENSEMBLE, MASTERS, SCHEDULERS:
-        if not group.joins_soon(machine):
-            yield (f"{group.title} is not in its group, which cannot spare a second member. Run "
-                   f"`aurora-setup init --mesos`, and see `journalctl -u {group.unit}` there.")
-
-
 def check(cluster: Cluster, r: Replacement) -> None:
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     found[cluster.here] += [mesos_schedulers.source_problems(cluster.here), old_server_problems(cluster, r)]
@@ -111,7 +98,7 @@ def check(cluster: Cluster, r: Replacement) -> None:
     if r.can_stop_old:
         found[r.old].append(mesos_checks.no_other_run(r.old))
     for machine in r.staying:
-        found[machine].append(staying_problems(machine))
+        found[machine].append(mesos_roster.member_problems(machine))
     for machine in r.agents.values():
         found[machine].append(mesos_add_servers.agent_problems(cluster, machine))
     for machine in r.edges:
@@ -133,29 +120,10 @@ def zookeeper_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
     members = {mesos_zookeeper.number_of(machine): cluster.address_of(machine) for machine in r.staying}
     members[number] = cluster.address_of(r.new)
 
-    yield from mesos_zookeeper.new_member_steps(r.new, number)
-    for machine in r.servers:
+    yield from mesos_zookeeper.member_steps(r.new, members, number)
+    for machine in r.staying:
         yield from mesos_zookeeper.member_steps(machine, members)
-    yield from ENSEMBLE.restart_steps(r.servers)
-
-
-def mesos_values(cluster: Cluster, r: Replacement, machine: Machine) -> dict[str, str]:
-    masters = r.renamed(cluster.mesos_setting("MASTER"))
-    values = {"MASTER": masters if machine in r.servers else mesos_growth.without_login(masters)}
-    if listed := settings.read(machine, MESOS_SETTINGS).get("SCHEDULERS"):
-        values["SCHEDULERS"] = r.renamed(",".join(listed.replace(",", " ").split()))
-
-    # No service reads this setting. Its change makes them restart, and so resolve a name that has a new address.
-    values["SERVER_ADDRESSES"] = ",".join(sorted(map(cluster.address_of, r.servers)))
-    return values
-
-
-def master_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
-    """The new master fetches the registry from the others, which restart only when it has that."""
-    yield settings.step(r.new, MESOS_SETTINGS, {"IP": cluster.address_of(r.new), "QUORUM": r.growth.quorum})
-    for machine in r.servers:
-        yield settings.step(machine, MESOS_SETTINGS, mesos_values(cluster, r, machine))
-    yield from replace(MASTERS, reads=[MESOS_SETTINGS]).restart_steps(r.servers)
+    yield from mesos_zookeeper.restart_steps(r.servers)
 
 
 def take_vote(cluster: Cluster, r: Replacement) -> bool:
@@ -172,29 +140,15 @@ def take_vote(cluster: Cluster, r: Replacement) -> bool:
     return False
 
 
-def endpoints_step(cluster: Cluster, r: Replacement, machine: Machine) -> Step:
-    values = {name: r.renamed(cluster.setting(name)).replace("\n", ",") for name in ("ZK_ENDPOINTS", "MESOS_MASTER")}
-    return settings.step(machine, SCHEDULER_SETTINGS, values | {"QUORUM_SIZE": r.growth.quorum})
-
-
 def new_scheduler_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
     yield from mesos_schedulers.copy_steps(cluster, r.new)
-    yield endpoints_step(cluster, r, r.new)
+    yield settings.step(r.new, SCHEDULER_SETTINGS, {"LIBPROCESS_IP": cluster.address_of(r.new)})
+    yield r.growth.roster(cluster).scheduler_step(r.new)
     yield services.start_step(r.new, SCHEDULER, SCHEDULERS.reads)
     yield Step(r.new, "give its scheduler the old one's vote", lambda: wait_until(
         f"the scheduler of {r.new.name} votes", lambda: take_vote(cluster, r),
         advice=f"See `aurora_admin replica list`, and `journalctl -u {SCHEDULER}` there."))
     yield SCHEDULERS.wait_step(r.new)
-
-
-def agent_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
-    yield from (cluster.connected_step(name) for name in r.agents if services.is_active(r.agents[name], AGENT))
-    for name, machine in r.agents.items():
-        yield from cluster.remember_steps(name, machine)
-        yield settings.step(machine, MESOS_SETTINGS, mesos_values(cluster, r, machine))
-        yield services.start_step(machine, RESOLVER, [MESOS_SETTINGS])
-        yield services.start_step(machine, AGENT, [MESOS_SETTINGS])
-        yield cluster.connected_step(name)
 
 
 def edge_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
@@ -211,21 +165,22 @@ def edge_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
 
 
 def steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
+    roster = r.growth.roster(cluster)
     yield from cluster.remember_steps(r.new.name, r.new)
     yield from mesos_add_servers.credential_steps(cluster, r.new)
     yield credentials.login_step(r.names)
     yield from (mesos_add_servers.login_step(machine, r.names) for machine in r.servers[1:])
 
     if r.can_stop_old:
-        yield from (stop_step(r.old, unit) for unit in (SCHEDULER, MASTER, ENSEMBLE.unit))
+        yield from (stop_step(r.old, unit) for unit in (SCHEDULER, MASTER, ENSEMBLE.unit, DEBIAN_UNIT))
         yield from map(ENSEMBLE.wait_step, r.staying)
     yield from zookeeper_steps(cluster, r)
-    yield from master_steps(cluster, r)
+    yield from roster.master_steps(r.servers)
     yield from new_scheduler_steps(cluster, r)
     yield from edge_steps(cluster, r)
-    yield from agent_steps(cluster, r)
+    yield from roster.agent_steps(r.agents)
 
-    yield from (endpoints_step(cluster, r, machine) for machine in reversed(r.staying))
+    yield from map(roster.scheduler_step, reversed(r.staying))
     yield from SCHEDULERS.restart_steps(r.servers)
 
 
@@ -261,6 +216,7 @@ def run(options: argparse.Namespace) -> None:
     say(f"Name {new.name} in the DNS records of your sites, and in clients and monitoring on other machines.")
     if old is not new:
         advise_on_agent(cluster, old)
-    say("When you give up the old machine, erase its disk: it has the cluster's keys, and must never rejoin.")
+    say("The old machine has the cluster's keys, and must never rejoin. Erase its disk, or run "
+        "`aurora-setup rotate-credentials`.")
     for name in options.without:
         say(f"When {name} is back, run `aurora-setup replace-server {new.name}`, which tells it of the new server.")

@@ -9,6 +9,8 @@ import json
 import os
 import subprocess
 import tempfile
+import uuid
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from subprocess import DEVNULL, PIPE
@@ -16,7 +18,7 @@ from typing import IO, Any
 
 from . import checks, settings
 from .machine import OUTPUT_BEGINS, Failure, Machine, bash, text_of
-from .mesos_cluster import SCHEDULERS, Cluster
+from .mesos_cluster import SCHEDULERS, Cluster, job_text
 from .paths import SCHEDULER_SETTINGS
 from .restore_calls import call
 from .steps import Step, wait_until
@@ -24,6 +26,8 @@ from .steps import Step, wait_until
 ROOT = "aurora-storage"  # as in core/launch/shared_storage.h
 COPY_S = 7 * 24 * 3600
 ENDED = "SUCCEEDED", "FAILED"  # the phases of a transfer
+THIS_RUN = uuid.uuid4()
+ROLLING = ["ROLLING_FORWARD", "ROLLING_BACK"]
 ON_AGENT = ["ASSIGNED", "STARTING", "RUNNING", "PARTITIONED", "KILLING", "RESTARTING", "DRAINING", "PREEMPTING"]
 
 # tar notes in this file what it has sent. It exits with 1 if a file changes meanwhile.
@@ -58,6 +62,23 @@ def mounts_storage(task: Any) -> bool:
 def storage_tasks(here: Machine, host: str) -> list[Any]:
     found = call(here, "getTasksStatus", query={"slaveHosts": [host], "statuses": ON_AGENT})
     return list(filter(mounts_storage, found["scheduleStatusResult"]["tasks"]))
+
+
+def restart_tasks(here: Machine, host: str, tasks: list[Any], at_once: bool = False) -> dict[str, str]:
+    """Begins one restart for each job of these assigned tasks, and can be repeated. Returns their states, by job.
+
+    at_once: it ignores the job's limits, and whether the successors can start."""
+    by_job = defaultdict(list)
+    for task in tasks:
+        by_job[job_text(task["task"]["job"])].append(task)
+
+    states = {}
+    for job, its in by_job.items():
+        pace = {"batchSize": len(its), "evenIfBlocked": True, "watchMs": 0} if at_once else {}
+        result = call(here, "restartJob", job=its[0]["task"]["job"], instances=[task["instanceId"] for task in its],
+                      settings=pace, restartId=str(uuid.uuid5(THIS_RUN, host)))
+        states[job] = result["jobRestart"]["state"]
+    return states
 
 
 def server_problems(server: Machine) -> Iterator[str]:
@@ -124,22 +145,33 @@ class Move:
         self.target.sh(EMPTY, self.staging, timeout=COPY_S)
         self.copy_changes()
 
-    def await_transfers(self) -> None:
-        """The schedulers' restart would fail them. Later ones find the target unmounted, and change nothing."""
+    def rollouts(self) -> list[str]:
+        """The releases in progress, which may have a migration, and the updates of the jobs that must stop."""
+        here = self.cluster.here
+        applications = call(here, "listApplications")["applicationsResult"].get("applications", [])
+        updates = call(here, "getJobUpdateSummaries", jobUpdateQuery={"updateStatuses": ROLLING})
+        updating = {job_text(u["key"]["job"]) for u in updates["getJobUpdateSummariesResult"]["updateSummaries"]}
+        stopping = {job_text(task["assignedTask"]["task"]["job"]) for task in storage_tasks(here, self.source_name)}
+        return [job_text(a["key"]) for a in applications if a.get("activeRelease")] + sorted(updating & stopping)
+
+    def await_quiet(self) -> None:
+        """The schedulers' restart would fail transfers. Later ones find the target unmounted, and change nothing."""
         def have_ended() -> bool:
             transfers = call(self.cluster.here, "listVolumes")["volumesResult"].get("transfers", [])
-            return all(transfer["phase"] in ENDED for transfer in transfers)
+            return all(transfer["phase"] in ENDED for transfer in transfers) and not self.rollouts()
 
-        wait_until("all transfers have ended", have_ended, COPY_S)
+        wait_until("all transfers and releases have ended", have_ended, COPY_S)
 
     def stop_tasks(self) -> None:
         """Their successors stay pending, so edges hold the requests."""
         def have_stopped() -> bool:
             tasks = storage_tasks(self.cluster.here, self.source_name)
-            for task in tasks:
-                if task["status"] in ("ASSIGNED", "STARTING", "RUNNING"):
-                    call(self.cluster.here, "forceTaskState", taskId=task["assignedTask"]["taskId"],
-                         status="RESTARTING")
+            running = [task["assignedTask"] for task in tasks if task["status"] in ("ASSIGNED", "STARTING", "RUNNING")]
+
+            # One that has begun meanwhile may wait for the target. Nothing stops before it has ended or is aborted.
+            if running and (rollouts := self.rollouts()):
+                raise Failure(f"{rollouts[0]} is being deployed. Abort that, or let it end, and run this again.")
+            restart_tasks(self.cluster.here, self.source_name, running, at_once=True)
             return not tasks
 
         wait_until("the tasks with `storage` have stopped", have_stopped, 3600)
@@ -163,7 +195,7 @@ class Move:
 
     def steps(self) -> Iterator[Step]:
         yield Step(self.source, f"copy the shared directories to {self.target_name}", self.copy_all)
-        yield Step(self.cluster.here, "wait for exports, imports and backups in progress", self.await_transfers)
+        yield Step(self.cluster.here, "wait for transfers, backups and releases in progress", self.await_quiet)
         yield from setting_steps(self.cluster, self.directory, self.target_name)
         yield Step(self.source, "stop the tasks that mount shared directories", self.stop_tasks)
         yield Step(self.target, "copy what has changed, compare, and let those tasks start here", self.finish)

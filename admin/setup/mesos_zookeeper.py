@@ -1,140 +1,248 @@
-"""The ZooKeeper ensemble on the servers, from Debian's package."""
+"""The ZooKeeper ensemble on the servers: Debian's program, with a unit, settings and a port of our own.
+
+Debian's own service starts on every new machine, and serves an empty tree. No master may take that for the ensemble.
+Earlier versions, and operators by hand, have made that service a member; the steps here move such a one to our unit.
+"""
+import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from . import checks, settings
+from . import checks, services, settings
 from .groups import Group, Role
 from .machine import Machine, bash, text_of
 from .mesos_cluster import SCRIPTS, Cluster
-from .steps import Step, difference, file_step
+from .paths import BUNDLES
+from .steps import Step, difference, file_step, holds_soon
 
-UNIT = "zookeeper"
-CONFIG, MY_ID = "/etc/zookeeper/conf/zoo.cfg", "/etc/zookeeper/conf/myid"
-DROP_IN = f"/etc/systemd/system/{UNIT}.service.d/aurora.conf"
-CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = PORTS = 2181, 2888, 3888
-BEGIN, END = "# BEGIN aurora-setup\n", "# END aurora-setup\n"
-OWN_ZNODES = 5  # what a server that was never used counts
-ASK = f"exec 3<>/dev/tcp/127.0.0.1/{CLIENT_PORT}; echo srvr >&3; cat <&3"
+UNIT, FORWARDER, DEBIAN_UNIT = "aurora-zookeeper", "aurora-zookeeper-forward", "zookeeper"
+UNIT_FILES = [f"/etc/systemd/system/{unit}.service" for unit in (UNIT, FORWARDER)]
+CONFIG, DEBIAN_CONFIG = "/etc/aurora-zookeeper/zoo.cfg", "/etc/zookeeper/conf/zoo.cfg"
+CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = PORTS = 12181, 2888, 3888
+DEBIAN_PORT = 2181
+DEBIAN_TIMING = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5"}
+CLIENT = "/usr/share/zookeeper/bin/zkCli.sh"
+UNUSED_ZNODES = 5  # what a server that was never used counts
+OWN_ZNODES = {"zookeeper", "aurora", "mesos"}
+ASK = 'exec 3<>"/dev/tcp/127.0.0.1/$1"; echo srvr >&3; cat <&3'
+
+MEMBER = re.compile(r"(?m)^[ \t]*server\.(\d+)[ \t]*=[ \t]*([^:\s]+):([^;\s]*).*\n")
+TLS_BLOCK = re.compile(r"(?s)# BEGIN aurora-mesos.*?# END aurora-mesos\n")  # of `zookeeper configure`
+# What versions up to 0.8.0 have added to Debian's service.
+OLD_BLOCK = re.compile(r"(?s)# BEGIN aurora-setup\n.*?# END aurora-setup\n")
+OLD_FILES = (f"/etc/systemd/system/{DEBIAN_UNIT}.service.d/aurora.conf", "/etc/zookeeper/conf/aurora-key.pem",
+             "/etc/zookeeper/conf/aurora-ca.pem")
 
 
-def endpoints(names: list[str]) -> str:
-    return ",".join(f"{name}:{CLIENT_PORT}" for name in names)
-
-
-def status(machine: Machine) -> dict[str, str]:
+def status(machine: Machine, port: int) -> dict[str, str]:
     """Empty unless it serves. If the machine is an agent too, its firewall lets this user connect, but not root."""
-    p = machine.attempt("runuser", "-u", "zookeeper", "--", "timeout", "10", *bash(ASK))
+    p = machine.attempt("runuser", "-u", "zookeeper", "--", "timeout", "10", *bash(ASK, str(port)))
     return dict(re.findall(r"(?m)^([\w ]+): (.*)", text_of(p.stdout)))
 
 
 def role(machine: Machine) -> Role:
-    return {"leader": Role.LEADER, "follower": Role.FOLLOWER}.get(status(machine).get("Mode", ""), Role.ABSENT)
+    mode = (status(machine, CLIENT_PORT) or status(machine, DEBIAN_PORT)).get("Mode", "")
+    return {"leader": Role.LEADER, "follower": Role.FOLLOWER}.get(mode, Role.ABSENT)
 
 
-ENSEMBLE = Group("the ZooKeeper server", UNIT, [CONFIG, MY_ID, DROP_IN], role)
+ENSEMBLE = Group("the ZooKeeper server", UNIT, [CONFIG, *UNIT_FILES], role)
 
 
-def operators_config(machine: Machine) -> str:
-    return re.sub(f"(?s){BEGIN}.*?{END}", "", settings.load(machine, CONFIG))
+# ---------------- its settings ----------------
+
+def present_config(machine: Machine) -> str:
+    return CONFIG if machine.exists(CONFIG) else DEBIAN_CONFIG
+
+
+def properties(config: str) -> dict[str, str]:
+    """Of two lines for a name, the last one counts."""
+    return dict(re.findall(r"(?m)^[ \t]*([\w.]+)[ \t]*=[ \t]*(.*?)[ \t]*$", config))
 
 
 def members_in(config: str) -> dict[str, str]:
-    """Their hosts, by number. Of two lines for a number, the last one counts."""
-    return dict(re.findall(r"(?m)^\s*server\.(\d+)\s*=\s*([^:\s]+)", config))
+    """Their hosts, by number."""
+    return {number: host for number, host, _ in MEMBER.findall(config)}
 
 
 def listed(machine: Machine) -> dict[str, str]:
-    return members_in(settings.load_if_present(machine, CONFIG))
+    return members_in(settings.load_if_present(machine, present_config(machine)))
 
 
-def number_of(machine: Machine) -> str:
-    return settings.load_if_present(machine, MY_ID).strip()
+def first_config(machine: Machine) -> str:
+    """A member that moves keeps its data, its credentials and the operator's settings."""
+    ours, old = settings.load(Machine(), f"{SCRIPTS}/zoo.cfg"), settings.load_if_present(machine, DEBIAN_CONFIG)
+    if not members_in(old):
+        return ours
+
+    kept = properties(TLS_BLOCK.sub("", old))
+    if DEBIAN_TIMING.items() <= kept.items():
+        kept = dict(kept.items() - DEBIAN_TIMING.items())
+    kept.pop("clientPort", None)
+    lines = [line for line in ours.splitlines() if line.partition("=")[0] not in kept]
+    lines += sorted(f"{name}={value}" for name, value in kept.items())
+    return "".join(f"{line}\n" for line in lines) + "".join(TLS_BLOCK.findall(old))
 
 
-def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[str]:
-    if missing := list(checks.programs(machine, {"/etc/init.d/zookeeper": "zookeeperd"})):
-        yield from missing
-        return
-
-    yield from checks.free_ports(machine, dict.fromkeys(PORTS, UNIT))
-    theirs = members_in(operators_config(machine))
-    ours = {str(n): (name, cluster.address_of(cluster.machine(name))) for n, name in enumerate(names, 1) if theirs}
-    if any(host not in ours.get(number, ()) for number, host in theirs.items()):
-        yield f"{CONFIG} describes another ensemble. Remove its `server.` lines if nothing uses that."
-    state = status(machine)
-    if state.get("Mode") == "standalone" and int(state.get("Node count", 0)) > OWN_ZNODES:
-        yield ("its ZooKeeper has data, which an ensemble could lose. If nothing uses it, stop it and remove "
-               "version-2 from its dataDir.")
+def own_config(machine: Machine) -> str:
+    """As it is, or will be."""
+    return settings.load(machine, CONFIG) if machine.exists(CONFIG) else first_config(machine)
 
 
 def with_members(config: str, members: Mapping[str, str]) -> str:
     """members: addresses, by number. With names, a server whose own stands for the loopback would announce that to
     the others, and not rejoin after its restart."""
-    lines = ["autopurge.purgeInterval=1", "quorumListenOnAllIPs=true"]
+    ports = {number: its_ports for number, _, its_ports in MEMBER.findall(config)}
+    lines = [f"server.{n}={members[n]}:{ports.get(n, f'{QUORUM_PORT}:{ELECTION_PORT}')}\n" for n in sorted(members)]
+    return MEMBER.sub("", config) + "".join(lines)
 
-    # An ensemble that was set up by hand keeps its directory and its ports.
-    ports = dict(re.findall(r"(?m)^\s*server\.(\d+)\s*=\s*[^:\s]+:(\S+)", config))
-    if not ports:
-        lines.insert(0, "dataDir=/var/lib/zookeeper")
-    lines += [f"server.{n}={members[n]}:{ports.get(n, f'{QUORUM_PORT}:{ELECTION_PORT}')}" for n in sorted(members)]
-    return config + BEGIN + "".join(f"{line}\n" for line in lines) + END
 
+def id_file(machine: Machine) -> str:
+    return properties(own_config(machine))["dataDir"] + "/myid"
+
+
+def number_of(machine: Machine) -> str:
+    return settings.load_if_present(machine, id_file(machine)).strip()
+
+
+def script(machine: Machine, config: str, *words: str) -> str:
+    return machine.run("env", f"ZOOCFGDIR={os.path.dirname(config)}", f"{SCRIPTS}/zookeeper", *words)
+
+
+# ---------------- checks ----------------
+
+def foreign_znodes(machine: Machine) -> list[str]:
+    listing = re.search(r"\[([^][]*zookeeper[^][]*)\]", script(machine, present_config(machine), "run", "ls", "/"))
+    return sorted(f"/{name}" for name in listing[1].split(", ") if name not in OWN_ZNODES) if listing else []
+
+
+def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[str]:
+    if missing := list(checks.programs(machine, {CLIENT: "zookeeper"})):
+        yield from missing
+        return
+
+    units = dict.fromkeys(PORTS, UNIT) | {DEBIAN_PORT: FORWARDER}
+    if services.is_active(machine, DEBIAN_UNIT):
+        units |= dict.fromkeys([DEBIAN_PORT, QUORUM_PORT, ELECTION_PORT], DEBIAN_UNIT)
+    yield from checks.free_ports(machine, units)
+    if machine.exists(CONFIG):
+        return
+
+    theirs = members_in(OLD_BLOCK.sub("", settings.load(machine, DEBIAN_CONFIG)))
+    ours = {str(n): (name, cluster.address_of(cluster.machine(name))) for n, name in enumerate(names, 1) if theirs}
+    if any(host not in ours.get(number, ()) for number, host in theirs.items()):
+        yield f"{DEBIAN_CONFIG} describes another ensemble. Remove its `server.` lines if nothing uses that."
+
+    state = status(machine, DEBIAN_PORT)
+    is_used = state.get("Mode") == "standalone" and int(state.get("Node count", 0)) > UNUSED_ZNODES
+    if is_used and (znodes := foreign_znodes(machine)):
+        yield (f"ours would replace its ZooKeeper, in which another program has {', '.join(znodes)}. If nothing uses "
+               f"that, run `systemctl stop {DEBIAN_UNIT}`.")
+
+
+# ---------------- steps ----------------
 
 def list_step(machine: Machine, members: Mapping[str, str]) -> Step:
-    def wanted() -> str:
-        return with_members(operators_config(machine), members)
+    def write() -> None:
+        machine.keep(CONFIG)
+        machine.write(CONFIG, settings.encode(with_members(own_config(machine), members)), 0o644)
 
-    return Step(machine, f"list the servers' addresses in {CONFIG}",
-                lambda: machine.rewrite(CONFIG, settings.encode(wanted())), lambda: listed(machine) == members,
-                writes=[CONFIG],
-                changes=lambda: difference(settings.load(machine, CONFIG).splitlines(), wanted().splitlines()))
+    def changes() -> list[str]:
+        return difference(own_config(machine).splitlines(), with_members(own_config(machine), members).splitlines())
+
+    return Step(machine, f"list the servers' addresses in {CONFIG}", write,
+                lambda: machine.exists(CONFIG) and listed(machine) == members, writes=[CONFIG], changes=changes)
 
 
-def supervise_step(machine: Machine) -> Step:
-    write = file_step(machine, DROP_IN, settings.encode(settings.load(Machine(), f"{SCRIPTS}/zookeeper.conf")), 0o644)
+def credentials_step(machine: Machine) -> Step:
+    key = f"{os.path.dirname(CONFIG)}/aurora-key.pem"
+
+    def is_done() -> bool:
+        is_current = machine.succeeds("test", CONFIG, "-nt", f"{BUNDLES}/master")
+        return is_current and key in settings.load(machine, CONFIG)
+
+    return Step(machine, "let only servers with a bundle join ZooKeeper", lambda: script(machine, CONFIG, "configure"),
+                is_done, writes=[CONFIG])
+
+
+def has_credentials(machine: Machine) -> bool:
+    """An ensemble that was set up by hand may have none of ours."""
+    return bool(TLS_BLOCK.search(own_config(machine)))
+
+
+def unit_step(machine: Machine) -> Step:
+    files = [file_step(machine, path, Machine().read(f"{SCRIPTS}/{os.path.basename(path)}") or b"", 0o644)
+             for path in UNIT_FILES]
 
     def install() -> None:
-        if not write.is_done():
-            write.do()
+        for file in files:
+            if not file.is_done():
+                file.do()
         machine.run("systemctl", "daemon-reload")
 
     def is_done() -> bool:
-        loaded = machine.run("systemctl", "show", "-p", "DropInPaths,NeedDaemonReload", UNIT)
-        return write.is_done() and DROP_IN in loaded and "NeedDaemonReload=no" in loaded
+        loaded = machine.run("systemctl", "show", "-p", "LoadState,NeedDaemonReload", UNIT, FORWARDER)
+        return all(file.is_done() for file in files) and not re.search("=(not-found|yes)", loaded)
 
-    return replace(write, text="let systemd restart a ZooKeeper that dies", do=install, is_done=is_done)
-
-
-def new_member_steps(machine: Machine, number: str) -> Iterator[Step]:
-    yield file_step(machine, MY_ID, f"{number}\n".encode(), 0o644)
-    yield Step(machine, "let only servers with a bundle join ZooKeeper",
-               lambda: machine.run(f"{SCRIPTS}/zookeeper", "configure"),
-               lambda: "\nportUnification=false\n" in settings.load(machine, CONFIG), writes=[CONFIG])
-
-    # The package starts a server of its own, at which clients would find an empty tree.
-    yield Step(machine, "stop the ZooKeeper that serves alone", lambda: machine.run("systemctl", "stop", UNIT),
-               lambda: bool(listed(machine)))
+    return Step(machine, f"install the unit {UNIT}", install, is_done, writes=UNIT_FILES)
 
 
-def member_steps(machine: Machine, members: Mapping[str, str]) -> Iterator[Step]:
+def member_steps(machine: Machine, members: Mapping[str, str], number: str = "") -> Iterator[Step]:
+    """number: given for a machine that may be new."""
     yield list_step(machine, members)
-    yield supervise_step(machine)
+    if number:
+        write = file_step(machine, id_file(machine), f"{number}\n".encode(), 0o644, "zookeeper")
+        yield replace(write, is_done=lambda: number_of(machine) == number)
+    if number or has_credentials(machine):
+        yield credentials_step(machine)
+    yield unit_step(machine)
+
+
+def retire_step(machine: Machine) -> Step:
+    def retire() -> None:
+        old = settings.load(machine, DEBIAN_CONFIG)
+        if (restored := OLD_BLOCK.sub("", TLS_BLOCK.sub("", old))) != old:
+            machine.rewrite(DEBIAN_CONFIG, settings.encode(restored))
+        machine.run("rm", "-f", *OLD_FILES)
+
+        # Otherwise `apt autoremove` would remove the program after zookeeperd.
+        machine.attempt("apt-mark", "manual", "zookeeper")
+        machine.run("systemctl", "mask", "--now", DEBIAN_UNIT)
+
+    return Step(machine, f"mask Debian's unit {DEBIAN_UNIT}", retire,
+                lambda: machine.run("systemctl", "show", "--value", "-p", "LoadState", DEBIAN_UNIT) == "masked")
+
+
+def restart_steps(servers: Sequence[Machine], programs: Sequence[str] = ()) -> Iterator[Step]:
+    # During an election all members seem absent. Let it end, or those that have not moved would all stop together.
+    unmoved = [machine for machine in servers if services.is_active(machine, DEBIAN_UNIT)
+               and members_in(settings.load_if_present(machine, DEBIAN_CONFIG))]
+    holds_soon(lambda: len(unmoved) < 2 or all(role(machine) != Role.ABSENT for machine in unmoved))
+
+    yield from replace(ENSEMBLE, reads=[*ENSEMBLE.reads, *programs]).restart_steps(servers)
+    yield from map(retire_step, servers)
 
 
 def steps(cluster: Cluster, servers: list[Machine]) -> Iterator[Step]:
-    members = {str(number): cluster.address_of(machine) for number, machine in enumerate(servers, 1)}
-    for number, machine in zip(members, servers, strict=True):
-        yield from new_member_steps(machine, number)
-        yield from member_steps(machine, members)
-    yield from ENSEMBLE.restart_steps(servers)
+    """A running ensemble grows by one member at a time, so that each old majority overlaps with each new one."""
+    reached = max(len(listed(machine)) for machine in servers) or len(servers)
+    for size in range(min(max(reached, 4), len(servers)), len(servers) + 1):
+        members = {str(number): cluster.address_of(machine) for number, machine in enumerate(servers[:size], 1)}
+        for number, machine in zip(members, servers, strict=False):
+            yield from member_steps(machine, members, number)
+        yield from restart_steps(servers[:size])
+
+
+def is_on_servers(cluster: Cluster) -> bool:
+    """Whether the schedulers use an ensemble on their own machines, at a port that we know."""
+    ports = set(map(int, re.findall(r":(\d+)", cluster.setting("ZK_ENDPOINTS"))))
+    return bool(ports and ports <= {CLIENT_PORT, DEBIAN_PORT} and listed(cluster.here))
 
 
 def repair_steps(cluster: Cluster, servers: Sequence[Machine], programs: Sequence[str] = ()) -> Iterator[Step]:
     """Brings an ensemble of an earlier version up to date. servers: those that can be reached."""
-    members = listed(cluster.here)
-    if not members or not cluster.setting("ZK_ENDPOINTS"):
+    if not is_on_servers(cluster):
         return
+    members = listed(cluster.here)
     servers = [machine for machine in servers if number_of(machine) in members]
     members |= {number_of(machine): cluster.address_of(machine) for machine in servers}
 
@@ -143,9 +251,9 @@ def repair_steps(cluster: Cluster, servers: Sequence[Machine], programs: Sequenc
         servers = [machine for machine in servers if ENSEMBLE.role(machine) == Role.ABSENT]
     for machine in servers:
         yield from member_steps(machine, members)
-    yield from replace(ENSEMBLE, reads=[*ENSEMBLE.reads, *programs]).restart_steps(servers)
+    yield from restart_steps(servers, programs)
 
 
 def protect_step(machine: Machine) -> Step:
     return Step(machine, "let only schedulers and masters write to ZooKeeper",
-                lambda: machine.run(f"{SCRIPTS}/zookeeper", "protect"))
+                lambda: script(machine, CONFIG, "protect"))

@@ -17,6 +17,7 @@ TIER = "full"
 BUNDLES = "/etc/aurora-bundles"
 PROGRAM = '#!/bin/sh\necho --jwt_secret_key= http_executor_domain_sockets "$@"'
 AGENT_ONLY = f"rm {BUNDLES}/master {BUNDLES}/scheduler"
+EXECUTOR = "-p Type=exec -E MESOS_EXECUTOR_AUTHENTICATION_TOKEN=a sleep infinity"  # of an earlier version
 # Leaves in each bundle what release 0.5.0 put there.
 AS_RELEASED = """for b in scheduler master agent; do
     cd $(mktemp -d); tar -xf /srv/released/$b; rm -f strictness trusted.pem zookeeper-*
@@ -76,7 +77,8 @@ class BundlesTest(unittest.TestCase):
 
     def test_released_bundles_become_strict(self):
         self.use("released")
-        self.sh("start agent; start master")
+        self.sh(f"systemd-run --unit=executor {EXECUTOR}; start agent; start master")
+        self.addCleanup(self.sh, "systemctl stop executor")
         # The number of logins, whether executors keep their tokens, whether the master logs in, and what is closed.
         for name, expected in (("trust", (2, True, False, [""])), ("switch", (2, False, True, [""])),
                                ("drop", (1, True, True, ["10.0.0.1", "10.0.0.2"]))):
@@ -92,6 +94,22 @@ class BundlesTest(unittest.TestCase):
             self.assertEqual(found, expected, name)
         self.assertRegex(self.sh(f"make-bundles --monitor {BUNDLES}"), "^[0-9a-f]{48}$")
         self.assertNotIn("login\n", self.sh(f"tar -tf {BUNDLES}/agent"))
+
+    @in_ci
+    def test_executors_outlast_a_rotation_and_trust_only_their_agent(self):
+        own = "/run/aurora-mesos-agent/own"
+        self.sh(f"start agent; cp -r /run/aurora-mesos-agent /srv/old; sha256sum {own}/{{own.pem,../tokens.key}} >/srv/sums")
+        self.sh(f"for name in trust switch drop; do make-bundles --rotate $name {BUNDLES}; start agent; done")
+        self.sh("sha256sum -c /srv/sums")
+        self.assertNotEqual(*self.sh(f"cat {own}/../tokens.key; tar -xOf {BUNDLES}/agent tokens.key").split())
+
+        # The agent has a chain, and an executor has own.pem. /srv/old is a machine that has been retired.
+        for trusted, shown, status in ((f"{own}/ca.pem", f"{own}/chain.pem", 0), (f"{BUNDLES}/ca.pem", f"{own}/chain.pem", 0),
+                                       (f"{own}/trusted.pem", f"{own}/own.pem", 0),
+                                       (f"{own}/trusted.pem", "/srv/old/own.pem", 2),
+                                       (f"{own}/ca.pem", f"{own}/../own.pem", 2),
+                                       (f"{BUNDLES}/ca.pem", "/srv/old/own/chain.pem", 2)):
+            self.sh(f"openssl verify -CAfile {trusted} -untrusted {shown} {shown}", status)
 
     def test_a_wrong_bundle_leaves_the_unpacked_one(self):
         self.sh("start agent; sha256sum /run/aurora-mesos-agent/*.* >/srv/sums")

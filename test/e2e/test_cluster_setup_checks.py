@@ -4,6 +4,7 @@ import shlex
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 from unittest import mock
 
 from debian_image import install_build
@@ -12,7 +13,7 @@ from test_docs import NO_MASTER
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import mesos_checks, mesos_init
+from setup import mesos_checks, mesos_init, mesos_rotation, mesos_zookeeper
 from setup.groups import Role
 from setup.machine import Machine
 
@@ -53,6 +54,7 @@ class ChecksTest(unittest.TestCase):
                             "has no SSL support", "lack the controller memory")
         self.assert_refused(m, "aurora-setup add-servers aurora2", "name two or four other machines")
         self.assert_refused(m, "aurora-setup replace-server aurora2", "it is the only server")
+        self.assert_refused(m, "aurora-setup rotate-credentials", "has no SSL support")
 
 
 class OtherServersTest(unittest.TestCase):
@@ -72,6 +74,35 @@ class OtherServersTest(unittest.TestCase):
             servers = [Machine(f"aurora{i}") for i in range(size)]
             steps = mesos_init.scheduler_steps(mock.Mock(servers=servers.copy), servers[:up])
             self.assertEqual(sum(step.text.startswith("start") for step in steps), restarted, (size, up))
+
+
+class FilesTest(unittest.TestCase):
+    def moved(self, debian_config):
+        """The settings of a ZooKeeper server after it has moved to our unit."""
+        files = {mesos_zookeeper.DEBIAN_CONFIG: debian_config.encode()}
+        machine = mock.Mock(read=files.get, exists=files.__contains__)
+        with mock.patch.object(mesos_zookeeper, "SCRIPTS", Path(ROOT, "admin/packaging/zookeeper")):
+            config = mesos_zookeeper.own_config(machine)
+        return mesos_zookeeper.properties(mesos_zookeeper.with_members(config, {"1": "10.0.0.1", "2": "10.0.0.2"}))
+
+    def test_only_a_member_takes_its_data_and_settings_along(self):
+        debian = "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/tmp/zookeeper\nclientPort=2181\n"
+        member = debian + "dataDir = /srv/zk\n#server.3=c:1:2\nserver.1=a:2000:3000;2181\nserver.2=b:2888:3888\n"
+        for config, expected in ((debian, ("/var/lib/aurora-zookeeper", "1000", "10.0.0.1:2888:3888")),
+                                 (member, ("/srv/zk", "1000", "10.0.0.1:2000:3000")),
+                                 (member + "syncLimit=9\n", ("/srv/zk", "2000", "10.0.0.1:2000:3000"))):
+            found = self.moved(config)
+            self.assertEqual((found["dataDir"], found["tickTime"], found["server.1"]), expected)
+            self.assertEqual((found["clientPort"], "server.3" in found), ("12181", False))
+
+    def test_each_scheduler_can_decrypt_before_any_encrypts_with_the_next_key(self):
+        keys, seen = b"# ours\nfirst\nolder", []
+        for name in mesos_rotation.ROUNDS:
+            keys = mesos_rotation.with_next_key(keys, name)
+            self.assertEqual(mesos_rotation.with_next_key(keys, name), keys)
+            seen.append([line for line in keys.decode().splitlines() if not line.startswith("#")])
+        new = seen[0][-1]
+        self.assertEqual(seen, [["first", "older", new], [new, "first", "older"], [new, "first", "older"]])
 
 
 if __name__ == "__main__":

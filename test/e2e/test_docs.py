@@ -53,6 +53,7 @@ NOT_RUN = {
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
     r"sudo aurora-setup restore": "test_setup_restore",
     r"sudo aurora-setup (upgrade|replace-server|remove-agent)|aurora_admin check --may-stop": "test_setup_machines",
+    r"sudo aurora-setup (add-servers aurora4|rotate-credentials)": "test_one_master",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"sudo aurora-setup init --closed-environments --email": "test/server.py",
     r"sudo aurora-setup init --closed-environments": "test_closed_environments",

@@ -1,5 +1,6 @@
 """`aurora-setup remove-agent` on a real Mesos. The tests run in the order of their names on one cluster."""
 import json
+import shlex
 import unittest
 from typing import Any
 
@@ -20,6 +21,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
 http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
 """
+RELEASE = {"application": "www-data/prod/store",
+           "jobs": [{"job": "www-data/prod/migrate", "service": False, "cpus": 0.1, "storage": {"uploads": "up"},
+                     "command": "echo begun | tee -a up/migration; sleep 60; echo ended >>up/migration"},
+                    {"job": "www-data/prod/worker", "cpus": 0.1, "command": "exec sleep 9999",
+                     "update": {"watch": "1s"}}]}
 VISITOR = """for ((i = 0; ; i++)); do
     curl -s -m 90 -o /dev/null -w "/$i %{http_code} %{time_total}\\n" -H Host:site.test http://127.0.0.1/$i; sleep 1
 done >/run/visits"""
@@ -73,7 +79,12 @@ class RemoveAgent(SetupCluster):
         server, old, new = (self.machines[name] for name in ("aurora1", "node1", "node2"))
         old.run(ODD_FILES)
         server.run(f"echo '{VISITOR}' >/run/visitor; systemd-run --unit=visitor bash /run/visitor")
+
+        # A release is in its migration, which mounts the directory too.
+        self.type(f"aurora job run --detach - <<<{shlex.quote(json.dumps(RELEASE))}")
+        self.wait_for("aurora task logs www-data/prod/migrate", "begun")
         self.type(f"{REMOVE} node1")
+        self.assertEqual(new.run(f"cat {UPLOADS}/migration").stdout, "begun\nended\n")
         visits = [line.split() for line in server.run("systemctl stop visitor; cat /run/visits").stdout.splitlines()]
 
         print(f"{len(visits)} requests; the slowest took {max(float(visit[2]) for visit in visits):.0f} s")
@@ -114,6 +125,11 @@ class RemoveAgent(SetupCluster):
         self.assertIn("it has the shared directories", self.type(f"{REMOVE} --dead node1", status=1))
         for advice in self.type(f"{REMOVE} --dead --to node2 node1", status=1).split("`")[1::2]:
             self.wait_for(advice, "Deleted")
+
+        # Its name now leads to a new machine.
+        self.lose("node1")
+        self.add_machine("node1", "10.0.0.4")
+        self.assertIn("only has the name node1", self.type(f"{REMOVE} node1", status=1))
         self.assertIn("revoke the token addresses-node1\n", self.type(f"{REMOVE} --dead --to node2 node1"))
         self.wait_for("aurora job status www-data/prod/site", "gone from its agent")
 

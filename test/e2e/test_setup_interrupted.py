@@ -65,7 +65,7 @@ UNFIT_AGENTS = [
 ]
 UNFIT_SERVERS = [
     (NO_SSL, "has no SSL support.*-DENABLE_SSL=ON"),
-    (hidden("/etc/init.d/zookeeper"), "Install the package zookeeperd"),
+    (hidden("/usr/share/zookeeper/bin/zkCli.sh"), "Install the package zookeeper"),
     (listening(8443), "needs port 8443"),
     (WRONG_CLOCK, "its clock differs"),
     (("mkdir -p /var/lib/aurora/scheduler/db", "rm -r /var/lib/aurora/scheduler"), "has a log of its own"),
@@ -139,7 +139,7 @@ class InterruptionTest(Growing):
 
     def test_6_the_first_server_is_not_special(self):
         before = self.running()
-        self.type(f"{STOP} aurora-mesos-master zookeeper")
+        self.type(f"{STOP} aurora-mesos-master aurora-zookeeper")
         self.wait_for(STATUS, "RUNNING", "aurora2")
         self.assert_same_tasks(before, "aurora2")
 
@@ -153,7 +153,7 @@ class InterruptionTest(Growing):
 
         self.admit_machines("aurora3")
         self.type("sudo aurora-setup add-agent --no-probe aurora3", "aurora2")
-        self.type(f"{START} aurora-mesos-master zookeeper")
+        self.type(f"{START} aurora-mesos-master aurora-zookeeper")
         self.wait_for("aurora agent list", "10.0.0.3")
         self.type("sudo aurora-setup upgrade --dry-run")  # ssh has no key for that address
 

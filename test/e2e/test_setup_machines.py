@@ -2,18 +2,15 @@
 
 The last release sets it up. The tests run in the order of their names on that cluster.
 """
-import fcntl
 import json
 import re
 import shlex
 import unittest
-from pathlib import Path
 
-from cluster import wait_until
 from debian_image import install_build
-from releases import RELEASES, build_release
 from restored_shop import serve_repository
-from setup_cluster import AGENTS, DEADLINE_S, SERVERS, SetupCluster, lend
+from setup_cluster import AGENTS, SERVERS, lend
+from visited_cluster import VisitedCluster
 
 TIER = "mesos"
 
@@ -39,93 +36,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.query(f"insert into orders values ({int(self.path[1:])})")
 http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
 """
-# Like a browser, it tries the next address only if it cannot connect. The lock keeps a cable from being pulled in the
-# middle of a request, which no server could answer.
-VISITOR = """import fcntl, http.client, itertools, random, time
-def request(method, n):
-    for address in random.sample(["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.6", "10.0.0.7"], 5):
-        connection = http.client.HTTPConnection(address, timeout=0.2)
-        try:
-            connection.connect()
-        except OSError:
-            continue
-        connection.sock.settimeout(90)
-        try:
-            connection.request(method, f"/{n}", headers={"Host": "shop.test"})
-            response = connection.getresponse()
-            body = response.read()
-            return "ok" if response.status == 200 else f"{address}: {response.status} {body[:200]}"
-        except (OSError, http.client.HTTPException) as e:
-            return f"{address}: {e!r}"
-    return "no edge"
-for n in itertools.count():
-    with open("/srv/visits", "a") as log:
-        fcntl.flock(log, fcntl.LOCK_EX)
-        for method in "POST", "GET":
-            print(time.strftime("%T"), method, n, request(method, n), file=log)
-    time.sleep(0.5)
-"""
-ZOOKEEPER = "exec 3<>/dev/tcp/127.0.0.1/2181; echo srvr >&3; cat <&3"
 OPERATORS_FILES = "md5sum /etc/default/aurora-*"
 
 
-class LifeTest(SetupCluster):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.first_build = Path(build_release(RELEASES[-1]))
-        super().setUpClass()
-        cls.visitor = cls.cluster.add("visitor", "10.0.0.100")
-
-    def servers(self) -> list[str]:
-        return sorted(self.machines.keys() - AGENTS)
-
-    def visits(self) -> list[str]:
-        return self.visitor.run("cat /srv/visits", check=False).stdout.splitlines()
-
-    def setUp(self) -> None:
-        self.earlier_visits = len(self.visits())
-
-    def failed_requests(self) -> list[str]:
-        """Those of this test. Also checks that the site works now, and has each acknowledged row."""
-        n = len(self.visits())
-        wait_until(lambda: sum(line.endswith(" ok") for line in self.visits()[n:]) > 4, DEADLINE_S, pause=1,
-                   what="requests succeed")
-        visits = self.visits()
-        rows = self.visitor.run("curl -sSf -H 'Host: shop.test' http://aurora1/").stdout.split()
-        self.assertEqual(set(re.findall(r"POST (\d+) ok", "\n".join(visits))) - set(rows), set())
-        failed = [line for line in visits[self.earlier_visits:] if not line.endswith(" ok")]
-        print(f"{len(failed)} of {len(visits) - self.earlier_visits} requests failed; {len(rows)} rows", flush=True)
-        return failed
-
-    def await_redundancy(self) -> None:
-        for name in self.servers():
-            self.wait_for(ZOOKEEPER, "Mode: ", name)
-            # The server may also be the database's agent.
-            has_no_other_reason = "! grep '^WARNING  ' /tmp/answer | grep -v volumes:"
-            self.wait_for(f"aurora_admin check --may-stop {name} >/tmp/answer; [ $? -le 1 ] && {has_no_other_reason} "
-                          "&& echo it may stop", "it may stop")
-
-    def await_master(self) -> None:
-        """After the loss of a server, a newly elected master may fail to read its registry, and abort a minute later.
-        Once a task starts, that is over."""
-        self.wait_for("aurora job list && echo a scheduler leads", "a scheduler leads")
-        self.run_job("once", command="true", service=False)
-
-    def assert_undisturbed(self, tasks: set[str]) -> None:
-        self.await_redundancy()
-        self.run_job("once", command="true", service=False)
-        self.assertEqual(self.running(), tasks)
-        self.assertEqual(self.failed_requests(), [])
-
-    def unplug(self, name: str) -> None:
-        with Path(f"/proc/{self.visitor.pid}", "root", "srv/visits").open("rb") as log:
-            fcntl.flock(log, fcntl.LOCK_EX)
-            self.machines[name].run("ip link set eth0 down")
-
-    def reboot(self, name: str) -> None:
-        self.unplug(name)
-        self.machines[name].reboot()
-
+class LifeTest(VisitedCluster):
     def test_1_the_last_release_runs_a_shop(self) -> None:
         self.type("sudo aurora-setup init --mesos --ip 10.0.0.1")
         self.type("sudo aurora-setup add-agent --no-probe node1")
@@ -135,27 +49,18 @@ class LifeTest(SetupCluster):
                      stop_signal="SIGINT")
         self.run_job("upload", command="echo barley >up/file", storage={"uploads": "up"}, service=False)
         self.type("sudo aurora-setup add-agent --no-probe node2")
-
-        # With Debian's 127.0.1.1, the ZooKeepers of 0.7.0 form a group only if they come up in the right order.
-        for name in SERVERS:
-            self.machines[name].run(f"sed -i.debian 's/^127.0.1.1 /{self.machines[name].address} /' /etc/hosts")
         self.type("sudo aurora-setup add-servers aurora2 aurora3")
-        for name in SERVERS:
-            self.machines[name].run("mv /etc/hosts.debian /etc/hosts")
 
         self.run_job("web", command="exec python3 web.py", files={"web.py": {"text": WEB}}, ports=["http"], instances=2,
                      routes=[{"host": "shop.test", "certificate": "none"}])
-        for name in SERVERS:
-            self.wait_for(f"curl -s -w '%{{http_code}}.' -H 'Host: shop.test' http://{name}/", "200.")
-        self.visitor.run(f"systemd-run -q /usr/bin/python3 -c {shlex.quote(VISITOR)}")
-        self.assertEqual(self.failed_requests(), [])
+        self.start_visitor()
 
-    def test_2_an_upgrade_also_repairs_zookeeper(self) -> None:
+    def test_2_an_upgrade_also_moves_zookeeper(self) -> None:
         tasks = self.running()
         self.reboot("aurora1")
         for name in "aurora1", "aurora2", "node1":
             install_build(self.machines[name])
-        self.await_master()
+        self.await_redundancy()
         with self.nothing_changes():
             self.assertRegex(self.type("sudo aurora-setup upgrade", status=1), "(?s)aurora3: it has .*node2: it has ")
 
@@ -163,7 +68,7 @@ class LifeTest(SetupCluster):
             install_build(self.machines[name])
         with self.nothing_changes():
             self.assertIn("would start aurora-mesos-agent", self.type("sudo aurora-setup upgrade --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: start zoo"))
+        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: .*[zZ]oo"))
         for name, machine in self.machines.items():
             self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
         with self.nothing_changes():
@@ -179,7 +84,7 @@ class LifeTest(SetupCluster):
 
     def test_4_each_part_is_killed_on_all_servers(self) -> None:
         tasks = self.running()
-        for unit in "zookeeper", "aurora-mesos-master", "aurora-scheduler", "aurora-edge":
+        for unit in "aurora-zookeeper", "aurora-mesos-master", "aurora-scheduler", "aurora-edge":
             for name in SERVERS:
                 self.machines[name].run(f"systemctl kill --kill-whom=main -s KILL {unit}")
             self.await_redundancy()
@@ -209,38 +114,23 @@ class LifeTest(SetupCluster):
 
     def test_6_a_lost_server_is_replaced_under_a_new_name(self) -> None:
         tasks, command = self.running(), "sudo aurora-setup replace-server aurora2 aurora4"
-        self.unplug("aurora2")
-        self.lose("aurora2")
+        self.lose_with_name("aurora2")
         self.add_machine("aurora4", "10.0.0.6")
 
         # Mesos must start although the name of a ZooKeeper server is gone.
         self.machines["aurora3"].run("systemctl restart aurora-mesos-master")
-        self.await_master()
         with self.nothing_changes():
             self.assertIn("aurora2: it is down", self.type("sudo aurora-setup init --mesos --host b.test", status=1))
             self.assertIn("+ server.2=10.0.0.6:", self.type(f"{command} --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions(command, "aurora3: start zookeeper"))
+        self.assertIn("killed after", self.type_with_interruptions(command, "aurora3: start aurora-zookeeper"))
         with self.nothing_changes():
             self.type(command)
         self.assert_replaced(tasks)
 
-    def add_machine_with_stopped_zookeeper(self, name: str, address: str) -> None:
-        """The manual asks for this if the name stays. A master that starts could lead in that ZooKeeper's empty tree,
-        beside the real leader. The image starts it at boot, so the others have no route to it until it has stopped."""
-        others = list(self.machines.values())
-        for other in others:
-            other.run(f"ip route add unreachable {address}")
-        self.add_machine(name, address)
-        self.machines[name].run("systemctl stop zookeeper")
-        for other in others:
-            other.run(f"ip route delete unreachable {address}")
-
     def test_7_a_server_keeps_its_name_at_another_address(self) -> None:
         tasks = self.running()
-        self.unplug("aurora3")
-        self.lose("aurora3")
-        self.add_machine_with_stopped_zookeeper("aurora3", "10.0.0.7")
-        self.await_master()
+        self.lose_with_name("aurora3")
+        self.add_machine("aurora3", "10.0.0.7")
         self.type("sudo aurora-setup replace-server aurora3", "aurora4")
         self.assert_replaced(tasks)
 
@@ -249,7 +139,7 @@ class LifeTest(SetupCluster):
         self.add_machine("aurora2", "10.0.0.2")
         self.type("sudo aurora-setup replace-server aurora4 aurora2")
         self.reboot("aurora4")
-        self.assertNotRegex(self.type("ss -Hltn", "aurora4"), ":(80|2181|5050|8083) ")
+        self.assertNotRegex(self.type("ss -Hltn", "aurora4"), ":(80|2181|12181|5050|8083) ")
         self.lose("aurora4")
         self.assert_replaced(tasks)
 
@@ -258,6 +148,19 @@ class LifeTest(SetupCluster):
         self.wait_for("aurora_admin offsite_backup_now && echo copied.", "copied.", "aurora2")
         self.run_job("once", "aurora3", command="true", service=False)
         self.reboot("aurora1")
+        self.assert_undisturbed(tasks)
+
+    def test_9_a_rotation_drains_the_agents_of_the_last_release_once(self) -> None:
+        command = "sudo aurora-setup rotate-credentials"
+        with self.nothing_changes():
+            self.assertIn("would drain it once", self.type(f"{command} --dry-run"))
+        self.assertIn("killed after", self.type_with_interruptions(command, "aurora1: (make|start aurora-sch)|node1: d"))
+        self.assertEqual([line for line in self.failed_requests() if " 500 b'psql: " not in line], [])
+        self.assertEqual(re.findall("DRAIN", self.type("aurora agent list")), [])
+
+        self.setUp()
+        tasks = self.running()
+        self.type(command, "aurora2")
         self.assert_undisturbed(tasks)
 
     def test_9_the_agent_with_the_data_is_removed(self) -> None:

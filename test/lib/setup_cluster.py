@@ -75,7 +75,12 @@ while True:
     print(f"killed after {delay:.2f} s of: {text}", flush=True)
 """
 STATE = """find /etc /home /root /var/lib/aurora-setup -type f -printf '%p %T@\n' 2>&1 | sort
-    systemctl show -p Id,InvocationID,UnitFileState aurora-{scheduler,edge,mesos-master,mesos-agent} zookeeper"""
+    systemctl show -p Id,InvocationID,UnitFileState aurora-{scheduler,edge,mesos-master,mesos-agent,zookeeper} zookeeper"""
+
+
+def with_docker(script: str) -> str:
+    """Changes WITHOUT_LIMITS."""
+    return script.replace("--containerizers=mesos", "--containerizers=docker,mesos").replace("mask docker", "enable docker")
 
 
 def lend_libraries(machine: Machine, *programs: Path) -> None:
@@ -97,10 +102,11 @@ def install_mesos(machine: Machine) -> None:
     machine.run(f"ln -s /host{programs}/mesos-{{master,agent}} /usr/local/sbin")
 
 
-def firewall(own: str, addresses: dict[str, list[str]]) -> str:
+def firewall(own: str, addresses: dict[str, list[str]], more_rows: str = "") -> str:
     """Admits only what the manual's table lists for the machine at `own`. addresses: of servers and of agents."""
-    page = Path(ROOT, "docs/first-cluster.md").read_text(encoding="utf-8")
-    sources = addresses | {"users": ["0.0.0.0/0"], "visitors": ["0.0.0.0/0"], "own tasks": ["10.77.0.0/24"]}
+    page = Path(ROOT, "docs/first-cluster.md").read_text(encoding="utf-8") + more_rows
+    sources = addresses | {"users": ["0.0.0.0/0"], "visitors": ["0.0.0.0/0"],
+                           "own tasks": ["10.77.0.0/24", "172.17.0.0/16"]}
     rules = ["type filter hook input priority 0; policy drop", "iif lo accept", "ct state established,related accept"]
     for ports, on, clients in re.findall(r"(?m)^\| (\d.*?) \| (.*?) \| (.*?) \|", page):
         if not any(kind in on and own in addresses[kind] for kind in addresses):
@@ -122,6 +128,9 @@ class SetupCluster(unittest.TestCase):
     """The five machines of docs/first-cluster.md, before its first command. It has no tests."""
     guests: tuple[str, ...] = ()  # these have Docker, the default settings, and a kernel of their own without nftables
     first_build = BUILD  # whose packages they begin with
+    has_docker = False  # on the agents that are no guests
+    home = "aurora1"  # where commands are typed
+    more_ports = ""  # rows for the manual's table of ports
     cluster: Machines
     machines: dict[str, Machine]
 
@@ -145,7 +154,8 @@ class SetupCluster(unittest.TestCase):
         machine.run(NEW_HOST_KEY)
         if not is_guest:
             machine.run(f"echo '{FIREWALL_UNIT}' >/etc/systemd/system/firewall.service; systemctl enable firewall")
-            machine.run(WITHOUT_LIMITS.format(subsystems="container_exec" if has_container_exec() else ""))
+            limits = WITHOUT_LIMITS.format(subsystems="container_exec" if has_container_exec() else "")
+            machine.run(with_docker(limits) if cls.has_docker and name in AGENTS else limits)
         cls.admit_machines()
 
     @classmethod
@@ -157,7 +167,8 @@ class SetupCluster(unittest.TestCase):
         for name, machine in cls.machines.items():
             machine.run(f"echo '{keys}' >/etc/ssh/ssh_known_hosts")
             if name not in cls.guests:
-                machine.run(f"echo '{firewall(machine.address, addresses)}' >/srv/firewall; nft -f /srv/firewall")
+                rules = firewall(machine.address, addresses, cls.more_ports)
+                machine.run(f"echo '{rules}' >/srv/firewall; nft -f /srv/firewall")
 
     @classmethod
     def lose(cls, name: str) -> None:
@@ -171,7 +182,8 @@ class SetupCluster(unittest.TestCase):
         for other in cls.cluster.all:
             other.run(f"sed -i '/ {name}$/d' /etc/hosts")
 
-    def type(self, command: str, on: str = "aurora1", status: int = 0) -> str:
+    def type(self, command: str, on: str = "", status: int = 0) -> str:
+        on = on or self.home
         p = self.machines[on].run(as_ops(command), check=False, timeout=DEADLINE_S)
         self.assertEqual(p.returncode, status, f"{on}: {command}\n{p.stdout}")
         return str(p.stdout)
@@ -179,17 +191,18 @@ class SetupCluster(unittest.TestCase):
     def type_with_interruptions(self, command: str, steps: str = "(aurora[13]|node2): ") -> str:
         """By default aurora2 and node1 are left alone: aurora3 and node2 have the same steps, when half is done."""
         interrupter = shlex.join(["python3", "-c", INTERRUPTER, steps])
-        return str(self.machines["aurora1"].run(f"{interrupter} {as_ops(command)}").stdout)
+        return str(self.machines[self.home].run(f"{interrupter} {as_ops(command)}").stdout)
 
-    def wait_for(self, command: str, expected: str, on: str = "aurora1") -> None:
+    def wait_for(self, command: str, expected: str, on: str = "") -> None:
+        on = on or self.home
         wait_until(lambda: expected in self.machines[on].run(as_ops(command), check=False).stdout, DEADLINE_S, pause=1,
                    what=f"{on}: {command} prints {expected}")
 
-    def run_job(self, name: str, on: str = "aurora1", **fields: Any) -> str:
+    def run_job(self, name: str, on: str = "", **fields: Any) -> str:
         job = shlex.quote(json.dumps({"update": {"watch": "0s"}, "cpus": 0.05} | fields))
         return self.type(f"aurora job run www-data/prod/{name} - <<<{job}", on)
 
-    def running(self, on: str = "aurora1") -> set[str]:
+    def running(self, on: str = "") -> set[str]:
         """The ids of the running tasks."""
         jobs = json.loads(self.type("aurora job status --json local/www-data", on))
         return {t["assignedTask"]["taskId"] for job in jobs for t in job["active"] if t["status"] == "RUNNING"}

@@ -16,7 +16,7 @@ WRITABLE = """
 import sys
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError, RolledBackError
-zk = KazooClient("aurora1:2181", auth_data=[("digest", login) for login in open(sys.argv[1]).read().split()])
+zk = KazooClient("aurora1:12181", auth_data=[("digest", login) for login in open(sys.argv[1]).read().split()])
 zk.start(60)
 paths = ["/"]
 for path in paths:
@@ -92,7 +92,7 @@ def check_no_password_is_shown(test):
     passwords = re.findall("[0-9a-f]{48}", files)
     test.assertEqual(len(passwords), 4)
     for machine in test.machines.values():
-        shown = test.type(machine, "(journalctl; ps axeww; cat /etc/zookeeper/conf/zoo.cfg; "
+        shown = test.type(machine, "(journalctl; ps axeww; cat /etc/aurora-zookeeper/zoo.cfg; "
                           "curl -n 127.0.0.1:8081/vars; "
                           f"curl -K /run/aurora-mesos-master/curlrc https://{machine.address}:5050/flags) | cat -v")[1]
         test.assertEqual([line for line in shown.splitlines() if any(p in line for p in passwords)], [])

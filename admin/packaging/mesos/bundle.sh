@@ -94,6 +94,23 @@ unpack_bundle() {
   rm -rf "$new"
 }
 
+# make_certificate FILE NAME: Mesos's default ciphers need RSA. Neither a date nor a wrong clock may stop a cluster, and
+# only `openssl ca` can backdate. It leaves other files in the working directory.
+make_certificate() {
+  printf '%s\n' '[own]' database=index serial=serial new_certs_dir=. default_md=sha256 policy=names \
+    '[names]' commonName=supplied '[authority]' basicConstraints=critical,CA:true >config
+  : >index
+  local output
+  output=$(openssl req -new -config /dev/null -newkey rsa:2048 -nodes -keyout "$1.key" -subj "/CN=$2" -out request 2>&1 &&
+    openssl ca -batch -config config -name own -selfsign -keyfile "$1.key" -in request -rand_serial -notext \
+      -extensions authority -startdate 19700101000000Z -enddate 99991231235959Z -out "$1.pem" 2>&1) || fail "$output"
+}
+
+# sign_authority FILE DIRECTORY: prints the CA in FILE, as signed by the CA of DIRECTORY.
+sign_authority() {
+  openssl x509 -in "$1" -CA "$2/ca.pem" -CAkey "$2/ca.key" -preserve_dates -set_serial "0x$(openssl rand -hex 16)"
+}
+
 # issue_certificate FILE NAME...: writes FILE in $CREDENTIALS, for host.key. Empty names are left out. The same names
 # give the same certificate, so a browser's exception for it outlasts a restart.
 issue_certificate() {

@@ -82,6 +82,31 @@ exec "\$0"' ${HELPERS@Q}/mesos-fetcher
 END
 }
 
+# Executors outlive their agent, and cannot load other credentials. So theirs are this machine's own, last until it
+# reboots, and need not change with the bundles. The agent has a certificate of that CA, which the cluster's CA has signed.
+use_own_authority() {
+  local own=$CREDENTIALS/own
+  if [[ ! -d $own ]]; then
+    install -d -m 700 "$own.new"
+    (cd "$own.new" && make_certificate ca "Aurora agent $(openssl rand -hex 8)" && make_certificate host "Aurora machine")
+    mv "$own.new" "$own"
+  fi
+  CREDENTIALS=$own issue_certificate own.pem "$IP" "$NAME" "${LIBPROCESS_ADVERTISE_IP-}" "$HOSTNAME"
+  { cat "$own/own.pem" && sign_authority "$own/ca.pem" "$CREDENTIALS"; } >"$own/chain.pem" || fail "cannot write to $own"
+  cat "$CREDENTIALS/trusted.pem" "$own/ca.pem" >"$own/trusted.pem"
+  LIBPROCESS_SSL_CA_FILE=$own/trusted.pem LIBPROCESS_SSL_CERT_FILE=$own/chain.pem LIBPROCESS_SSL_KEY_FILE=$own/host.key
+}
+
+# The bundle's key stays in use while executors run whose tokens an earlier version has signed with it.
+use_own_token_key() {
+  local key=$CREDENTIALS/own/tokens.key
+  if [[ ! -s $key ]]; then
+    [[ ! $(compgen -G '/proc/[0-9]*/environ' | xargs grep -lsz '^MESOS_EXECUTOR_AUTHENTICATION_TOKEN=') ]] || return 0
+    openssl rand -hex 32 >"$key"
+  fi
+  cp "$key" "$CREDENTIALS/tokens.key"
+}
+
 prepare_helpers() {
   local name
   check_executor
@@ -97,6 +122,7 @@ prepare_helpers() {
 
   # The Docker executor is root, and obeys every message that reaches its port.
   wrap_checks "$(declare -p "${!LIBPROCESS_SSL_@}")
+LIBPROCESS_SSL_CA_FILE=$CREDENTIALS/own/ca.pem LIBPROCESS_SSL_CERT_FILE=$CREDENTIALS/own/own.pem
 unset LIBPROCESS_SSL_SUPPORT_DOWNGRADE MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 
   # Root in a container could read the host's traffic, or leave a device in its sandbox.
@@ -165,6 +191,7 @@ close_zookeeper() {
   local ports=$ZOOKEEPER_PORTS programs=iptables hosts=${MASTER#zk://} port hook addresses
   addresses=$(zookeeper_addresses | sort -u)
   hosts=${hosts##*@}
+  if is_strict "$STRICT_ENFORCED"; then ports+=,12181; fi # that of aurora-zookeeper, also before MASTER names it
   [[ $MASTER != zk://* ]] || ports+=$(grep -oE ':[0-9]+' <<<"${hosts%%/*}" | tr ':' ',' | tr -d '\n')
   [[ ! -e /proc/net/if_inet6 ]] || programs+=' ip6tables'
 
@@ -201,6 +228,8 @@ lock_agent() {
   unpack_bundle agent "$WORK_DIR" "$MASTER"
   require_tls
   use_certificate "$IP" "$NAME"
+  use_own_authority
+  use_own_token_key
   join_cluster "$WORK_DIR"
   prepare_helpers
   close_directories

@@ -1,0 +1,223 @@
+"""Replace the CA, the passwords and the keys that a retired machine still has, on all machines.
+
+It takes the three rounds of make-bundles through the cluster. A machine works with those that are one round ahead or
+behind, so each round ends on all machines before the next begins. This server's bundles say which one is in progress.
+"""
+import argparse
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import partial
+
+from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_executors,
+               mesos_growth, mesos_roster, mesos_zookeeper, server, services, settings, upgrade)
+from .machine import Machine, text_of
+from .mesos_add_agent import BUNDLE
+from .mesos_cluster import AGENT, BUNDLE_KINDS, MASTERS, ROTATION, SCHEDULERS, Cluster, has_log, in_bundle
+from .paths import BUNDLES, CA, MAKE_BUNDLES
+from .steps import Step, file_step, perform, say, wait_until
+
+TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
+NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
+
+
+@dataclass(frozen=True)
+class Rotation:
+    cluster: Cluster
+    servers: list[Machine]
+    agents: dict[str, Machine]
+    edges: list[Machine]
+
+    @property
+    def here(self) -> Machine:
+        return self.cluster.here
+
+    def present_round(self) -> str:
+        """Empty before the first. The record tells an unfinished `drop` from that of an earlier rotation."""
+        last = in_bundle(self.here, "scheduler", "round")
+        return "" if last == DROP and not self.here.exists(ROTATION) else last
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    mesos_checks.add_without_option(parser)
+
+
+# ---------------- checks ----------------
+
+def own_problems(cluster: Cluster) -> Iterator[str]:
+    here = cluster.here
+    if server.is_server(here) or not has_log(here):
+        yield "it is no server of a cluster on Mesos. A single server shares its credentials with no other machine."
+        return
+    yield from mesos_growth.unfinished(here)
+    yield from cluster.strictness_problems()
+    yield from (f"{BUNDLES}/{kind} is missing. Copy it from the server that made the bundles."
+                for kind in BUNDLE_KINDS if not here.exists(f"{BUNDLES}/{kind}"))
+    yield from client.leader_problems(here)
+
+
+def zookeeper_problems(cluster: Cluster) -> Iterator[str]:
+    by_hand = "Follow docs/reference/credentials.md instead."
+    if not cluster.here.exists(mesos_zookeeper.CONFIG):
+        yield "its ZooKeeper is that of an earlier version. Run `aurora-setup upgrade` first."
+    elif not mesos_zookeeper.has_credentials(cluster.here) or "zk_digest_credentials" in settings.flags(cluster.here):
+        yield f"its ZooKeeper has credentials of your own. {by_hand}"
+    elif znodes := mesos_zookeeper.foreign_znodes(cluster.here):
+        yield f"another program has {', '.join(znodes)} in its ZooKeeper, and could no longer write. {by_hand}"
+
+
+def check(r: Rotation) -> None:
+    upgrade.check_cluster(r.servers, r.edges, list(r.agents.values()))
+    found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
+    if r.cluster.setting("ZK_ENDPOINTS"):
+        found[r.here].append(zookeeper_problems(r.cluster))
+
+    # A run that continues starts whatever the interrupted one has left out of its group.
+    if len(r.servers) > 1 and not r.present_round():
+        for machine in r.servers:
+            found[machine].append(mesos_roster.member_problems(machine))
+    for name, machine in r.agents.items():
+        found[machine].append(mesos_executors.problems(r.cluster, name, machine))
+    checks.require(found)
+
+
+# ---------------- files ----------------
+
+def with_next_key(keys: bytes, round_name: str) -> bytes:
+    """The first key encrypts. The old ones stay, since state files and backups need them."""
+    if round_name == TRUST and NEXT_KEY not in keys:
+        return keys.rstrip(b"\n") + b"\n" + NEXT_KEY + credentials.new_secrets_key()
+    if round_name != TRUST and (found := re.search(re.escape(NEXT_KEY) + rb"(.*\n)", keys)):
+        return found[1] + keys.replace(found[0], b"")
+    return keys
+
+
+def key_steps(r: Rotation, path: str, round_name: str) -> Iterator[Step]:
+    def keys(machine: Machine) -> bytes:
+        return machine.read(path) or b""
+
+    def write(machine: Machine) -> None:
+        machine.write(path, with_next_key(keys(r.here), round_name), owner="aurora")
+
+    def is_done(machine: Machine) -> bool:
+        return keys(machine) == with_next_key(keys(r.here), round_name)
+
+    return (Step(machine, f"write {path}", partial(write, machine), partial(is_done, machine)) for machine in r.servers)
+
+
+def users_step(machine: Machine, path: str) -> Step:
+    """The operator's own list of users is a copy of the bundle's, with additions."""
+    def wanted() -> bytes:
+        users = settings.load(machine, path)
+        for name, password in re.findall(r"(?m)^(operator|monitor) = (\w+)", in_bundle(machine, "scheduler", "shiro.ini")):
+            users = re.sub(rf"(?m)^(\s*{name}\s*=\s*)[^,\s]+", rf"\g<1>{password}", users)
+        return settings.encode(users)
+
+    return Step(machine, f"write the new passwords into {path}", lambda: machine.rewrite(path, wanted()),
+                lambda: machine.read(path) == wanted())
+
+
+def file_steps(r: Rotation, round_name: str) -> Iterator[Step]:
+    yield Step(r.here, f"make the bundles of the round {round_name}",
+               lambda: r.here.run(MAKE_BUNDLES, "--rotate", round_name, BUNDLES),
+               lambda: r.present_round() == round_name)
+    yield replace(file_step(r.here, ROTATION, b""), is_done=lambda: r.here.exists(ROTATION))
+    for machine in r.servers:
+        yield from mesos_add_servers.credential_steps(r.cluster, machine)
+        if round_name == SWITCH and (path := settings.flags(machine).get("shiro_ini_path")):
+            yield users_step(machine, path.removeprefix("file:"))
+    if path := credentials.configured_key(r.here):
+        yield from key_steps(r, path, round_name)
+
+
+# ---------------- services ----------------
+
+def confirm_step(r: Rotation, machine: Machine, unit: str) -> Step:
+    """A service that rejects its bundle leaves the one that it has unpacked before."""
+    def has_round() -> bool:
+        return all(text_of(machine.read(f"/run/{unit}/{name}") or b"") == in_bundle(r.here, "scheduler", name)
+                   for name in ("ca.pem", "trusted.pem"))
+
+    return Step(machine, f"confirm that {unit} has these credentials", lambda: wait_until(
+        "it has them", has_round, advice=f"See `journalctl -u {unit}` there."))
+
+
+def server_steps(r: Rotation) -> Iterator[Step]:
+    """ZooKeeper comes first, because it must accept a login before anyone uses that."""
+    if r.cluster.setting("ZK_ENDPOINTS"):
+        yield from map(mesos_zookeeper.credentials_step, r.servers)
+        yield from mesos_zookeeper.restart_steps(r.servers)
+        yield mesos_zookeeper.protect_step(r.here)
+
+    masters = [machine for machine in r.servers if services.is_enabled(machine, MASTERS.unit)]
+    yield from replace(MASTERS, reads=[f"{BUNDLES}/master"]).restart_steps(masters)
+    yield from (confirm_step(r, machine, MASTERS.unit) for machine in masters)
+    yield from SCHEDULERS.restart_steps(r.servers)
+    yield from (confirm_step(r, machine, SCHEDULERS.unit) for machine in r.servers)
+
+
+def client_steps(r: Rotation) -> Iterator[Step]:
+    """The tokens of edges and agents name the CA, so they follow no scheduler until they have new ones."""
+    edges = [machine for machine in r.edges if services.is_enabled(machine, edge.UNIT)]
+    yield from (edge.token_step(r.here, machine) for machine in edges)
+    for machine in r.agents.values():
+        if machine.exists(addresses.TOKEN):
+            yield addresses.token_step(r.here, machine, partial(addresses.name_in_mesos, machine))
+    yield credentials.login_step(r.cluster.server_names())
+    yield from (mesos_add_servers.login_step(machine, r.cluster.server_names()) for machine in r.servers[1:])
+    if credentials.configured_key(r.here):
+        yield Step(r.here, "encrypt the secrets with the new key", lambda: client.admin(r.here, "secret", "reencrypt"))
+
+
+def round_steps(r: Rotation, round_name: str) -> Iterator[Step]:
+    yield from file_steps(r, round_name)
+    yield from server_steps(r)
+    if round_name == SWITCH:
+        yield from client_steps(r)
+
+    for name, machine in r.agents.items():
+        yield r.cluster.bundle_step(machine, "agent")
+        yield services.start_step(machine, AGENT, [BUNDLE])
+        yield confirm_step(r, machine, AGENT)
+        yield r.cluster.connected_step(name)
+    if round_name == TRUST:
+        yield from mesos_executors.steps(r.cluster, r.agents)
+
+
+def steps(r: Rotation, dry_run: bool) -> Iterator[Step]:
+    present = r.present_round()
+    for round_name in ROUNDS[ROUNDS.index(present or TRUST):]:
+        say(f"Round {ROUNDS.index(round_name) + 1} of {len(ROUNDS)}: {round_name}")
+        for step in round_steps(r, round_name):
+            # A dry run makes no bundles, so the machines seem to have those of each later round already.
+            yield replace(step, is_done=lambda: False) if dry_run and round_name != present else step
+    yield Step(r.here, f"remove {ROTATION}", lambda: r.here.run("rm", "-f", ROTATION))
+
+
+def print_summary(r: Rotation, without: list[str]) -> None:
+    say(f"\nNo machine accepts the old credentials. Give the new {CA} and passwords to Prometheus, and to clients on "
+        "other machines.")
+    tokens = json.loads(client.aurora(r.here, "token", "list", "--json"))["tokens"]
+    names = [t["name"] for t in tokens if t["state"] == "VALID" and not t["name"].startswith(("edge-", "addresses-"))]
+    if names:
+        say(f"These tokens name the old CA. Create them again, or set SSL_CERT_FILE beside them: {', '.join(names)}.")
+    say("A retired server has also known your secrets, the keys of your sites, and the file of --offsite. If its disk "
+        "was not erased, change those.")
+    for name in without:
+        say(f"{name} has the old credentials, and cannot return with them. See docs/reference/credentials.md.")
+
+
+def run(options: argparse.Namespace) -> None:
+    cluster = Cluster()
+    checks.require({cluster.here: [own_problems(cluster)]})
+    servers = cluster.servers()
+    checks.require({machine: [mesos_checks.needed_server(machine)] for machine in servers})
+    agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
+    r = Rotation(cluster, servers, agents, cluster.edge_machines(servers, options.without))
+
+    check(r)
+    perform(steps(r, options.dry_run), options.dry_run)
+    if not options.dry_run:
+        print_summary(r, options.without)
