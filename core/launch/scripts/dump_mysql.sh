@@ -11,6 +11,7 @@ aurora_databases="from information_schema.schemata where schema_name not in
 aurora_account_name="quote(user), '@', quote(host)"
 aurora_is_other="concat(user, '@', host) <> current_user()"
 aurora_whole='-- all databases and accounts'
+aurora_persist='-- SET PERSIST '
 
 # Runs the program $1 of MariaDB, or else $2 of MySQL.
 aurora_client() {
@@ -21,8 +22,10 @@ aurora_client() {
     "$aurora_program" --user="$aurora_login" --default-character-set=utf8mb4 "$@"
 }
 
+# The server's own sql_mode, such as ANSI_QUOTES, would change how statements are written and read.
 aurora_sql() {
-    aurora_client mariadb mysql --batch --raw --skip-column-names --binary-mode --comments --max-allowed-packet=1G "$@"
+    aurora_client mariadb mysql --batch --raw --skip-column-names --binary-mode --comments --max-allowed-packet=1G \
+        --init-command="set sql_mode = '', sql_quote_show_create = 1${aurora_session-}" "$@"
 }
 
 aurora_ask() {
@@ -88,7 +91,7 @@ aurora_drop_stale_grants() {
     aurora_table="table_schema = p.db and table_name = p.table_name"
     aurora_has_table="exists (select 1 from information_schema.tables where $aurora_table)"
     aurora_has_column="exists (select 1 from information_schema.columns where $aurora_table
-        and column_name = p.column_name collate utf8_general_ci)"
+        and convert(column_name using utf8mb4) collate utf8mb4_general_ci = convert(p.column_name using utf8mb4))"
     aurora_stale=$(aurora_ask "select concat(' ON ', $aurora_object, ' TO ') from mysql.tables_priv p" \
         "where not $aurora_has_table union select concat(' ON ', $aurora_object, ' TO ') from mysql.columns_priv p" \
         "where not $aurora_has_column union select concat(' ON ', routine_type, ' ', $aurora_object, ' TO ')" \
@@ -141,6 +144,15 @@ aurora_save_databases() {
         --max-allowed-packet=1G --add-drop-database $aurora_options --databases -- $aurora_names
 }
 
+# Prints the settings of SET PERSIST as comments, which older loaders skip. MariaDB has none.
+aurora_save_settings() {
+    aurora_table="table_schema = 'performance_schema' and table_name = 'persisted_variables'"
+    aurora_found=$(aurora_ask "select 1 from information_schema.tables where $aurora_table") || exit
+    [ -z "$aurora_found" ] || aurora_ask "select concat('$aurora_persist', variable_name, ' = '," \
+        "if(variable_value regexp '^-?[0-9]+([.][0-9]+)?\$', variable_value," \
+        "replace(quote(variable_value), '\\n', '\\\\n')), ';') from performance_schema.persisted_variables order by 1" || exit
+}
+
 aurora_save() {
     aurora_connect 30
     aurora_find_dialect
@@ -152,6 +164,7 @@ aurora_save() {
     fi
 
     echo "$aurora_whole"
+    aurora_save_settings
     aurora_save_accounts
     (aurora_save_databases) || exit
     aurora_save_grants
@@ -194,29 +207,55 @@ aurora_adapt_accounts() {
     aurora_set_password "$aurora_user" "$aurora_own"
     aurora_set_password root "$MYSQL_PWD"
     printf '%s\n' "select concat('$aurora_warning', 'these accounts have the passwords of the copy: '," \
-        "left(group_concat(distinct user separator ', '), 200)) $aurora_accounts and not ($aurora_is_role)" \
+        "left(group_concat(distinct user separator ', '), 90)) $aurora_accounts and not ($aurora_is_role)" \
         "and user not in ('root', $(aurora_quote "$aurora_user")) and authentication_string not in ('', 'invalid');"
+}
+
+# Reads the comments of aurora_save_settings, and leaves the next line in aurora_next.
+aurora_read_settings() {
+    aurora_settings=
+    while IFS= read -r aurora_next; do
+        case $aurora_next in "$aurora_persist"*) ;; *) return ;; esac
+        aurora_settings="$aurora_settings${aurora_next#"$aurora_persist"}
+"
+    done
+}
+
+# Prints the names of the settings that it leaves out: those that this server rejects, those that name files,
+# addresses or other servers, and those that a new volume has fixed.
+aurora_load_settings() {
+    printf %s "$aurora_settings" | while IFS= read -r aurora_pair; do
+        case ${aurora_pair%% *} in
+        *ssl_* | *_file | *_files | *dir | *_directory | *_path | *socket | *port | *_address | keyring_* | \
+            group_replication_* | rpl_semi_sync_* | report_* | server_id | innodb_page_size | lower_case_table_names) false ;;
+        *) printf '%s\n' "set persist_only $aurora_pair" | aurora_sql ;;
+        esac >/dev/null 2>&1 || printf ' %s' "${aurora_pair%% *}"
+    done
 }
 
 aurora_load() {
     aurora_connect 600 "$(sed -n 's/.*GENERATED ROOT PASSWORD: //p' "$MESOS_SANDBOX/stdout" 2>/dev/null)"
     aurora_find_dialect
     read -r aurora_line
+    aurora_read_settings
     [ "$aurora_line" != "$aurora_whole" ] || aurora_clear
 
     # The server stops after the load. Until then it takes rows of any size, and runs no event on half of the data.
-    aurora_start='do 0'
     if [ "$aurora_login" = root ]; then
         aurora_ask 'set global max_allowed_packet = 1073741824, global log_bin_trust_function_creators = 1' || exit
         aurora_ask 'set global event_scheduler = off' 2>/dev/null
-        aurora_start='set sql_log_bin = 0'
+        aurora_session=', sql_log_bin = 0'
     fi
 
     aurora_end=
     [ "$aurora_line" != "$aurora_whole" ] || aurora_end=$(aurora_adapt_accounts)
 
     # The client would also print the statement that has failed, with its data.
-    aurora_output=$({ cat && printf '%s\n' "$aurora_end"; } | aurora_sql --init-command="$aurora_start" 2>&1) ||
+    aurora_output=$({ printf '%s\n' "$aurora_next" && cat && printf '%s\n' "$aurora_end"; } | aurora_sql 2>&1) ||
         aurora_fail "$(printf '%s\n' "$aurora_output" | tail -n 1)"
-    printf '%s\n' "$aurora_output" | sed -n "/^$aurora_warning/p" >&2
+
+    aurora_notes=$(printf '%s\n' "$aurora_output" | sed -n "s/^$aurora_warning//p")
+    aurora_omitted=$(aurora_load_settings)
+    [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
+    [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }
