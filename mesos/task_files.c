@@ -19,7 +19,7 @@
 
 /* Where the fetcher stores each archive. */
 static const char *const archive_names[] = {
-    [ARCHIVE_OF_SECRETS] = HIDDEN_FILE_PREFIX "secrets.tar",
+    [ARCHIVE_OF_SECRETS] = SECRETS_ARCHIVE,
     [ARCHIVE_OF_FILES] = HIDDEN_FILE_PREFIX "files.tar",
 };
 

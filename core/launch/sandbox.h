@@ -7,6 +7,8 @@
 
 /* Of the files that the scheduler puts into a sandbox for its own purposes. */
 #define HIDDEN_FILE_PREFIX ".aurora-"
+/* Where the fetcher stores all content with secrets. */
+#define SECRETS_ARCHIVE HIDDEN_FILE_PREFIX "secrets.tar"
 /* The secret variables of a Docker task, for `docker run --env-file`. */
 #define DOCKER_SECRETS_FILE HIDDEN_FILE_PREFIX "env"
 /* Those of the command executor, as shell code: scripts/secrets.sh. */

@@ -174,3 +174,33 @@ bool checkpoint_was_killed_for_disk(const struct checkpoint *c)
     arena_release(&a);
     return was_killed;
 }
+
+/* `data` is a field of the record that the file has between these offsets. */
+static void blank_field(int fd, long from, long to, ProtobufCBinaryData data, struct arena *a)
+{
+    size_t n = (size_t)(to - from);
+    char *record = arena_alloc_unset(a, n);
+    char *field = pread(fd, record, n, from) == (ssize_t)n ? memmem(record, n, data.data, data.len) : NULL;
+    if (!field) return;
+
+    /* The length stays, so that the agent can read the file at any moment. */
+    memset(field, ' ', data.len);
+    (void)!pwrite(fd, field, data.len, from + (field - record));
+}
+
+void checkpoint_blank_containers(const struct checkpoint *c)
+{
+    struct arena a = { 0 };
+    FILE *f = fopen(arena_strf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task).p, "r+e");
+    for (long from = 0; f; from = ftell(f)) {
+        arena_release(&a);
+        const Mesos__Checkpoint__UpdateRecord *r = next_record(f, &mesos__checkpoint__update_record__descriptor, &a);
+        if (!r) break;
+
+        ProtobufCBinaryData data = r->update ? r->update->status->data : (ProtobufCBinaryData){ 0 };
+        if (data.len && memmem(data.data, data.len, "\"Env\"", strlen("\"Env\"")))
+            blank_field(fileno(f), from, ftell(f), data, &a);
+    }
+    if (f) (void)fclose(f);
+    arena_release(&a);
+}

@@ -38,6 +38,8 @@ void checkpoint_release(struct checkpoint *c);
 
 bool checkpoint_has_terminated(const char *work_dir, const char *executor);
 bool checkpoint_was_killed_for_disk(const struct checkpoint *c);
+/* Overwrites the output of `docker inspect` in a terminated task's status updates, since it has the variables. */
+void checkpoint_blank_containers(const struct checkpoint *c);
 
 /* Appends a protobuf message to a file, in an agent's format, and creates the directories. For mesos-local. */
 bool checkpoint_append(const char *path, const void *message);

@@ -1,6 +1,7 @@
 #include "mesos/output/sweep.h"
 
 #include "mesos/output/links.h"
+#include "mesos/output/old_secrets.h"
 #include "mesos/output/paths.h"
 #include "mesos/output/trim.h"
 
@@ -68,7 +69,11 @@ static void visit(struct sweep *s, const char *executor)
             keep_link(s, &c, c.tasks[i], "stdout");
             keep_link(s, &c, c.tasks[i], "stderr");
         }
-        if (checkpoint_has_terminated(s->settings->work_dir, executor)) add_remains(s, executor, &c);
+        if (checkpoint_has_terminated(s->settings->work_dir, executor)) {
+            if (old_secrets_remove(&c))
+                logline(LOG_INFO, "old-secrets-removed", "task=%s", log_value(str_c(c.main_task)).text);
+            add_remains(s, executor, &c);
+        }
     }
     checkpoint_release(&c);
 }

@@ -4,7 +4,8 @@
 
 #include "mesos/output/settings.h"
 
-/* Removes the links whose sandboxes are gone, and links the output of tasks that were never seen running.
+/* Removes the links whose sandboxes are gone, and links the output of tasks that were never seen running. It
+ * also removes the secrets from the sandboxes of terminated tasks.
  *
  * If terminated tasks have more output than the settings allow, or than the file system has free, it trims them. A
  * task goes the sooner, the more output the later tasks of its job have, so a crash loop displaces its own first.
