@@ -430,7 +430,7 @@ static void an_instance_waits_until_its_lost_volume_is_deleted(void **state)
     model_run(m, 1200 * SECOND);
     assert_int_equal(m->n_processes, 1);
     assert_says(explanation(m, 0), TEXT(m, "Waiting for its volume on host%d: the agent is down", agent));
-    assert_says(m->rig.reply->result->explain_result->remedies[0].p, "aurora volume delete");
+    assert_says(m->rig.reply->result->explain_result->remedies[0].p, "aurora volume restore");
     assert_true(deploy(m, "planJob", (struct file){ .size = 1, .data_mb = DATA_MB, .version = 1 }));
     assert_int_equal(m->rig.reply->result->plan_job_result->placement->placeable, 0);
     assert_says(rig_answer(&m->rig, m->rig.reply), "instance 0 cannot start now on host");

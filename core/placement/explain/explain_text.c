@@ -395,8 +395,8 @@ static void replace_volume(struct api_explain_result *r, const struct sched *s, 
                    STR_ARG(spare->host)));
         return;
     }
-    remedy(r, STR("If the agent or the volume is gone for good, 'aurora volume delete' lets the instance start "
-                  "with an empty volume. If you have a copy, use 'aurora volume restore' or 'import' instead."));
+    remedy(r, STR("If the agent or the volume is gone for good, 'aurora volume restore' or 'import' gives the "
+                  "instance a new volume from a copy, and keeps this one as a spare."));
 }
 
 static void add_remedies(struct api_explain_result *r, const struct sched *s, const struct explanation *e,
@@ -404,7 +404,7 @@ static void add_remedies(struct api_explain_result *r, const struct sched *s, co
 {
     r->remedies = ARENA_ARRAY(a, struct str, MAX_REMEDIES);
 
-    /* Deleting data is no advice for a task that has only just begun to wait. */
+    /* Older data is no advice for a task that has only just begun to wait. */
     const struct task *t = e->volume_host.p ? store_task(s->store, e->task_id) : NULL;
     if (t && task_age_ms(s, t) >= LOST_VOLUME_MS && (!e->agents || e->fitting)) replace_volume(r, s, t, a);
     if (e->fitting) return;
