@@ -10,8 +10,6 @@
 
 #include <assert.h>
 
-#define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
-
 enum { MAX_VARIABLES = 12 };
 enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota, and Mesos enforces that of a loader */
 

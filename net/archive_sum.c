@@ -146,6 +146,7 @@ void archive_sum_add(struct archive_sum *s, const void *bytes, size_t n)
 enum archive_verdict archive_sum_verdict(const struct archive_sum *s)
 {
     if (s->is_dump && !dump_sum_has_tail(&s->dump)) return ARCHIVE_SUM_NO_END;
+    if (s->is_dump && dump_sum_is_editable(&s->dump)) return ARCHIVE_SUM_ABSENT;
     if (s->is_dump) return dump_sum_matches(&s->dump) ? ARCHIVE_SUM_MATCHES : ARCHIVE_SUM_DIFFERS;
 
     uint8_t expected[TAR_BLOCK_BYTES];

@@ -35,7 +35,7 @@ struct archive_sum {
 
 enum archive_verdict {
     ARCHIVE_SUM_MATCHES,
-    ARCHIVE_SUM_ABSENT, /* it begins and ends like a tar archive: of release 0.6.0, or of another program */
+    ARCHIVE_SUM_ABSENT, /* an editable dump, or a whole tar archive of release 0.6.0 or of another program */
     ARCHIVE_SUM_NOT_TAR,
     ARCHIVE_SUM_NO_END,
     ARCHIVE_SUM_DIFFERS,

@@ -35,12 +35,14 @@ bool dump_sum_has_tail(const struct dump_sum *s)
     return s->n_last == DUMP_TAIL_BYTES && memcmp(s->last, DUMP_TAIL, strlen(DUMP_TAIL)) == 0;
 }
 
+bool dump_sum_is_editable(const struct dump_sum *s)
+{
+    _Static_assert(sizeof(DUMP_EDITABLE_TAIL) - 1 == DUMP_TAIL_BYTES, "all tails have one length");
+    return dump_sum_has_tail(s) && memcmp(s->last, DUMP_EDITABLE_TAIL, DUMP_TAIL_BYTES) == 0;
+}
+
 bool dump_sum_matches(const struct dump_sum *s)
 {
-    /* A user who edits a dump gives up its checksum. The tail still shows that the dump is whole. */
-    static const char edited[DUMP_TAIL_BYTES + 1] = DUMP_TAIL "without checksum\n";
-    if (dump_sum_has_tail(s) && memcmp(s->last, edited, DUMP_TAIL_BYTES) == 0) return true;
-
     char expected[DUMP_TAIL_BYTES + 1];
     format_tail(s->crc, expected);
     return dump_sum_has_tail(s) && memcmp(s->last, expected, DUMP_TAIL_BYTES) == 0;

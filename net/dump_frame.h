@@ -10,6 +10,8 @@
 
 #define DUMP_HEAD "-- aurora dump 1\n"
 #define DUMP_TAIL "\n-- end of aurora dump "
+/* It stands for the CRC in a dump that a user may edit. The tail still shows that the dump is whole. */
+#define DUMP_EDITABLE_TAIL DUMP_TAIL "without checksum\n"
 
 /* The tail ends with 16 digits and a newline. */
 enum { DUMP_HEAD_BYTES = sizeof(DUMP_HEAD) - 1, DUMP_TAIL_BYTES = sizeof(DUMP_TAIL) - 1 + 16 + 1 };
@@ -24,8 +26,9 @@ struct dump_sum {
 /* Whether a stream with this first piece, which may be shorter than the head, is a dump. */
 bool dump_begins(const void *piece, size_t n);
 void dump_sum_add(struct dump_sum *s, const void *bytes, size_t n);
-/* For a reader, after the last byte: whether there was a tail, and whether its CRC is right. */
+/* For a reader, after the last byte: whether there was a tail, whether it lacks a CRC, and whether that is right. */
 bool dump_sum_has_tail(const struct dump_sum *s);
+bool dump_sum_is_editable(const struct dump_sum *s);
 bool dump_sum_matches(const struct dump_sum *s);
 /* For the writer: the tail that follows the bytes so far, with a NUL. */
 void dump_sum_make_tail(const struct dump_sum *s, char ret[DUMP_TAIL_BYTES + 1]);

@@ -141,7 +141,7 @@ static void start_runner(struct app *a, const struct offsite_work *work)
     r->run.lineage = lineage_of(sched_store(a->sched));
     r->run.result.id = work->id;
     r->run.handover = (struct handover){ .transfer_id = r->run.work->transfer_id,
-                                         .side = work->task == OFFSITE_RESTORE ? SIDE_SENDER : SIDE_RECEIVER,
+                                         .side = work->task == OFFSITE_COPY_DATA ? SIDE_RECEIVER : SIDE_SENDER,
                                          .is_cancelled = &r->run.is_cancelled,
                                          .wake = &r->wake };
     handover_init(&r->run.handover);

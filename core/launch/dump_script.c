@@ -2,6 +2,7 @@
 
 #include "core/launch/sandbox.h"
 #include "core/launch/script.h"
+#include "core/thrift/task_data.h"
 #include "core/thrift/value.h"
 
 #include "scripts.gen.h"
@@ -71,15 +72,11 @@ static bool has_tcp_port(const struct launch_plan *plan)
     return false;
 }
 
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, int64_t needed_bytes,
-                            struct arena *a)
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
 {
     const struct api_command_task *command = launch_command(plan);
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
-    if (needed_bytes > 0)
-        buf_addf(&script, "aurora_has_space %lld || aurora_fail \"" DUMP_NO_SPACE " for %lld MB\"\n",
-                 (long long)needed_bytes, (long long)(needed_bytes >> 20) + 1);
     if (!plan->in_docker) add_shell_word(&script, "aurora_start_server " READY_FILE " ", command->command);
     if (has_tcp_port(plan) || is_official_image(plan, dump)) buf_adds(&script, "\naurora_await_port");
 
@@ -94,6 +91,15 @@ struct str dump_load_script(const struct launch_plan *plan, const struct api_dum
     if (!plan->in_docker) buf_addf(&script, "aurora_stop_server %d %.0f\n", signal, stop_secs(plan));
     buf_adds(&script, "aurora_sync");
     return finish_script(&script, plan, a);
+}
+
+struct str dump_space_script(int64_t needed_bytes, struct arena *a)
+{
+    /* A file system that reports no blocks has no known limit. */
+    return arena_strf(a,
+                      "lacks=$(stat -f -c '%%b > 0 && %%a * %%S < %lld' " DATA_DIRECTORY "/) || exit\n"
+                      "[ $(($lacks)) = 0 ] || exit " DUMP_NO_SPACE_STATUS,
+                      (long long)needed_bytes);
 }
 
 /* ---------------- the loader ---------------- */

@@ -13,10 +13,11 @@
 
 /* Writes the dump to standard output. It gives up when its input ends. */
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
-/* Reads the dump from standard input, unless the disk lacks needed_bytes. `plan` is that of the job, not of its
- * loader. */
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, int64_t needed_bytes,
-                            struct arena *a);
+/* Reads the dump from standard input. `plan` is that of the job, not of its loader. */
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
+/* For a task on a volume. It exits with DUMP_NO_SPACE_STATUS if the volume's disk has less free. */
+struct str dump_space_script(int64_t needed_bytes, struct arena *a);
+#define DUMP_NO_SPACE_STATUS "75"
 /* The job without all that could reach others, or be reached by them. In a rehearsal it has a low weight. */
 const struct api_task_config *dump_loader_config(const struct launch_plan *plan, bool is_rehearsal, struct arena *a);
 

@@ -17,7 +17,7 @@ enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8, ID_DIGITS = 64 };
 
 /* ---------------- checks ---------------- */
 
-static bool mode_ok(struct command *c, enum offsite_mode needed)
+bool offsite_mode_ok(struct command *c, enum offsite_mode needed)
 {
     if (!command_ready(c)) return false;
     if (offsite_mode(c->s) == OFFSITE_OFF) return REJECT(c, "The leading scheduler has no -offsite_file.");
@@ -88,7 +88,7 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
 void cmd_backup_volume(struct command *c)
 {
     const struct api_backup_volume_args *args = c->args;
-    if (!target_ok(c, args->job, args->instance, args->shared) || !mode_ok(c, OFFSITE_ON)) return;
+    if (!target_ok(c, args->job, args->instance, args->shared) || !offsite_mode_ok(c, OFFSITE_ON)) return;
     if (args->stop && args->live) {
         REJECT(c, "stop and live exclude each other.");
         return;
@@ -117,7 +117,7 @@ void cmd_backup_volume(struct command *c)
 
 void cmd_backup_offsite(struct command *c)
 {
-    if (!mode_ok(c, OFFSITE_ON) || command_is_dry(c, "copy the state and all scheduled data off-site.")) return;
+    if (!offsite_mode_ok(c, OFFSITE_ON) || command_is_dry(c, "copy the state and all scheduled data off-site.")) return;
     struct api_stored_repository *r = offsite_repository(c->s);
     THRIFT_SET(r, requested, true);
     offsite_save_repository(c->s, r);
@@ -157,7 +157,7 @@ void cmd_list_volume_backups(struct command *c)
 {
     const struct api_list_volume_backups_args *args = c->args;
     struct offsite *all = c->s->offsite;
-    if (!target_ok(c, args->job, args->instance, args->shared) || !mode_ok(c, OFFSITE_READ_ONLY)) return;
+    if (!target_ok(c, args->job, args->instance, args->shared) || !offsite_mode_ok(c, OFFSITE_READ_ONLY)) return;
     if (all->n_listings == LIMIT_OFFSITE_LISTINGS) {
         command_fail(c, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many calls are waiting for the off-site repository.");
         return;
@@ -214,6 +214,13 @@ static void on_restored(struct sched *s, struct lane *lane, const struct offsite
     offsite_save_item(s, &it);
 }
 
+/* A cleanup could remove the data that a restore reads. */
+static void cancel_cleanup(struct sched *s)
+{
+    struct lane *upkeep = &s->offsite->lanes[LANE_UPKEEP];
+    if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(s, upkeep, "a restore has begun");
+}
+
 void cmd_restore_volume(struct command *c)
 {
     const struct api_restore_volume_args *args = c->args;
@@ -221,7 +228,7 @@ void cmd_restore_volume(struct command *c)
     int32_t source_instance = args->has_source_instance ? args->source_instance : args->instance;
     if (!target_ok(c, args->job, args->instance, args->shared) || !target_ok(c, source, source_instance, args->shared))
         return;
-    if (!mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
+    if (!offsite_mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
     struct lane *lane = args->rehearse ? find_rehearsal_lane(c, args) : find_restore_lane(c);
     if (!lane) return;
 
@@ -240,9 +247,7 @@ void cmd_restore_volume(struct command *c)
     const struct api_volume_transfer *t = transfer_start_for(c, &request, deploys ? NULL : args->description);
     if (!t) return;
 
-    /* Cancel a running cleanup, which could remove the data that the restore reads. */
-    struct lane *upkeep = &c->s->offsite->lanes[LANE_UPKEEP];
-    if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(c->s, upkeep, "a restore has begun");
+    cancel_cleanup(c->s);
 
     /* Name the source item, for which the caller's permissions were checked. The file in a copy is named after its
      * item, so the id of another item's copy restores nothing. */
@@ -260,6 +265,35 @@ void cmd_restore_volume(struct command *c)
     }
     bool is_own = !deploys && job_key_eq(source, args->job) && source_instance == args->instance;
     offsite_feed_rehearsal(c->s, lane, work, is_own);
+}
+
+void cmd_export_data(struct command *c)
+{
+    const struct api_export_volume_args *args = c->args;
+    if (!args->copy_id.n) {
+        cmd_export_volume(c);
+        return;
+    }
+    if (args->stop || args->live || args->volume_id.n) {
+        REJECT(c, "copyId excludes stop, live and volumeId.");
+        return;
+    }
+    if (!target_ok(c, args->job, args->instance, args->shared)) return;
+    if (!offsite_mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
+    struct lane *lane = find_restore_lane(c);
+    if (!lane) return;
+
+    struct transfer_request request = { .kind = API_TRANSFER_KIND_EXPORT,
+                                        .job = args->job,
+                                        .instance = args->shared ? SHARED_DIRECTORY : args->instance,
+                                        .copy_id = args->copy_id };
+    const struct api_volume_transfer *t = transfer_start_for(c, &request, NULL);
+    if (!t) return;
+
+    cancel_cleanup(c->s);
+    struct offsite_work work = { .task = OFFSITE_DOWNLOAD, .transfer_id = t->id, .copy_id = args->copy_id };
+    work.item = offsite_key(request.job, request.instance, c->a);
+    lane_start(c->s, lane, work, 0, on_restored);
 }
 
 /* ---------------- listVolumes ---------------- */

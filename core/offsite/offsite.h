@@ -26,6 +26,7 @@ enum offsite_task {
     OFFSITE_COPY_STATE,
     OFFSITE_COPY_DATA, /* receives an export */
     OFFSITE_RESTORE,   /* sends to an import */
+    OFFSITE_DOWNLOAD,  /* sends to an export; a dump gives up its checksum, so that it can be edited */
     OFFSITE_VERIFY,
     OFFSITE_LIST,
     OFFSITE_FORGET,
@@ -38,11 +39,11 @@ enum offsite_task {
 struct offsite_work {
     uint64_t id;
     enum offsite_task task;
-    /* The tags of a new copy. LIST returns the copies that match all tags that are set. RESTORE and VERIFY need
-     * `item`. */
+    /* The tags of a new copy. LIST returns the copies that match all tags that are set. The tasks that read a
+     * copy need `item`. */
     struct str item, job, cluster, series;
     struct str transfer_id;
-    struct str copy_id; /* to restore or verify */
+    struct str copy_id; /* to read */
     /* For OPEN, the locations at which a repository has existed. For FORGET, the ids of the copies. */
     struct str *names;
     uint32_t n_names;
@@ -73,7 +74,10 @@ struct offsite_result {
 void cmd_backup_volume(struct command *c);
 void cmd_backup_offsite(struct command *c);
 void cmd_list_volume_backups(struct command *c);
+void cmd_delete_volume_backups(struct command *c);
 void cmd_restore_volume(struct command *c);
+/* Handles exportVolume, of present data or of an off-site copy. */
+void cmd_export_data(struct command *c);
 /* Handles listVolumes, and adds the state of each item's backups to the response. */
 void cmd_list_volumes_with_copies(struct command *c);
 

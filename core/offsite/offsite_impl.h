@@ -65,6 +65,16 @@ struct listing {
     struct arena arena;
 };
 
+/* The call of deleteVolumeBackups that has LANE_UPKEEP. Its lists are in `arena`. */
+struct deletion {
+    const struct method *method;
+    uint64_t cookie;
+    struct api_job_key *key;
+    bool is_shared;
+    struct api_offsite_copies removed;
+    struct arena arena;
+};
+
 enum sweep_stage { SWEEP_RESTS, SWEEP_VOLUMES, SWEEP_DIRECTORIES, SWEEP_ITEMS, SWEEP_PROBLEMS };
 
 struct offsite {
@@ -76,6 +86,7 @@ struct offsite {
     uint64_t last_work_id;
     struct listing listings[LIMIT_OFFSITE_LISTINGS]; /* the first one has LANE_LIST */
     uint32_t n_listings;
+    struct deletion deletion;
     struct stat *successes, *failures, *copied_bytes;
 
     /* sweep.c */
@@ -230,6 +241,8 @@ void offsite_release_problems(struct offsite *all);
 /* ---- sweep.c, commands.c ---- */
 
 void offsite_sweep_soon(struct sched *s);
+/* Returns false, with an error in the response, unless the cluster has at least this mode. */
+bool offsite_mode_ok(struct command *c, enum offsite_mode needed);
 bool offsite_accepts_config(struct command *c, const struct api_task_config *task);
 
 #endif

@@ -353,6 +353,7 @@ static void release(struct sched *s)
         arena_release(&all->lanes[i].arena);
     }
     for (uint32_t i = 0; i < all->n_listings; i++) arena_release(&all->listings[i].arena);
+    arena_release(&all->deletion.arena);
     offsite_release_problems(all);
     buf_release(&all->after);
     buf_release(&all->to_copy.key);

@@ -325,6 +325,12 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
     ret->is_expendable = r->is_expendable;
 
     if (!has_turn(&q)) return false;
+    if (r->copy_id.p) {
+        /* It reads only the repository, so neither the job nor its data need exist. */
+        ret->api.copy_id = r->copy_id;
+        ret->spares_instance = true;
+        return true;
+    }
     if (r->kind == API_TRANSFER_KIND_USE && !r->volume_id.n) return REJECT(&q, "volumeId is required.");
     if (ret->api.shared) return admit_directory(&q);
     if (r->kind == API_TRANSFER_KIND_EXPORT) return admit_export(&q);

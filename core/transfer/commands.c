@@ -71,7 +71,9 @@ static void preview_copy(struct command *c, const struct transfer_order *order)
 static void preview(struct command *c, const struct transfer_order *order)
 {
     const struct api_volume_transfer *api = &order->api;
-    if (api->shared)
+    if (api->copy_id.p)
+        (void)command_is_dry(c, "export the off-site copy.");
+    else if (api->shared)
         (void)command_is_dry(c, "begin the %s of the shared directory.", transfer_noun(api));
     else if (api->kind == API_TRANSFER_KIND_EXPORT)
         (void)command_is_dry(c, "export the volume on %.*s.", STR_ARG(store_volume(c->s->store, api->source_id)->host));
@@ -84,7 +86,8 @@ static void preview(struct command *c, const struct transfer_order *order)
 static void add_warnings(struct command *c, const struct api_volume_transfer *api)
 {
     const struct store *store = c->s->store;
-    if (api->kind == API_TRANSFER_KIND_EXPORT && !api->shared && store_volume(store, api->source_id)->incomplete)
+    if (api->source_id.p && api->kind == API_TRANSFER_KIND_EXPORT && !api->shared &&
+        store_volume(store, api->source_id)->incomplete)
         command_warn(c, STR("the volume is an incomplete copy"));
     if (api->kind != API_TRANSFER_KIND_IMPORT) return;
 

@@ -6,12 +6,15 @@
 #include "core/store/new_tasks.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/status.h"
+#include "core/tasks/unreachable.h"
 #include "core/thrift/task_backup.h"
 #include "core/transfer/transfer_impl.h"
 #include "core/volumes/volume_use.h"
 
 /* Every port is free in a loader's network. These are below the range for outgoing connections. */
 enum { FIRST_LOADER_PORT = 30000 };
+/* Mesos offers a volume within seconds of its creation. */
+enum { CREATION_MS = 10 * 1000 };
 
 static bool launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                           const struct task *entered, enum transfer_side side, struct str script)
@@ -89,13 +92,72 @@ static const struct api_persistent_volume *target_of(const struct sched *s, cons
     return v;
 }
 
-bool dump_await_volume(struct sched *s, struct operation *op)
+static bool await_volume(struct sched *s, struct operation *op)
 {
     /* The wait for -volume_reuse_delay does not count toward the limit. */
     if (volume_busy_ms(s, target_of(s, op))) op->progress_ms = s->mono_ms;
 
-    const char *obstacle = copy_prepare_volume(s, target_of(s, op), transfer_of(op)->wish.config);
+    /* Mesos drops a creation whose offer it has just withdrawn, and does not say so. */
+    struct transfer *t = transfer_of(op);
+    bool is_missing = !volume_was_offered(s, target_of(s, op)) && s->mono_ms - t->load.created_ms > CREATION_MS;
+    if (is_missing && t->load.space == SPACE_UNCHECKED && copy_repeat_creation(s, &t->wish))
+        t->load.created_ms = s->mono_ms;
+
+    const char *obstacle = copy_prepare_volume(s, target_of(s, op), t->wish.config);
     return !obstacle || operation_wait(op, obstacle);
+}
+
+/* Estimates the disk that the loaded dump will take. 0: unknown, or no instance is at risk. */
+static int64_t needed_bytes(const struct sched *s, const struct api_volume_transfer *api)
+{
+    enum { MOST_GROWTH = 4, EMPTY_SERVER_BYTES = 256 << 20 };
+    const struct task *writer = transfer_writer(s, api->job, api->instance);
+    if (!api->rehearsal && (!writer || task_awaits_agent(s, writer))) return 0;
+
+    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
+    int64_t bytes = present ? volume_used_bytes(s, present) : 0;
+    int64_t dump_bytes = api->expected_bytes;
+
+    /* A restore may be meant to undo a growth, so the dump's size bounds the estimate. A rehearsal can be cautious. */
+    bool has_grown = dump_bytes && (bytes - EMPTY_SERVER_BYTES) / MOST_GROWTH > dump_bytes;
+    if (has_grown && !api->rehearsal) return MOST_GROWTH * dump_bytes + EMPTY_SERVER_BYTES;
+
+    /* It may also undo a loss. */
+    return bytes > dump_bytes ? bytes : dump_bytes;
+}
+
+/* Mesos counts only the disk that it has promised, so a script asks the file system. */
+bool dump_check_space(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    if (t->load.space == SPACE_CHECKING) return operation_wait(op, "the agent's free disk space is being checked");
+    if (!await_volume(s, op)) return false;
+    if (t->load.space == SPACE_CHECKED) return true;
+
+    t->load.needed_bytes = needed_bytes(s, &t->listed.api);
+    if (!t->load.needed_bytes) return true;
+
+    struct arena *a = &s->step.scratch;
+    struct str id = arena_strf(a, VOLUME_OPENER_PREFIX "space.%s", op->record.id.p);
+    copy_launch_script(s, op, target_of(s, op), id, dump_space_script(t->load.needed_bytes, a));
+    op->needed_host = op->record.transfer->target_host;
+    t->load.space = SPACE_CHECKING;
+    return false;
+}
+
+void dump_on_check_exit(struct sched *s, struct operation *op, const struct status_update *u)
+{
+    /* If the check itself has failed, go on: the receiver watches the disk too. */
+    struct transfer *t = transfer_of(op);
+    if (!str_eq(u->message, STR("Command exited with status " DUMP_NO_SPACE_STATUS))) {
+        t->load.space = SPACE_CHECKED;
+        operation_wake(s, op);
+        return;
+    }
+
+    const char *advice = t->listed.api.rehearsal ? "" : "; free some, or stop the job to try anyway";
+    long long mb = ((t->load.needed_bytes - 1) >> 20) + 1;
+    (void)operation_fail(s, op, arena_strf(&s->step.scratch, DUMP_NO_SPACE " for about %lld MB%s", mb, advice).p);
 }
 
 /* The server listens on the ports on which it would in the job, as far as the job names them. */
@@ -139,8 +201,12 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
     struct config *config = store_intern_config(s->store, loader_config(t, a));
     if (!config) return NULL;
 
+    /* The id is also in the URLs of its files, so each launch gets another one. */
+    struct str id = arena_strf(a, LOADER_TASK_PREFIX "%s", t->listed.api.id.p);
+    if (t->n_rejections) id = arena_strf(a, "%s-%u", id.p, t->n_rejections);
+
     /* A server that listens on its host's name must find that in a network that has only loopback. */
-    struct api_assigned_task assigned = { .task_id = arena_strf(a, LOADER_TASK_PREFIX "%s", t->listed.api.id.p),
+    struct api_assigned_task assigned = { .task_id = id,
                                           .slave_id = target_of(s, &t->listed.op)->agent_id,
                                           .slave_host = STR("127.0.0.1"),
                                           .instance_id = t->listed.api.instance };
@@ -171,8 +237,6 @@ bool dump_launch_loader(struct sched *s, struct operation *op)
 
     op->fetching_task = w->loader;
     download_open(s, w->loader->id);
-    w->secrets = (struct secret_list){ 0 };
-    arena_release(&w->arena);
     return true;
 }
 
@@ -181,8 +245,11 @@ void dump_on_status(struct sched *s, const struct status_update *u)
     if (u->state != MESOS_RUNNING || !str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) return;
     for (struct operation *op = s->operations->active; op; op = op->next) {
         if (!op->record.transfer || !op->fetching_task || !str_eq(op->fetching_task->id, u->task_id)) continue;
+        struct load_work *w = &transfer_of(op)->load;
         op->fetching_task = NULL;
-        transfer_of(op)->load.is_running = true;
+        w->is_running = true;
+        w->secrets = (struct secret_list){ 0 };
+        arena_release(&w->arena);
         operation_wake(s, op);
     }
 }
@@ -209,13 +276,8 @@ bool dump_launch_receiver(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
-
-    /* A rehearsal must not take the disk from the database beside it, so it needs as much as that has. */
-    const struct api_volume_transfer *api = &t->listed.api;
-    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
-    int64_t needed_bytes = api->rehearsal && present ? volume_used_bytes(s, present) : 0;
     const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
-    struct str script = dump_load_script(config_plan(t->wish.config), dump, needed_bytes, a);
+    struct str script = dump_load_script(config_plan(t->wish.config), dump, a);
     return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_RECEIVER, script);
 }
 

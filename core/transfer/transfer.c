@@ -110,6 +110,7 @@ static const struct api_persistent_volume *remote_target(const struct sched *s, 
 static const char *side_name(const struct api_volume_transfer *api, enum transfer_side side)
 {
     if (transfer_side_is_client(api, side)) return api->offsite ? "restic" : "the client";
+    if (api->copy_id.p) return "restic";
     if (api->shared) return "the task on the agent of the shared storage";
     return side == SIDE_SENDER ? "the task on the volume's agent" : "the task on the new volume's agent";
 }
@@ -218,6 +219,7 @@ static bool create_volume(struct sched *s, struct operation *op)
 
     api->target_id = api->id;
     api->target_host = arena_str(&op->arena, o->hostname);
+    t->load.created_ms = s->mono_ms;
     download_store_key(s);
 
     /* The loader of a dump starts only after the instance has stopped, and a drain must not end in between. */
@@ -479,6 +481,14 @@ static const struct operation_step directory_steps[][12] = {
     },
 };
 
+/* The export of an off-site copy. */
+static const struct operation_step download_steps[5] = {
+    STEP(await_receiver, PREPARING, SILENCE_MS),
+    STEP(await_sender, PREPARING, SILENCE_MS),
+    STEP(await_delivery, COPYING, STALL_MS),
+    STEP(verify, VERIFYING, STALL_MS),
+};
+
 /* A database may work for hours without reading or writing its dump. A backup has a time limit of its own. */
 static const struct operation_step dump_steps[][16] = {
     [API_TRANSFER_KIND_EXPORT] = {
@@ -493,7 +503,7 @@ static const struct operation_step dump_steps[][16] = {
         STEP(choose_steps, PREPARING, STALL_MS),
         STEP(dump_read_secrets, PREPARING, START_MS),
         STEP(create_volume, PREPARING, OFFER_MS),
-        STEP(dump_await_volume, PREPARING, START_MS),
+        STEP(dump_check_space, PREPARING, START_MS),
         STEP(make_room_for_loader, STOPPING, STALL_MS),
         STEP(dump_launch_loader, COPYING, START_MS),
         STEP(dump_await_loader, COPYING, STALL_MS),
@@ -596,7 +606,7 @@ static void on_end(struct sched *s, struct operation *op)
 
     const struct api_persistent_volume *target = store_volume(s->store, api->id);
     if (target_is_worthless(op, target)) placement_delete_volume(s, target);
-    if (api->shared) directory_on_end(s, op);
+    if (api->shared && !api->copy_id.p) directory_on_end(s, op);
     if (t->on_end) t->on_end(s, api);
 }
 
@@ -610,11 +620,33 @@ static const char *explain_exit(const struct status_update *u, struct arena *a)
     return u->message.n ? arena_str(a, utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES)).p : "Mesos gives no reason";
 }
 
-/* Whether the step does nothing but launch one task, for which the next step waits. */
-static bool only_launches(const struct operation_step *step)
+/* Returns to the step that has launched a side or a loader. The present step waits for that task. */
+static void undo_launch(struct sched *s, struct operation *op)
 {
-    return step->run == launch_sender || step->run == directory_launch_side || step->run == dump_launch_sender ||
-           step->run == dump_launch_receiver;
+    struct transfer *t = transfer_of(op);
+    struct api_volume_transfer *api = &t->listed.api;
+    op->step--;
+    op->progress_ms = s->mono_ms;
+
+    /* Mesos has dropped the volume's creation with its receiver. */
+    const struct api_persistent_volume *target = store_volume(s->store, api->id);
+    if (op->step->run == create_volume && target) {
+        volume_cancel_copy(s, target);
+        api->target_id = api->target_host = (struct str){ 0 };
+        operation_save(s, op);
+    }
+
+    if (op->step->run == dump_launch_loader) {
+        (void)download_of_secrets_take(s, t->load.loader->id);
+        task_unref(t->load.loader);
+        op->fetching_task = t->load.loader = NULL;
+        op->needed_host = api->target_host;
+    }
+}
+
+static bool awaits_launch(const struct operation_step *step)
+{
+    return step->run == await_sender || step->run == await_receiver || step->run == dump_await_loader;
 }
 
 /* Returns whether the task will be launched again. Mesos rejects a launch whose offer it has just withdrawn. */
@@ -622,16 +654,18 @@ static bool launch_again(struct sched *s, struct operation *op, const struct sta
 {
     enum { MOST_REJECTIONS = 5 };
     struct transfer *t = transfer_of(op);
-    if (!status_update_rejects_launch(u) || str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) return false;
+    if (!status_update_rejects_launch(u)) return false;
     if (++t->n_rejections > MOST_REJECTIONS) {
         (void)operation_fail(s, op, "Mesos keeps rejecting the launch of its task");
         return true;
     }
 
-    if (!str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX))
+    if (awaits_launch(op->step))
+        undo_launch(s, op);
+    else if (op->step->run == dump_check_space)
+        t->load.space = SPACE_UNCHECKED;
+    else if (t->listed.api.shared && !str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX))
         directory_on_rejected_script(s, op);
-    else if (only_launches(op->step - 1))
-        op->step--;
     else
         return false;
     operation_wake(s, op);
@@ -643,6 +677,10 @@ static void on_task_exit(struct sched *s, struct operation *op, const struct sta
     if (launch_again(s, op, u)) return;
     if (str_has_prefix(u->task_id, LOADER_TASK_PREFIX)) {
         dump_on_loader_exit(s, op, u);
+        return;
+    }
+    if (op->step->run == dump_check_space) {
+        dump_on_check_exit(s, op, u);
         return;
     }
     if (!str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX)) {
@@ -739,6 +777,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
         op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);
     op->step = api->shared ? directory_steps[api->kind] : steps[api->kind];
     if (api->dump) op->step = dump_steps[api->kind];
+    if (api->copy_id.p) op->step = download_steps;
     transfer_claim_lock(s, t, order);
     operation_begin(s, op);
     return api;

@@ -79,6 +79,7 @@ struct transfer_request {
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
     int64_t insists_since_ms;           /* of a backup that releases have put off for long; 0: it is none */
     struct str volume_id;               /* the spare that is exported or used */
+    struct str copy_id;                 /* the off-site copy that is exported; the leader reports for the sender */
     bool accepts_incomplete;            /* of a switch */
     struct str host;                    /* the target of a move */
     const struct api_task_config *task; /* of an import: a validated config in place of the stored one */

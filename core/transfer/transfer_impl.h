@@ -49,9 +49,12 @@ struct directory_work {
 struct load_work {
     struct sched *sched; /* that has got the request */
     struct secret_request request;
-    struct secret_list secrets; /* from their read until the loader's launch */
+    struct secret_list secrets; /* from their read until the loader runs */
     struct arena arena;         /* of the secrets */
     const struct task *loader;  /* a counted reference, or NULL */
+    int64_t created_ms;         /* when the volume was last requested */
+    int64_t needed_bytes;       /* of the disk */
+    enum { SPACE_UNCHECKED, SPACE_CHECKING, SPACE_CHECKED } space;
     bool is_running;
     bool is_beside; /* the instance runs meanwhile */
 };
@@ -122,7 +125,8 @@ void directory_end_search(struct directory_work *w);
 
 bool dump_launch_sender(struct sched *s, struct operation *op);
 bool dump_read_secrets(struct sched *s, struct operation *op);
-bool dump_await_volume(struct sched *s, struct operation *op);
+/* Waits for the new volume, and fails the transfer if the dump is unlikely to fit on its disk. */
+bool dump_check_space(struct sched *s, struct operation *op);
 /* Whether the new volume's agent has room for the loader beside the instance, which runs there. */
 bool dump_fits_beside(struct sched *s, struct operation *op);
 bool dump_launch_loader(struct sched *s, struct operation *op);
@@ -132,6 +136,7 @@ bool dump_stop_loader(struct sched *s, struct operation *op);
 
 void dump_on_status(struct sched *s, const struct status_update *u);
 void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u);
+void dump_on_check_exit(struct sched *s, struct operation *op, const struct status_update *u);
 void dump_release(struct load_work *w);
 
 /* ---- transfer.c ---- */

@@ -169,6 +169,12 @@ void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, cons
     volume_save(s, draft);
 }
 
+void volume_cancel_copy(struct sched *s, const struct api_persistent_volume *v)
+{
+    assert(v->incomplete);
+    volume_forget(s, v);
+}
+
 void volume_complete_copy(struct sched *s, const struct api_persistent_volume *v)
 {
     assert(volume_is_kept(v));

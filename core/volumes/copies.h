@@ -54,6 +54,8 @@ bool directory_has_vanished(const struct sched *s, const struct api_job_key *key
 
 /* Stores the intent to create a further, incomplete volume on the offer's agent. */
 void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct offer *o);
+/* Removes that intent, after Mesos has rejected it. */
+void volume_cancel_copy(struct sched *s, const struct api_persistent_volume *v);
 /* It becomes a spare, or the instance's volume if that has none. */
 void volume_complete_copy(struct sched *s, const struct api_persistent_volume *v);
 /* The instance, which has no task on a volume, gets this one. Its others become spares, unless they are lost. */

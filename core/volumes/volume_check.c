@@ -104,6 +104,11 @@ void volume_check_on_status(struct sched *s, const struct status_update *u)
     /* An earlier attempt may have run before the last task of the instance. */
     if (!check || check->state != CHECK_RUNNING || !str_eq(attempt, str_c(check->attempt))) return;
 
+    /* A rejected launch says nothing about the volume, and is repeated with the next offer. */
+    if (status_update_rejects_launch(u)) {
+        check->state = CHECK_NONE;
+        return;
+    }
     if (u->state == MESOS_FINISHED) {
         check->state = CHECK_PASSED;
         return;

@@ -12,9 +12,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/prctl.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -111,20 +109,11 @@ static bool start_session(struct session *ret)
     return ret->pid > 0;
 }
 
-/* A load leaves a fiftieth of the disk, or this much, to the agent and to the other volumes. */
-static bool is_nearly_full(const char *volume)
-{
-    const uint64_t most_reserved = 256 << 20;
-    struct statvfs fs;
-    if (!volume || statvfs(volume, &fs) != 0 || !fs.f_blocks) return false;
-    return fs.f_bavail * fs.f_frsize < MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
-}
-
 /* Collects the last of the script's errors until they end. Returns false if the volume's disk fills first. */
 static bool watch_session(const struct session *s, const char *volume, struct buf *b)
 {
     enum { WATCH_MS = 100 };
-    while (!is_nearly_full(volume)) {
+    while (!volume || !disk_is_nearly_full(volume)) {
         if (poll(&(struct pollfd){ .fd = s->errors, .events = POLLIN }, 1, WATCH_MS) == 0) continue;
         if (!read_more(s->errors, b)) return true;
         keep_last(b, MESSAGE_BYTES);

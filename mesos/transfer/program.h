@@ -9,6 +9,8 @@
 #define TRANSFER_VOLUME "AURORA_TRANSFER_VOLUME"   /* the id */
 #define TRANSFER_FILL_MB "AURORA_TRANSFER_FILL_MB" /* the size of a receiver's volume; unset for a sender */
 #define TRANSFER_DISKS "AURORA_TRANSFER_DISKS"     /* the roots of the agent's PATH disks, each before a colon */
+/* Only for a shared directory: its path. */
+#define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
 /* These are set or unset: struct copy_options. */
 #define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"

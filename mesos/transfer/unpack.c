@@ -4,17 +4,22 @@
 #include "mesos/transfer/parent.h"
 #include "net/archive_sum.h"
 
+#include "core/launch/dump_script.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* Disk use is estimated as `du` would find it on a common file system. */
 enum { DISK_BLOCK_BYTES = 4096, NAME_BYTES = 32 };
 /* From this size on, XFS reserves blocks beyond the end of a growing file. */
 enum { LARGE_FILE_BYTES = 64 << 10 };
+/* The free space is checked each time that so much has been written. */
+enum { DISK_LOOK_BYTES = 256 << 10 };
 
 struct unpacker {
     struct archive *tar, *disk;
@@ -54,8 +59,20 @@ static bool fail_to_read(struct unpacker *u)
     return copy_fail(u->result, "the archive is corrupt near byte %lld", (long long)archive_filter_bytes(u->tar, 0));
 }
 
+bool disk_is_nearly_full(const char *path)
+{
+    const uint64_t most_reserved = 256 << 20;
+    struct statvfs fs;
+    if (statvfs(path, &fs) != 0 || !fs.f_blocks) return false;
+    return fs.f_bavail * fs.f_frsize < MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
+}
+
 static bool take_space(struct unpacker *u, int64_t bytes)
 {
+    bool must_look = u->used_bytes / DISK_LOOK_BYTES != (u->used_bytes + bytes) / DISK_LOOK_BYTES;
+    if (must_look && u->options->keeps_reserve && disk_is_nearly_full("."))
+        return copy_fail(u->result, "%s", DUMP_NO_SPACE);
+
     u->used_bytes += bytes;
     return u->used_bytes <= u->options->size_mb << 20 ||
            copy_fail(u->result, "the files need more than the volume's %lld MB; raise \"data.size\"",

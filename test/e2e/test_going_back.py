@@ -84,6 +84,17 @@ class GoingBackTest(SecretsTest):
         self.assertIn("-reject_unplaceable_jobs", self.admin("check", "--rollback-to=0.7.0", status=1))
 
     @extended
+    def test_the_check_names_jobs_that_need_their_addresses_after_the_flag_is_gone(self):
+        self.start()
+        self.restart(allowed_container_types="MESOS,DOCKER")
+        for name, fields in (("db", {"ports": {"sql": {"container": 5432}}}),
+                             ("cache", {"ports": {"tcp": {"container": 6379, "host": 6379}}}),
+                             ("web", {"env": {"A": "postgres://db:5432/shop", "B": "cache:6379"}})):
+            self.c.rpc("applyJob", job=f"www-data/prod/{name}", docker={"image": "a"}, **fields)
+        self.assert_warnings("0.7.0", "prod/db by name")
+        self.assert_warnings("0.8.0")
+
+    @extended
     def test_the_check_names_the_features_of_0_9(self):
         self.start()
         self.restart(job_addresses="198.19.0.0/16", dns_port=free_port())

@@ -2,10 +2,13 @@
 import base64
 import json
 import os
+import shlex
+import subprocess
 import unittest
 from pathlib import Path
 
 import numbered_rows
+from browser import Browser
 from clock import restart_later
 from numbered_rows import PASSWORD, query
 from schedules import NOT_DUE
@@ -14,6 +17,8 @@ from test_offsite import ITEM
 from tiers import in_ci
 
 TIER = "full"
+
+NEW_PASSWORD = 'a&b!#c $d">e'
 
 
 def rehearsed(job: Job) -> Job:
@@ -111,6 +116,44 @@ class RehearsalTest(DumpCase):
         self.assertNotIn("does not load", self.problems())
         self.assertEqual(self.running("db"), task)
 
+    def test_the_web_interface_and_the_rollback_check_know_of_dumps(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", store(save="echo rows"))
+        self.back_up()
+        self.assertIn("prod/db/0 is a dump", self.aurora("check --rollback-to=0.7.0", program="aurora_admin", status=1))
+        self.aurora("check --rollback-to=0.8.0", program="aurora_admin")
+
+        browser = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
+        self.addCleanup(browser.close)
+        browser.open("/scheduler", "Never loaded.")
+        self.aurora("job run @db", rehearsed(store(save="echo rows")))
+        self.wait(self.loaded_copy, "the rehearsal")
+        browser.open("/scheduler", "Loaded ")
+        self.assertRegex(browser.find("#backups").text, r"prod/db/0\s+Loaded \d+ ?\w+ ago in \d+ ?\w+\.")
+
+    def test_a_disk_without_space_stops_nothing(self) -> None:
+        disk = Path(self.c.dir, "mesos/volumes")
+        disk.mkdir(parents=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=20m", "tmpfs", disk], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
+        self.c.start()
+        self.aurora("job run @db", store())
+        task, rows = self.running("db"), os.urandom(6 << 20)
+        (self.files("db") / "rows").write_bytes(rows)
+        self.back_up()
+        self.aurora("volume export --offsite @db/0 db.sql")
+        self.aurora("volume export --live @db/0 db.tar")
+
+        (disk / "filler").write_bytes(bytes(10 << 20))
+        for command in RESTORE, "volume import --stop --yes @db/0 db.sql", "volume import --stop --yes @db/0 db.tar":
+            self.assertIn("too little free space", self.aurora(command, status=4))
+            self.assertEqual(self.running("db"), task)
+            self.wait(lambda: len(self.listed("volumes")) == 1, "the new volume is deleted")
+
+        (disk / "filler").unlink()
+        self.aurora(RESTORE)
+        self.assertEqual((self.files("db") / "rows").read_bytes(), rows)
+
     def test_an_edited_dump_loads_and_is_backed_up_at_once(self) -> None:
         self.c.start()
         self.aurora("job run @db", store(save="seq 900000 | tail -n 600000; echo teapot"))
@@ -118,9 +161,10 @@ class RehearsalTest(DumpCase):
         self.aurora("volume backup @db/0")
         self.assertIn(" 4.0 MB ", self.aurora("volume backups @db"))
 
-        self.shell(f"""set -o pipefail
-            aurora-scheduler restic {self.repository.file} dump {self.repository.copies(ITEM)[0]["id"]} \\
-                /volume+www-data+prod+db+0.tar | sed '$s/[0-9a-f]*$/without checksum/; s/teapot/kettle/' >db.sql""")
+        self.aurora("volume export --offsite @db/0 db.sql")
+        self.assertIn("may be edited", self.aurora("volume verify db.sql", status=6))
+        self.shell("sed -i s/teapot/kettle/ db.sql; head -n -1 db.sql >cut.sql")
+        self.assertIn("truncated", self.aurora("volume import --stop --yes @db/0 cut.sql", status=4))
         self.aurora("volume import --stop --yes @db/0 db.sql")
         self.assertTrue((self.files("db") / "rows").read_text().endswith("kettle\n"))
         self.assertIn("db/0 has no backup", self.aurora("volume list"))
@@ -164,11 +208,11 @@ class RehearsalTest(DumpCase):
         for statement in statements:
             self.shell(query(name, statement))
         said = self.aurora("volume backup @db/0")
-        self.secret.write_text("changed")
+        self.secret.write_text(NEW_PASSWORD)
         return str(said + self.aurora(RESTORE))
 
     def ask(self, name: str, statement: str) -> str:
-        return str(self.shell(query(name, statement).replace(PASSWORD, "changed")).stdout)
+        return str(self.shell(query(name, statement).replace(PASSWORD, shlex.quote(NEW_PASSWORD))).stdout)
 
     def test_postgres_with_sessions_encodings_and_settings(self) -> None:
         job: Job = numbered_rows.jobs(NOT_DUE)["pg"]

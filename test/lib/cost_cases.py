@@ -150,6 +150,8 @@ class Requests:
             args["instance"] = 0
         if method == "renewCertificate":
             args["host"] = f"{self.key['name']}.test"
+        if method == "exportVolume":
+            args["copyId"] = ""
         if method == "moveVolume":
             del args["host"]
         if method == "importVolume":

@@ -229,7 +229,7 @@ static void serve_side(struct page *p, const struct api_volume_transfer *t, enum
         report.files_sum = page_number(p, "files", 0, INT64_MAX);
     }
     report.expected_bytes = page_number(p, "expected", 0, INT64_MAX);
-    if (t->offsite) s->c.on_relay(s->c.arg);
+    if (t->offsite || t->copy_id.p) s->c.on_relay(s->c.arg);
     relay_report(s, report);
 
     struct relay_side *side = &r->sides[which];

@@ -164,9 +164,10 @@ enum status transfer_watch_begin(struct transfer_watch *w, enum api_method metho
     struct api_response *r;
     enum status st = rpc_wait_ready(w->cluster);
 
-    /* An older scheduler must not skip `rehearse`, and restore the copy. */
-    if (!st && w->is_rehearsal) st = rpc_ask_strictly(w->cluster, method, args, RPC_ONCE, &r);
-    if (!st && !w->is_rehearsal) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
+    /* An older scheduler must not skip `rehearse` and restore the copy, or skip `copyId` and export the volume. */
+    bool is_strict = w->is_rehearsal || w->is_download;
+    if (!st && is_strict) st = rpc_ask_strictly(w->cluster, method, args, RPC_ONCE, &r);
+    if (!st && !is_strict) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
     if (!r->result || !r->result->volumes_result || !r->result->volumes_result->n_transfers)
         return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");

@@ -20,9 +20,9 @@ static const struct wait polling = { .pause_ms = 200, .growth_percent = 1, .max_
 
 static struct {
     struct job_key key, from;
-    const char *job_file, *id;
-    int64_t before_ms; /* 0: no --at */
-    bool stop, live, yes;
+    const char *job_file;
+    struct copy_choice choice;
+    bool stop, live, yes, delete;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
 
@@ -155,13 +155,14 @@ const struct verb volume_backup = {
 
 /* ---- backups ---- */
 
-static enum status ask_copies(struct job_key *key, struct api_offsite_copies *ret)
+static enum status ask_copies(const struct transfer_watch *w, struct api_offsite_copies *ret)
 {
     struct api_response *r;
-    struct api_list_volume_backups_args args = { .job = &key->job };
-    THRIFT_SET(&args, shared, watch.is_shared);
-    if (key->has_instances) THRIFT_SET(&args, instance, key->instances[0]);
-    enum status st = rpc_ask(watch.cluster, API_METHOD_LIST_VOLUME_BACKUPS, &args, RPC_REPEAT, &client.arena, &r);
+    struct api_job_key job = w->key->job;
+    struct api_list_volume_backups_args args = { .job = &job };
+    THRIFT_SET(&args, shared, w->is_shared);
+    if (w->key->has_instances) THRIFT_SET(&args, instance, w->key->instances[0]);
+    enum status st = rpc_ask(w->cluster, API_METHOD_LIST_VOLUME_BACKUPS, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (!r->result || !r->result->offsite_copies)
         return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
@@ -185,12 +186,64 @@ static void print_copies(const struct api_offsite_copies *all)
     table_out_release(&t);
 }
 
+/* Adds to *n_removed. */
+static enum status delete_listed(const struct api_delete_volume_backups_args *args, uint32_t *n_removed)
+{
+    for (;;) {
+        struct api_response *r;
+        enum status st = rpc_ask(watch.cluster, API_METHOD_DELETE_VOLUME_BACKUPS, args, RPC_REPEAT, &client.arena, &r);
+        if (st) return st;
+        if (!r->result || !r->result->offsite_copies)
+            return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+        *n_removed += r->result->offsite_copies->n_copies;
+        if (!r->result->offsite_copies->truncated) return STATUS_OK;
+    }
+}
+
+static enum status delete_copies(void)
+{
+    if (o.key.has_instances) return usage_error(&volume_backups, "--delete takes a job, without an instance");
+    struct api_offsite_copies all = { 0 };
+    struct api_delete_volume_backups_args args = { .job = &o.key.job };
+    THRIFT_SET(&args, shared, watch.is_shared);
+    enum status st = cluster_find(o.key.cluster, &watch.cluster);
+    if (!st) st = rpc_try(watch.cluster, API_METHOD_DELETE_VOLUME_BACKUPS, &args);
+    if (!st) st = ask_copies(&watch, &all);
+    if (st) return st;
+
+    uint32_t n_own = 0, n_removed = 0;
+    for (uint32_t i = 0; i < all.n_copies; i++) n_own += str_eq(all.copies[i].cluster_id, all.cluster_id);
+    if (n_own < all.n_copies) say("Copies of another cluster or generation stay: %u.", all.n_copies - n_own);
+
+    if (n_own) {
+        if (!o.yes && !client.json) print_copies(&all);
+        const char *question =
+            arena_strf(&client.arena, "Remove %u off-site %s for good, of", n_own, n_own == 1 ? "copy" : "copies").p;
+        st = target_confirm(&volume_backups, &watch, o.yes, question);
+        if (!st) st = delete_listed(&args, &n_removed);
+        if (st) return st;
+    }
+
+    if (client.json)
+        printf("{\"removed\":%u}\n", n_removed);
+    else if (n_own)
+        printf("Removed %u %s. The daily cleanup frees the space.\n", n_removed, n_removed == 1 ? "copy" : "copies");
+    else
+        say("This cluster has no off-site copy of %s.%s", target_name(&watch),
+            watch.is_shared ? "" : " For a shared directory, add --shared.");
+    return STATUS_OK;
+}
+
 static enum status list_copies(void)
 {
+    if (o.delete) return delete_copies();
+    if (o.yes) return usage_error(&volume_backups, "--yes needs --delete");
+
     struct api_offsite_copies all = { 0 };
     enum status st =
         o.key.has_instances ? target_find(&volume_backups, &watch) : cluster_find(o.key.cluster, &watch.cluster);
-    if (!st) st = ask_copies(&o.key, &all);
+    if (!st) st = ask_copies(&watch, &all);
     if (st) return st;
 
     if (client.json)
@@ -205,6 +258,8 @@ static enum status list_copies(void)
 static const struct option list_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key, "the job, which need not exist"),
     SHARED_OPTION(watch),
+    FLAG("delete", 0, &o.delete, "remove all copies of a job or a directory that is gone"),
+    FLAG("yes", 'y', &o.yes, "do not ask"),
     OPTIONS_END,
 };
 
@@ -215,10 +270,10 @@ const struct verb volume_backups = {
     .run = list_copies,
 };
 
-/* ---- restore ---- */
+/* ---- choosing a copy ---- */
 
 /* Yields the end of the day, minute or second. */
-static bool parse_at(const char *text, void *to, struct buf *why)
+bool parse_copy_time(const char *text, void *to, struct buf *why)
 {
     struct time_span span;
     if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
@@ -227,35 +282,57 @@ static bool parse_at(const char *text, void *to, struct buf *why)
 }
 
 /* Another cluster may have a job of the same name, so its copies count only if this one has made none. */
-static const struct api_offsite_copy *choose_copy(const struct api_offsite_copies *all)
+static const struct api_offsite_copy *choose_copy(const struct api_offsite_copies *all, struct copy_choice choice)
 {
     bool has_own = false;
     for (uint32_t i = 0; i < all->n_copies; i++) has_own |= str_eq(all->copies[i].cluster_id, all->cluster_id);
 
     for (uint32_t i = 0; i < all->n_copies; i++) {
         const struct api_offsite_copy *c = &all->copies[i];
-        if (o.id && str_has_prefix(c->id, o.id)) return c;
-        if (o.id || (has_own && !str_eq(c->cluster_id, all->cluster_id))) continue;
-        if (!o.before_ms || c->time_ms < o.before_ms) return c;
+        if (choice.id && str_has_prefix(c->id, choice.id)) return c;
+        if (choice.id || (has_own && !str_eq(c->cluster_id, all->cluster_id))) continue;
+        if (!choice.before_ms || c->time_ms < choice.before_ms) return c;
     }
     return NULL;
 }
 
-static void name_passed_over(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen)
+static void name_passed_over(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen,
+                             struct copy_choice choice)
 {
     assert(all->copies);
-    for (const struct api_offsite_copy *c = all->copies; c < chosen && !o.id; c++) {
-        if (o.before_ms && c->time_ms >= o.before_ms) continue;
+    for (const struct api_offsite_copy *c = all->copies; c < chosen && !choice.id; c++) {
+        if (choice.before_ms && c->time_ms >= choice.before_ms) continue;
         say("The newer copy %s from %s is passed over: it is of another cluster or generation. --id chooses it.",
             short_id(c->id), zoned_time_text(c->time_ms));
         return;
     }
 }
 
+enum status backups_choose(const struct verb *v, const struct transfer_watch *source, struct copy_choice choice,
+                           struct str *ret_id)
+{
+    if (choice.id && choice.before_ms) return usage_error(v, "--id and --at exclude each other");
+    if (choice.id && strlen(choice.id) < SHORT_ID_DIGITS) return usage_error(v, "--id needs at least 8 digits");
+    struct api_offsite_copies all = { 0 };
+    enum status st = ask_copies(source, &all);
+    if (st) return st;
+
+    const struct api_offsite_copy *copy = choose_copy(&all, choice);
+    if (!copy)
+        return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups%s'.", target_name(source),
+                    source->is_shared ? " --shared" : "");
+    say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(source),
+        zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
+    if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
+    name_passed_over(&all, copy, choice);
+    *ret_id = copy->id;
+    return STATUS_OK;
+}
+
+/* ---- restore ---- */
+
 static enum status check_restore_options(struct transfer_watch *source)
 {
-    if (o.id && o.before_ms) return usage_error(&volume_restore, "--id and --at exclude each other");
-    if (o.id && strlen(o.id) < SHORT_ID_DIGITS) return usage_error(&volume_restore, "--id needs at least 8 digits");
     enum status st = target_find(&volume_restore, &watch);
     if (!st) st = target_find(&volume_restore, source);
     if (st || strcmp(source->cluster->name, watch.cluster->name) == 0) return st;
@@ -284,23 +361,14 @@ static enum status restore(void)
     struct transfer_watch source = { .key = &o.from, .is_shared = watch.is_shared };
     struct job job = { 0 };
     struct job_key key = o.key;
-    struct api_offsite_copies all = { 0 };
+    struct str copy_id = { 0 };
     enum status st = check_restore_options(&source);
     if (!st && o.job_file) st = jobfile_find(o.job_file, &key, &job);
-    if (!st) st = ask_copies(&o.from, &all);
+    if (!st) st = backups_choose(&volume_restore, &source, o.choice, &copy_id);
     if (st) return st;
 
-    const struct api_offsite_copy *copy = choose_copy(&all);
-    if (!copy)
-        return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups%s'.", target_name(&source),
-                    watch.is_shared ? " --shared" : "");
-    say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(&source),
-        zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
-    if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
-    name_passed_over(&all, copy);
-
     struct api_restore_volume_args args = {
-        .job = &o.key.job, .copy_id = copy->id, .source = &o.from.job, .description = job.description
+        .job = &o.key.job, .copy_id = copy_id, .source = &o.from.job, .description = job.description
     };
     TARGET_SET(&args, &watch);
     if (!watch.is_shared) THRIFT_SET(&args, source_instance, o.from.instances[0]);
@@ -315,8 +383,9 @@ static enum status restore(void)
 static const struct option restore_options[] = {
     TARGET_ARGUMENT,
     SHARED_OPTION(watch),
-    VALUE("at", 0, "TIME", parse_at, &o.before_ms, "the newest copy up to this time, such as 2027-01-05 or 3h"),
-    VALUE("id", 0, "ID", parse_text, &o.id, "this copy"),
+    VALUE("at", 0, "TIME", parse_copy_time, &o.choice.before_ms,
+          "the newest copy up to this time, such as 2027-01-05 or 3h"),
+    VALUE("id", 0, "ID", parse_text, &o.choice.id, "this copy"),
     VALUE("from", 0, "INSTANCE", parse_instances_key, &o.from, "take a copy of another instance or directory"),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("rehearse", 0, &watch.is_rehearsal, "only load the dump into a scratch volume, and delete that"),

@@ -17,6 +17,7 @@ enum status target_find(const struct verb *v, struct transfer_watch *w)
 const char *target_name(const struct transfer_watch *w)
 {
     if (w->is_shared) return arena_strf(&client.arena, "the shared directory %s", w->key->text).p;
+    if (!w->key->has_instances) return w->key->text;
     return arena_strf(&client.arena, "%s/%d", w->key->text, w->key->instances[0]).p;
 }
 

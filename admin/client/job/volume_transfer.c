@@ -1,4 +1,5 @@
 /* aurora volume export, import, move, use and abort */
+#include "admin/client/job/volume_backup.h"
 #include "admin/client/job/volume_target.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -18,6 +19,7 @@
 static struct {
     struct job_key key;
     const char *file, *job_file, *id, *host;
+    int64_t before_ms; /* 0: no --at */
     bool stop, live, yes, force, dry_run;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
@@ -47,6 +49,21 @@ static int open_output(struct file_draft *ret_draft)
     return ret_draft->fd;
 }
 
+static enum status choose_source(struct api_export_volume_args *args)
+{
+    TARGET_SET(args, &watch);
+    watch.is_download |= o.before_ms != 0;
+    if (watch.is_download && (o.stop || o.live))
+        return usage_error(&volume_export, "an off-site copy needs neither --stop nor --live");
+    if (watch.is_download)
+        return backups_choose(&volume_export, &watch, (struct copy_choice){ o.id, o.before_ms }, &args->copy_id);
+
+    args->volume_id = str_c(o.id);
+    THRIFT_SET(args, stop, o.stop);
+    THRIFT_SET(args, live, o.live);
+    return STATUS_OK;
+}
+
 static enum status export_volume(void)
 {
     enum status st = target_find(&volume_export, &watch);
@@ -55,14 +72,14 @@ static enum status export_volume(void)
     if (uses_standard_stream() && (client.json || isatty(STDOUT_FILENO)))
         return usage_error(&volume_export, "'-' needs a pipe or a file as standard output, and excludes --json");
 
+    struct api_export_volume_args args = { .job = &o.key.job };
+    st = choose_source(&args);
+    if (st) return st;
+
     struct file_draft draft = { .fd = -1 };
     int fd = open_output(&draft);
     if (fd < 0) return fail_on_file("write");
 
-    struct api_export_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id) };
-    TARGET_SET(&args, &watch);
-    THRIFT_SET(&args, stop, o.stop);
-    THRIFT_SET(&args, live, o.live);
     st = transfer_watch_begin(&watch, API_METHOD_EXPORT_VOLUME, &args);
     if (!st) {
         transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard output" : o.file, 0);
@@ -91,7 +108,9 @@ static const struct option export_options[] = {
     SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "stop the instance during the copy"),
     FLAG("live", 0, &o.live, "let the instance run; files that it changes may be inconsistent"),
-    VALUE("id", 0, "ID", parse_text, &o.id, "export this spare instead"),
+    VALUE("id", 0, "ID", parse_text, &o.id, "export this spare instead, or with --offsite this copy"),
+    FLAG("offsite", 0, &watch.is_download, "download the newest off-site copy instead; the job need not exist"),
+    VALUE("at", 0, "TIME", parse_copy_time, &o.before_ms, "the same for the newest copy up to this time"),
     OPTIONS_END,
 };
 
@@ -99,7 +118,8 @@ const struct verb volume_export = {
     .name = "export",
     .summary = "Copy the volume of an instance to a tar archive",
     .description = "A volume in use needs --stop or --live. After --stop the instance starts again, also if this "
-                   "command is killed. An existing file is replaced only by a whole archive.",
+                   "command is killed. An existing file is replaced only by a whole archive. An off-site dump "
+                   "may be edited between its first and last line, and then imported.",
     .options = export_options,
     .run = export_volume,
 };
@@ -136,7 +156,7 @@ static enum status import_volume(void)
 
 static const struct option import_options[] = {
     INSTANCE_ARGUMENT,
-    ARGUMENT("FILE", parse_text, &o.file, "an uncompressed tar archive; '-' is standard input"),
+    ARGUMENT("FILE", parse_text, &o.file, "an uncompressed tar archive, or a dump; '-' is standard input"),
     SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("yes", 'y', &o.yes, "do not ask"),

@@ -37,6 +37,8 @@ static enum status verify(void)
     close(fd);
 
     enum archive_verdict verdict = archive_sum_verdict(&sum);
+    if (verdict == ARCHIVE_SUM_ABSENT && sum.is_dump)
+        return fail(STATUS_PARAMETER, "%s has no checksum: it is a dump that may be edited.", name);
     if (verdict == ARCHIVE_SUM_ABSENT)
         return fail(STATUS_PARAMETER, "%s has no checksum: another program wrote it, or an agent of release 0.6.0.",
                     name);

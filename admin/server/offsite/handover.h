@@ -25,6 +25,8 @@ struct handover {
     struct buf piece;
     int64_t expected_bytes; /* the sender's estimate, once it has made a second request; 0: unknown */
 
+    _Atomic int64_t announced_bytes; /* what the thread will send; 0: unknown */
+
     /* private */
     uv_mutex_t lock;
     uv_cond_t is_served;

@@ -205,26 +205,60 @@ static bool read_piece(struct restic *r, struct buf *piece)
     return piece->len > 0;
 }
 
+/* Tells the core the copy's size, from which it estimates the disk that a dump needs. */
+static const char *announce_size(struct offsite_run *run, struct restic *r, struct buf *out)
+{
+    if (!restic_run(r, RESTIC_ARGS("ls", "--no-lock", "--json", run->work->copy_id.p), out)) return r->error.p;
+    for (struct str rest = text_of(out); rest.n;) {
+        const struct node *size = json_field(str_cut(&rest, '\n'), "size", r->arena);
+        int64_t bytes;
+        if (size && text_parse_i64(size->source, &bytes) && bytes > 0) run->handover.announced_bytes = bytes;
+    }
+    return NULL;
+}
+
+/* Delays a dump by the length of its tail, which is then in `held`. */
+static void withhold_tail(struct buf *piece, struct buf *held)
+{
+    buf_add(held, piece->data, piece->len);
+    size_t n = held->len > DUMP_TAIL_BYTES ? held->len - DUMP_TAIL_BYTES : 0;
+    buf_reset(piece);
+    buf_add(piece, held->data, n);
+    memmove(held->data, held->data + n, held->len - n);
+    held->len -= n;
+}
+
 /* Without the cache, a verification reads all that a new machine would need. */
-static const char *read_copy(struct offsite_run *run, struct restic *r)
+static const char *read_copy(struct offsite_run *run, struct restic *r, struct buf *scratch)
 {
     const struct offsite_work *w = run->work;
+    bool sends = w->task != OFFSITE_VERIFY;
+    const char *error = sends ? announce_size(run, r, scratch) : NULL;
+    if (error) return error;
+
     const char *path = layout_path(w->item, r->arena);
     if (!restic_start(r, CHILD_WRITES_DATA, RESTIC_ARGS("dump", "--no-lock", "--no-cache", w->copy_id.p, path)))
         return r->error.p;
 
     struct handover *h = &run->handover;
     struct archive_sum sum = { 0 };
-    bool restores = w->task == OFFSITE_RESTORE;
+    buf_reset(scratch);
     while (read_piece(r, &h->piece)) {
         archive_sum_add(&sum, h->piece.data, h->piece.len);
         run->result.bytes += (int64_t)h->piece.len;
-        if (restores && handover_ask(h, HANDOVER_PUT, NULL) != RELAY_OK) return abandon(r, INTERRUPTED);
+        if (w->task == OFFSITE_DOWNLOAD && sum.is_dump) withhold_tail(&h->piece, scratch);
+        if (sends && handover_ask(h, HANDOVER_PUT, NULL) != RELAY_OK) return abandon(r, INTERRUPTED);
     }
     if (!restic_finish(r)) return r->error.p;
 
     const char *damage = archive_verdict_problem(archive_sum_verdict(&sum));
-    if (damage || !restores) return damage;
+    if (damage || !sends) return damage;
+
+    /* Only a dump whose checksum is right gets the tail that has none. */
+    if (scratch->len) {
+        buf_adds(&h->piece, DUMP_EDITABLE_TAIL);
+        if (handover_ask(h, HANDOVER_PUT, NULL) != RELAY_OK) return INTERRUPTED;
+    }
     return handover_ask(h, HANDOVER_DONE, NULL) == RELAY_OK ? NULL : INTERRUPTED;
 }
 
@@ -250,8 +284,8 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
     /* Backups wait meanwhile, so one run repacks only so much. */
     if (task == OFFSITE_PRUNE) return clean_up(r, RESTIC_ARGS("prune", "--max-repack-size=5G"), scratch);
 
-    assert(task == OFFSITE_RESTORE || task == OFFSITE_VERIFY);
-    return read_copy(run, r);
+    assert(task == OFFSITE_RESTORE || task == OFFSITE_DOWNLOAD || task == OFFSITE_VERIFY);
+    return read_copy(run, r, scratch);
 }
 
 void offsite_perform(struct offsite_run *run)

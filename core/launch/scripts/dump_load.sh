@@ -26,15 +26,6 @@ aurora_stop_server() {
     done
 }
 
-# Whether the volume's disk has $1 bytes, counting what the first start has written. Without stat or du, it may have.
-aurora_has_space() {
-    aurora_free=$(stat -f -c '%a * %S' "$MESOS_SANDBOX/data/" 2>/dev/null) || return 0
-    aurora_used=$(du -sk "$MESOS_SANDBOX/data/" 2>/dev/null)
-    aurora_used=${aurora_used%%[!0-9]*}
-    # shellcheck disable=SC2004 # it holds an expression
-    [ $(($aurora_free + ${aurora_used:-0} * 1024)) -ge "$1" ]
-}
-
 aurora_await_port() {
     aurora_retry 600 aurora_listens || aurora_fail "the job has opened no TCP port within 10 minutes"
 }

@@ -263,7 +263,7 @@ static struct volume_operation *begin_creation(struct sched *s, const struct api
     struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
     assert(disk);
     disk->res.amount -= v->size_mb * MILLI;
-    volume_begin_copy(s, *v, &o->offer);
+    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, &o->offer);
 
     struct volume_operation *creation = ARENA_NEW(a, struct volume_operation);
     creation->creates = true;
@@ -310,6 +310,29 @@ void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct
     struct volume_operation *creation = begin_creation(s, &w->volume, o);
     creation->opens = w->volume.for_docker;
     offer_accept(s, o, creation, 1);
+}
+
+bool copy_repeat_creation(struct sched *s, const struct copy_wish *w)
+{
+    struct held_offer *o = data_agent(s, store_volume(s->store, w->volume.id));
+    if (!o || !o->is_held || !disk_for_volume(&o->bag, w->volume.size_mb * MILLI)) return false;
+    copy_create_volume(s, w, &o->offer);
+    return true;
+}
+
+void copy_launch_script(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                        struct str task_id, struct str script)
+{
+    struct arena *a = &s->step.update->arena;
+    struct held_offer *o = data_agent(s, v);
+    assert(o && o->is_held);
+
+    struct volume_operation *launch = ARENA_NEW(a, struct volume_operation);
+    launch->volume.index = volume_in_offer(v, &o->offer)->index;
+    launch->check.task_id = arena_str(a, task_id);
+    launch->check.script = arena_str(a, script);
+    record_task(s, op, task_id, &o->offer, &(struct request){ 0 });
+    offer_accept(s, o, launch, 1);
 }
 
 const char *copy_prepare_volume(struct sched *s, const struct api_persistent_volume *v, const struct config *config)

@@ -29,6 +29,11 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
                           struct transfer_task task);
 /* Creates the volume on that offer, and leaves it empty. */
 void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer);
+/* Sends that request again, which Mesos may have dropped. Returns false if the agent's offer does not allow that. */
+bool copy_repeat_creation(struct sched *s, const struct copy_wish *w);
+/* Launches a script on such a volume, as a task of the operation. copy_prepare_volume() must have returned NULL. */
+void copy_launch_script(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                        struct str task_id, struct str script);
 /* Has the mount points of the config created in such a volume. Returns NULL when it is ready, or else why it is not. */
 const char *copy_prepare_volume(struct sched *s, const struct api_persistent_volume *v, const struct config *config);
 /* Whether a loader with this config and its receiver fit into the offer of the volume's agent. */

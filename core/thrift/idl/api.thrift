@@ -1012,6 +1012,8 @@ struct VolumeTransfer {
   18: optional bool dump
   /** It loads the dump into a scratch volume, and deletes that. */
   19: optional bool rehearsal
+  /** The export sends this off-site copy, and involves no volume. */
+  20: optional string copyId
 }
 
 struct VolumesResult {
@@ -2758,12 +2760,14 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response backupVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: bool stop, 5: bool live)
   /** The off-site copies of one instance, of all instances, or of a shared directory. The job need not exist. */
   Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
+  /** Removes this cluster's off-site copies of a job or shared directory that is gone, and returns them. `truncated` asks for another call. */
+  Response deleteVolumeBackups(1: JobKey job, 2: bool shared)
   /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. */
   Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared`, an unused directory: no id keeps it as a spare for a week, and the id "current" does not. */
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
-  /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. */
-  Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared)
+  /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. With copyId, it sends that off-site copy, and the job need not exist. */
+  Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared, 7: string copyId)
   /** Begins to fill a new volume for the instance from /api/v1/transfer. A job that does not exist yet needs `description`. */
   Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description, 5: bool shared)
   /** Begins to copy the instance's volume to the host, or to any other, and to restart the instance there. */

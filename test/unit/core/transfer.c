@@ -2,6 +2,7 @@
 #include "core/transfer/transfer.h"
 
 #include "core/base/limits.h"
+#include "core/jobspec/jobspec.h"
 #include "core/placement/offers/resources.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_options.h"
@@ -39,6 +40,7 @@ struct process {
     enum transfer_side side;
     int state;
     bool is_reported, is_killed, is_done, is_script;
+    bool lacks_space; /* of a script */
 };
 
 struct world {
@@ -58,6 +60,13 @@ struct world {
     bool has_client;    /* of the last transfer */
     bool is_asked;      /* for a reconciliation */
     struct str id;      /* of the last transfer */
+
+    const char *rejected; /* a part of a task's id; "" stands for the creation of a volume without a task */
+    int n_rejections;     /* that are still to come */
+    enum transfer_content content;
+    int64_t dump_bytes;
+    bool disk_is_full;
+    const char *space_script; /* the last one */
 };
 
 static bool is_alive(const struct process *p)
@@ -85,8 +94,12 @@ static bool is_held(struct world *w, const struct disk *d)
 
 static void take_operation(struct world *w, int agent, const struct volume_operation *op)
 {
-    if (op->check.disk) {
-        start_process(w, agent, op->check.task_id, NULL, 0)->is_script = true;
+    if (op->check.task_id.p) {
+        struct process *p = start_process(w, agent, op->check.task_id, NULL, 0);
+        p->is_script = true;
+        if (!strstr(p->id.p, ".space.")) return;
+        p->lacks_space = w->disk_is_full;
+        w->space_script = TEXT(w, "%s", op->check.script.p);
         return;
     }
 
@@ -110,9 +123,26 @@ static void take_operation(struct world *w, int agent, const struct volume_opera
     p->side = task->side;
 }
 
+/* As for an offer that the master has just rescinded, it drops all operations, and reports only the task. */
+static bool reject_launch(struct world *w, int agent, const struct effect *e)
+{
+    const struct volume_operation *op = e->launch.n_volume_operations ? e->launch.volume_operations : NULL;
+    struct str id = e->launch.n_tasks ? e->launch.tasks->task->id : (struct str){ 0 };
+    if (op && op->check.task_id.p) id = op->check.task_id;
+    if (op && op->transfer) id = transfer_task_id(op->transfer->transfer_id, op->transfer->side, &w->arena);
+
+    if (!w->n_rejections) return false;
+    bool matches = *w->rejected ? id.p && strstr(id.p, w->rejected) : !id.p && op && op->creates;
+    if (!matches) return false;
+    w->n_rejections--;
+    if (id.p) start_process(w, agent, id, NULL, 0)->state = RIG_LOST;
+    return true;
+}
+
 static void take_launch(struct world *w, const struct effect *e)
 {
     int agent = str_eq(e->launch.agent_id, w->agents[A].id) ? A : B;
+    if (reject_launch(w, agent, e)) return;
     for (const struct launch_task *t = e->launch.tasks; t < e->launch.tasks + e->launch.n_tasks; t++) {
         const struct disk *volume = t->volume ? &w->disks[t->volume->index - MOST] : NULL;
         assert_false(volume && is_held(w, volume));
@@ -172,11 +202,13 @@ static void rescind(struct world *w, int agent)
 
 static void report(struct world *w, const struct process *p, int state, int source, const char *reason)
 {
+    const char *message = p->lacks_space ? "Command exited with status 75" : NULL;
     rig_status_of(&w->rig, &(struct status_update){ .task_id = p->id,
                                                     .agent_id = w->agents[p->agent].id,
                                                     .state = state,
                                                     .source = source,
                                                     .reason_name = str_c(reason),
+                                                    .message = str_c(message),
                                                     .timestamp_ms = -1 });
 }
 
@@ -205,7 +237,9 @@ static void run_side(struct world *w, struct process *p)
     struct transfer_report r = { .id = p->transfer_id,
                                  .side = p->side,
                                  .kind = p->is_done ? REPORT_DONE : REPORT_ALIVE,
+                                 .content = w->content,
                                  .bytes = w->copied,
+                                 .expected_bytes = w->dump_bytes,
                                  .is_delivered = p->is_done };
     rig_step(&w->rig, &(struct sched_event){ .type = EV_TRANSFER, .transfer = &r });
 }
@@ -213,7 +247,7 @@ static void run_side(struct world *w, struct process *p)
 static void run_process(struct world *w, struct process *p, bool is_asked)
 {
     bool hangs = w->switch_hangs && str_has_prefix(p->id, SWITCH_TASK_PREFIX);
-    if (is_alive(p) && p->is_script && !hangs) end_process(p, RIG_FINISHED);
+    if (is_alive(p) && p->is_script && !hangs) end_process(p, p->lacks_space ? RIG_FAILED : RIG_FINISHED);
     if (is_alive(p) && p->transfer_id.p) run_side(w, p);
     if (is_asked && is_alive(p) && w->agents[p->agent].is_lost) report_loss(w, p, "REASON_RECONCILIATION");
     if (w->agents[p->agent].is_down) return;
@@ -222,7 +256,10 @@ static void run_process(struct world *w, struct process *p, bool is_asked)
     if (is_asked && is_alive(p) && p->is_reported) report(w, p, RIG_RUNNING, SOURCE_MASTER, "REASON_RECONCILIATION");
     if (p->is_reported) return;
     p->is_reported = true;
-    report(w, p, p->state, SOURCE_EXECUTOR, NULL);
+    if (p->state == RIG_LOST)
+        report(w, p, p->state, SOURCE_MASTER, "REASON_INVALID_OFFERS");
+    else
+        report(w, p, p->state, SOURCE_EXECUTOR, NULL);
     if (!is_alive(p)) rescind(w, p->agent);
 }
 
@@ -457,7 +494,7 @@ static int set_up(void **state)
     config.executors = &executor;
     config.n_executors = 1;
     config.mesos_role = STR("aurora");
-    config.has_mesos_role = true;
+    config.has_mesos_role = config.allow_docker = true;
     config.shared_storage = STR("/shared@a");
     config.min_required_instances_for_sla_check = 1;
 
@@ -670,6 +707,16 @@ static void a_waiting_instance_is_told_how_to_keep_its_data(void **state)
     run(w, 30 * MINUTE);
     assert_says(remedies(w), "a spare volume on a");
     assert_null(strstr(remedies(w), "volume delete"));
+}
+
+static void no_remedy_deletes_the_only_volume(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    lose_agent(w, A);
+    run(w, 30 * MINUTE);
+    assert_says(remedies(w), "'aurora volume restore'");
+    assert_null(strstr(remedies(w), "delete"));
 }
 
 static void a_target_whose_agent_is_down_gets_no_instance(void **state)
@@ -1225,6 +1272,158 @@ static void a_new_leader_records_the_directories_of_an_older_release(void **stat
     assert_true(directories_site(w->rig.s).must_exist);
 }
 
+/* ---------------- rejected launches ---------------- */
+
+static void reject(struct world *w, const char *part_of_id, int n)
+{
+    w->rejected = part_of_id;
+    w->n_rejections = n;
+}
+
+static void expect_success_after_rejections(struct world *w, const char *place)
+{
+    run(w, MINUTE);
+    expect_end(w, "SUCCEEDED", place);
+    assert_int_equal(w->n_rejections, 0);
+}
+
+static void import(struct world *w)
+{
+    begin(w, "importVolume", "{'job':" DB ",'instance':0,'stop':true}");
+    w->has_client = true;
+}
+
+static void the_rejected_tasks_of_files_are_launched_again(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    reject(w, ".receive", 2);
+    move(w);
+    expect_success_after_rejections(w, "RUNNING on b");
+    reject(w, ".send", 2);
+    move(w);
+    expect_success_after_rejections(w, "RUNNING on a");
+
+    reject(w, ".receive", 2);
+    import(w);
+    expect_success_after_rejections(w, "RUNNING on a");
+    reject(w, ".send", 2);
+    begin(w, "exportVolume", "{'job':" DB ",'instance':0,'stop':true}");
+    expect_success_after_rejections(w, "RUNNING on a");
+    assert_int_equal(count_volumes(w), 4);
+    assert_int_equal(w->n_disks, 4);
+
+    reject(w, ".receive", 99);
+    import(w);
+    expect_end(w, "FAILED: Mesos keeps rejecting", "RUNNING on a");
+    assert_int_equal(count_volumes(w), 4);
+}
+
+static void the_rejected_tasks_of_a_directory_are_launched_again(void **state)
+{
+    struct world *w = *state;
+    deploy_sharing(w, "v1");
+    static const char *const tasks[] = { ".prepare.", ".receive", ".switch." };
+    for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
+        reject(w, tasks[i], 2);
+        import_directory(w);
+        expect_success_after_rejections(w, "RUNNING on a");
+    }
+    reject(w, ".send", 2);
+    begin(w, "exportVolume", "{" UPLOADS ",'live':true}");
+    expect_success_after_rejections(w, "RUNNING on a");
+}
+
+static void deploy_file(struct world *w, const char *fields)
+{
+    struct jobspec spec;
+    struct jobspec_report problems = { .arena = &w->arena };
+    assert_true(jobspec_read_file(arena_strf(&w->arena, "job: role/prod/db\n%s", fields), &spec, &problems));
+
+    stop_agent(w, B);
+    struct api_deploy_request request = { .description = spec.job, .settings = spec.settings };
+    if (!rig_call(&w->rig, "applyJob", &(struct api_apply_job_args){ .request = &request })) rig_finish(&w->rig);
+    assert_says(rig_answer(&w->rig, w->rig.reply), "OK");
+}
+
+static void a_rejected_check_of_mounts_blames_no_volume(void **state)
+{
+    struct world *w = *state;
+    reject(w, VOLUME_OPENER_PREFIX, 2);
+    deploy_file(w, "docker: {image: localhost/a}\ndata: {size: 100, mounts: {a: /a}}");
+    for (int i = 0; i < 4 * 60; i++) {
+        run(w, TICK_MS);
+        const struct api_get_pending_reason_result *r =
+            ask(w, "getPendingReason", "{'query':{}}")->get_pending_reason_result;
+        assert_false(r->n_reasons && strstr(TEXT(w, "%.*s", STR_ARG(r->reasons->reason)), "failed"));
+    }
+    assert_string_equal(place_of(w, 0), "RUNNING on a");
+    assert_int_equal(w->n_rejections, 0);
+}
+
+static void create_with_dumps(struct world *w)
+{
+    deploy_file(w, "command: x\ndata: {size: 100, backup: {dump: postgres}}");
+    run(w, 2 * MINUTE);
+    assert_string_equal(place_of(w, 0), "RUNNING on a");
+    w->content = CONTENT_DUMP;
+    w->dump_bytes = 1 << 20;
+}
+
+static void start_dump(struct sched *s, struct world *w)
+{
+    struct transfer_refusal refusal;
+    struct transfer_request r = {
+        .kind = API_TRANSFER_KIND_EXPORT, .job = &job_of(w)->key, .access = ACCESS_DUMP, .user = STR("scheduler")
+    };
+    w->copied = 0;
+    w->id = arena_str(&w->arena, transfer_start(s, &r, &refusal)->id);
+}
+
+static void the_rejected_tasks_of_a_dump_are_launched_again(void **state)
+{
+    struct world *w = *state;
+    create_with_dumps(w);
+    static const char *const tasks[] = { "", ".space.", ".load.", ".receive" };
+    for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
+        reject(w, tasks[i], 2);
+        import(w);
+        expect_success_after_rejections(w, "RUNNING on a");
+        assert_int_equal(count_volumes(w), i + 2);
+    }
+    reject(w, ".send", 2);
+    in_a_step(w, start_dump);
+    expect_success_after_rejections(w, "RUNNING on a");
+}
+
+/* ---------------- free space ---------------- */
+
+static void a_dump_that_would_not_fit_stops_nothing(void **state)
+{
+    struct world *w = *state;
+    create_with_dumps(w);
+    const char *first = task_id(w);
+    w->disk_is_full = true;
+
+    /* The MB of the volume, of the dump, and those that must be free. */
+    static const int cases[][3] = { { 80, 10, 80 }, { 1, 50, 50 }, { 9000, 10, 296 }, { 80, 0, 80 } };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        measure(w, cases[i][0]);
+        w->dump_bytes = (int64_t)cases[i][1] << 20;
+        import(w);
+        expect_end(w, TEXT(w, "too little free space for about %d MB", cases[i][2]), "RUNNING on a");
+        assert_says(w->space_script, TEXT(w, "< %d'", cases[i][2] << 20));
+        assert_string_equal(task_id(w), first);
+        assert_int_equal(count_volumes(w), 1);
+    }
+
+    (void)ask(w, "stopJob", "{'job':" DB "}");
+    run(w, MINUTE);
+    import(w);
+    run(w, MINUTE);
+    assert_says(progress(w), "SUCCEEDED");
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -1242,6 +1441,7 @@ int main(void)
         CASE(the_wait_for_a_policy_is_explained_and_bounded),
         CASE(files_that_do_not_fit_stop_nothing),
         CASE(a_waiting_instance_is_told_how_to_keep_its_data),
+        CASE(no_remedy_deletes_the_only_volume),
         CASE(a_target_whose_agent_is_down_gets_no_instance),
         CASE(the_target_may_restart_its_agent),
         CASE(a_move_waits_for_all_agents_after_a_restart_of_the_master),
@@ -1272,6 +1472,11 @@ int main(void)
         CASE(a_drain_waits_for_the_import_of_a_directory),
         CASE(the_spares_of_a_directory_are_bounded),
         CASE(a_new_leader_records_the_directories_of_an_older_release),
+        CASE(the_rejected_tasks_of_files_are_launched_again),
+        CASE(the_rejected_tasks_of_a_directory_are_launched_again),
+        CASE(a_rejected_check_of_mounts_blames_no_volume),
+        CASE(the_rejected_tasks_of_a_dump_are_launched_again),
+        CASE(a_dump_that_would_not_fit_stops_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
