@@ -308,7 +308,7 @@ test-ci: last-release build/syslog-ng/installed ## run the tests that CI adds to
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan ci-programs
 	@$(PYTHON) test/run.py --build build --build build/asan --tier ci $(TEST_OPTIONS)
-test-all: last-release build/syslog-ng/installed ## run everything that needs no real Mesos; with TEST_OPTIONS, only the tests
+test-all: last-release build/syslog-ng/installed build/pg-cron/installed ## run everything that needs no real Mesos; with TEST_OPTIONS, only the tests
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	+@$(if $(TEST_OPTIONS),,$(SUBMAKE) slow-checks)
@@ -338,7 +338,7 @@ mesos-programs: releases
 	@$(call install_missing,user-mode-linux kmod mmdebstrap)
 	+@$(SUBMAKE) all
 	@BUILD=build $(PYTHON) -B test/lib/setup_cluster.py
-test-mesos: has-mesos mesos-programs ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
+test-mesos: has-mesos mesos-programs build/pg-cron/installed ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
 	    $(PYTHON) test/run.py --build build --only e2e --tier all,older,mesos --jobs 1 \
 	    --match "$(or $(ONLY),$(if $(filter v2,$(CGROUPS)),$(CGROUPS_TESTS),$(MESOS_TESTS)$(GUEST_TESTS)))"
@@ -351,7 +351,7 @@ has-mesos:
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
 # All that the parts of release-check would otherwise build or install side by side.
-release-programs: deps-deb deps-lint mesos-programs build/syslog-ng/installed compile_commands.json
+release-programs: deps-deb deps-lint mesos-programs build/syslog-ng/installed build/pg-cron/installed compile_commands.json
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 # A recipe that names MAKE itself would also run under `make -n`, and record passes.
@@ -476,6 +476,11 @@ build/syslog-ng/installed: | deps-test
 	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && { apt-get download -qq syslog-ng-core || \
 	    { apt-get update -qq && apt-get download -qq syslog-ng-core; }; } && dpkg-deb -x *.deb .
 	@$(call install_missing,$$(dpkg-deb -f $(@D)/*.deb Depends | grep -o '\blib[-a-z0-9.+]*'))
+	@touch $@
+# Only unpacked, for an image of the tests. The package's name has the version of PostgreSQL.
+build/pg-cron/installed: | deps-test
+	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && name=postgresql-$$(ls /usr/lib/postgresql | tail -n 1)-cron && \
+	    { apt-get download -qq $$name || { apt-get update -qq && apt-get download -qq $$name; }; } && dpkg-deb -x *.deb .
 	@touch $@
 deps-deb: ## install missing Debian packages (deb)
 	@$(call install_missing,$(PKGS_DEB))

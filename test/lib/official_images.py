@@ -112,8 +112,11 @@ ls -d $(echo "$names" | tr A-Z a-z)
 """
 
 
-def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str], settings: list[str]) -> None:
-    """Busybox, the given files of this machine with their libraries, and the entrypoint /etc/entrypoint."""
+def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str], settings: list[str],
+              package: Path | None = None) -> None:
+    """Busybox, the given files of this machine with their libraries, and the entrypoint /etc/entrypoint.
+
+    package: the directory of an unpacked Debian package, which is added too."""
     paths = [*paths, Path(SETPRIV)]
     binaries = [str(path) for path in paths if path.suffix == ".so" or "bin" in path.parent.name]
     libraries = re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", *binaries], text=True))
@@ -125,23 +128,27 @@ def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str
         directories = {parent for path in wanted for parent in path.parents[:-1]}
         for path in sorted(wanted | directories):
             tar.add(path, recursive=False)
+        for path in package.glob("usr/**/*") if package else ():
+            if path.is_file():
+                tar.add(path, path.relative_to(str(package)))
 
     changes = ['ENTRYPOINT ["/bin/sh", "/etc/entrypoint"]', "ENV PATH=/bin:/usr/bin:/usr/sbin", *settings]
     engine.run("import", *(f"--change={line}" for line in changes), "-", name, data=data.getvalue())
 
 
-def add_postgres(engine: Engine, name: str) -> None:
+def add_postgres(engine: Engine, name: str, extension: Path | None = None) -> None:
     """With psql and Perl, as the original has."""
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
-    programs = ("postgres", "initdb", "psql", "pg_ctl", "pg_isready", "pg_dump", "pg_dumpall", "vacuumdb")
+    programs = ("postgres", "initdb", "psql", "pg_ctl", "pg_isready", "pg_dump", "pg_dumpall", "vacuumdb",
+                "pg_basebackup")
     paths = [home / "bin" / program for program in programs]
     paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
-    paths.append(Path("/usr/share/zoneinfo/UTC"))
+    paths += [home / "lib/utf8_and_iso8859_1.so", Path("/usr/share/zoneinfo/UTC")]
     for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
         paths += [path for path in directory.rglob("*") if path.is_file() and "man" not in path.parts]
 
     settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", "ENV PGDATA=/var/lib/postgresql/data", 'CMD ["postgres"]']
-    add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings)
+    add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings, extension)
 
 
 def add_mariadb(engine: Engine, name: str) -> None:
