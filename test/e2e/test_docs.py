@@ -33,6 +33,7 @@ GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "dat
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
 GUIDES += ["docs/offsite.md"]  # test_offsite types it, with a repository
+GUIDES += ["docs/reference/point-in-time.md"]  # test_dump_presets types it
 CREDENTIALS = "docs/reference/credentials.md"
 USERS = "docs/reference/users.md"
 EDGES = "docs/reference/running-edges.md"

@@ -1,19 +1,32 @@
 """The presets of data.backup.dump, with a real PostgreSQL and MariaDB."""
 import contextlib
+import os
 import shlex
 import threading
 import unittest
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import numbered_rows
+import test_docs
 from numbered_rows import PASSWORD
 from official_images import add_mariadb, add_postgres
 from schedules import NOT_DUE
 from test_dumps import RESTORE, DumpCase, Job, backup
 from transfers import DEADLINE_S
+from tree import ROOT
 
 TIER = "full"
+
+MYSQL_BIN = os.environ.get("TEST_MYSQL_BIN", "")
+MYSQL = """set -e
+options="--defaults-file=/dev/null --datadir=$PWD/data/db --innodb-redo-log-capacity=8M --skip-name-resolve"
+[ -d data/db ] || mysqld $options --initialize-insecure
+echo "create user if not exists root@'%' identified by '$MYSQL_ROOT_PASSWORD';
+  grant all on *.* to root@'%' with grant option; create database if not exists shop;" >init.sql
+exec mysqld $options --socket= --mysqlx=off --pid-file=pid --init-file=$PWD/init.sql
+"""
 
 
 class PlainTest(DumpCase):
@@ -43,6 +56,7 @@ class PlainTest(DumpCase):
             """create database "it's=odd" encoding latin1 locale 'C' template template0""",
             """alter database "it's=odd" set default_transaction_read_only = on""",
             "create database pattern is_template true",
+            "create subscription s connection 'host=127.0.0.1 port=1' publication p with (connect = false)",
             """create extension citext; create unlogged table t (id serial, name citext);
             insert into t values (default, 'A');
             alter table t enable row level security; create materialized view m as table t;
@@ -66,7 +80,42 @@ class PlainTest(DumpCase):
             select n from prices for system_time all order by n""")
 
 
-class ImagesTest(DumpCase):
+class MysqlTest(DumpCase):
+    """Debian has no MySQL. TEST_MYSQL_BIN names the directory of mysqld, mysql, mysqladmin and mysqldump."""
+
+    def mysql(self, statements: str, password: str = PASSWORD) -> str:
+        client = f"MYSQL_PWD={password} {MYSQL_BIN}/mysql --no-defaults -h 127.0.0.1 -u root shop"
+        return str(self.shell(f"{client} -NBe {shlex.quote(statements)}").stdout)
+
+    @unittest.skipUnless(MYSQL_BIN, "TEST_MYSQL_BIN is not set")
+    def test_settings_stale_grants_and_passwords(self) -> None:
+        # The preset prefers the programs of MariaDB, so its PATH must not have those.
+        tools = Path(self.c.dir, "tools")
+        tools.mkdir()
+        for program in *Path("/usr/bin").iterdir(), *Path(MYSQL_BIN).glob("mysql*"):
+            if not program.match("/usr/bin/m[ay][rs][iq]*"):
+                (tools / program.name).symlink_to(program)
+        self.c.start()
+        job: Job = numbered_rows.jobs(NOT_DUE)["maria"] | {"command": MYSQL, "env": {"PATH": str(tools)}, "ram": 1000}
+        self.aurora("job run @db", job | {"data": backup("mysql", size=500)})
+        self.mysql("""set persist max_connections = 77, long_query_time = 1.5, time_zone = '+02:00',
+                init_connect = "set @a = 'b';\nset @b = 1", sql_mode = 'NO_BACKSLASH_ESCAPES,ANSI_QUOTES',
+                slow_query_log_file = 'slow.log', event_scheduler = off;
+            set persist_only back_log = 55;
+            create table t (a int, b int); create table gone (n int); create user reader identified by 'own';
+            grant select (a, b), insert on t to reader; grant select on gone to reader; insert into t values (7, 8);
+            drop table gone; alter table t drop b""")
+        question = "table t; select @@max_connections, @@long_query_time, @@time_zone, @@init_connect, @@sql_mode"
+        expected = self.mysql(question)
+        self.assertIn("omits grants", self.aurora("volume backup @db/0"))
+
+        self.assertRegex(self.aurora(RESTORE), "copy: reader; these settings are left out: slow_query_log_file\\.")
+        self.assertEqual(self.mysql(question), expected)
+        self.assertEqual(self.mysql("select @@back_log, @@event_scheduler"), "55\tOFF\n")
+        self.assertRegex(self.mysql("show grants for reader"), r"SELECT \(.a.\), INSERT ON .shop.\..t.")
+
+
+class ImagesCase(DumpCase):
     needs_docker = True
 
     def database(self, port: int, check: str, first_start: str, **fields: Any) -> Job:
@@ -102,6 +151,19 @@ class ImagesTest(DumpCase):
             done.set()
             thread.join()
 
+    def deploy_mariadb(self, secrets: dict[str, str], **variables: str) -> None:
+        add_mariadb(self.engine, "database:1")
+        self.c.start()
+        first_start = """do sleep(3); create table orders (n int); create user gone; create database gone;
+            create view total as select count(*) from orders;"""
+        self.aurora("job run @db", self.database(
+            3306, "mariadb --defaults-file=/var/lib/mysql/.my-healthcheck.cnf -e 'do 0'", first_start, secrets=secrets,
+            env={"MARIADB_DATABASE": "shop", "MARIADB_USER": "shop", "MARIADB_PASSWORD": "own", **variables},
+            data=backup("mysql", mount="/var/lib/mysql")))
+        self.mariadb("insert into orders select * from seq_1_to_1000", "shop", "own")
+
+
+class ImagesTest(ImagesCase):
     def test_postgres(self) -> None:
         add_postgres(self.engine, "database:1")
         self.c.start()
@@ -149,17 +211,6 @@ class ImagesTest(DumpCase):
         self.aurora("volume backup @db/0")
         self.assertIn("my.flag", self.aurora(RESTORE, status=4))
 
-    def deploy_mariadb(self, secrets: dict[str, str], **variables: str) -> None:
-        add_mariadb(self.engine, "database:1")
-        self.c.start()
-        first_start = """do sleep(3); create table orders (n int); create user gone; create database gone;
-            create view total as select count(*) from orders;"""
-        self.aurora("job run @db", self.database(
-            3306, "mariadb --defaults-file=/var/lib/mysql/.my-healthcheck.cnf -e 'do 0'", first_start, secrets=secrets,
-            env={"MARIADB_DATABASE": "shop", "MARIADB_USER": "shop", "MARIADB_PASSWORD": "own", **variables},
-            data=backup("mysql", mount="/var/lib/mysql")))
-        self.mariadb("insert into orders select * from seq_1_to_1000", "shop", "own")
-
     def test_mariadb(self) -> None:
         self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})
         self.mariadb("""drop user gone; drop database gone; create database `second one`;
@@ -188,6 +239,106 @@ class ImagesTest(DumpCase):
         self.mariadb("delete from orders", "shop", "own")
         self.aurora(RESTORE)
         self.assertEqual(self.mariadb("select * from total", "shop", "own"), "1000\n")
+
+
+class RehearsedImagesTest(ImagesCase):
+    """Small, ordinary databases whose dumps are hard to load. Rehearsals are on by default."""
+
+    def deploy_postgres(self, *args: str) -> None:
+        add_postgres(self.engine, "localhost/database:1", Path(ROOT, "build/pg-cron"))
+        self.c.start()
+        variables = {"POSTGRES_USER": "the-owner", "POSTGRES_DB": "shop", "POSTGRES_PASSWORD_FILE": "/run/password",
+                     "POSTGRES_INITDB_ARGS": "-E UTF8"}
+        self.aurora("job run @db", self.database(
+            5432, "pg_isready -t 0 -h 127.0.0.1", "", docker={"image": "localhost/database:1"}, env=variables,
+            args=["-c", "shared_buffers=16MB", *args], stop_signal="SIGINT",
+            data=backup("postgres", mount="/var/lib/postgresql/data")))
+
+    def await_rehearsal(self) -> str:
+        """Of a new copy. Returns the loader's error."""
+        before = self.item("VOLUME").get("loadError")
+        self.aurora("volume backup @db/0")
+
+        def has_ended() -> bool:
+            item = self.item("VOLUME")
+            self.assertNotIn("loadSkipped", item)
+            return bool(item.get("loadedCopyId") == item["copyId"] or item.get("loadError") != before)
+
+        self.wait(has_ended, "the rehearsal")
+        return str(self.item("VOLUME").get("loadError", ""))
+
+    def test_pg_cron_and_latin1_under_traffic(self) -> None:
+        self.deploy_postgres("-c", "shared_preload_libraries=pg_cron")
+        self.psql("""create table orders (n serial); create database café encoding latin1 locale 'C' template template0;
+            create table slow (n int check (n > 0 or pg_sleep(2)::text = '')); insert into slow values (0);
+            alter role "the-owner" set statement_timeout = '1500ms';
+            \\c postgres
+            create extension pg_cron; select cron.schedule('tidy', '* * * * *', 'select 1');""")
+        task = self.running("db")
+        insert = f"PGPASSWORD={PASSWORD} psql -h 127.0.0.1 -U the-owner shop -c 'insert into orders values (1)' 2>&1"
+        with self.polling(insert) as outputs:
+            self.assertEqual(self.await_rehearsal(), "")
+            self.wait(lambda: len(self.listed("volumes")) == 1, "the scratch volume is deleted")
+        self.assertEqual((outputs, self.running("db")), ({"INSERT 0 1\n"}, task))
+        print(self.psql("select count(*) from orders").strip(), "requests, and", self.item("VOLUME")["loadDurationMs"],
+              "ms for the rehearsal")
+
+        self.aurora(RESTORE)
+        self.assertEqual(self.psql("select datname from pg_database where encoding = 8;\n\\c postgres\n"
+                                   "select jobname from cron.job"), "café\ntidy\n")
+        self.wait(lambda: "pg_cron" in self.psql("select application_name from pg_stat_activity"), "its worker")
+
+    def test_faults_of_the_schema_are_problems_and_can_be_edited(self) -> None:
+        self.deploy_postgres()
+        self.psql("""create table zones (n int); insert into zones values (1);
+            create function is_zone(int) returns bool language sql as 'select $1 in (table public.zones)';
+            create table addresses (n int constraint known check (is_zone(n))); insert into addresses values (1)""")
+        self.assertIn("violates check constraint", self.await_rehearsal())
+        self.wait(lambda: "violates check" in str(self.c.rpc("getClusterStatus")), "the problem")
+
+        self.psql("""create function tidy(text) returns text immutable language sql as 'select lower($1)';
+            create function slug(text) returns text immutable language sql as 'select tidy($1)';
+            create table orders (item text, path text generated always as (slug(item)) stored);
+            insert into orders values ('Teapot')""")
+        self.assertIn("tidy(text) does not exist", self.await_rehearsal())
+
+        self.aurora("volume export --offsite @db/0 db.sql")
+        self.shell("sed -i 's/select tidy/select public.tidy/; s/CONSTRAINT known CHECK .*/CHECK (true)/' db.sql")
+        self.aurora("volume import --stop --yes @db/0 db.sql")
+        self.assertEqual(self.psql("table orders; table addresses"), "Teapot|teapot\n1\n")
+
+    def test_stale_grants_and_the_settings_of_mysql(self) -> None:
+        self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})
+        self.mariadb("""create table t (a int, b int); create table old (n int); grant select (a, b) on t to gone;
+            grant select on old to gone; drop table old; alter table t drop b; set global sql_mode = 'ANSI'""")
+        self.assertEqual(self.await_rehearsal(), "")
+
+        self.aurora("volume export --offsite @db/0 db.sql")
+        self.shell("sed -i '2a -- SET PERSIST max_connections = 77;' db.sql")
+        self.assertIn("left out: max_connections", self.aurora("volume import --stop --yes @db/0 db.sql"))
+        self.assertEqual(self.mariadb("select * from total"), "1000\n")
+
+
+class PointInTimeTest(ImagesCase):
+    def test_the_page(self) -> None:
+        add_postgres(self.engine, "localhost/database:1")
+        Path(self.c.dir, "shared/aurora-storage").mkdir(parents=True)
+        self.c.scheduler.argv += [f"-shared_storage={self.c.dir}/shared", "-enable_task_exec=true"]
+        self.c.start()
+
+        def adapt(text: str) -> str:
+            return text.replace("shop/", "www-data/").replace("postgres:17", "localhost/database:1")
+
+        exports = ""
+        for where, block in test_docs.steps("docs/reference/point-in-time.md"):
+            if not where:
+                Path(self.c.dir, "ledger.yaml").write_text(adapt(block))
+            for command in block if where else ():
+                line = f"set -eo pipefail; {exports}{adapt(command.text)}"
+                if command.text.startswith("export "):
+                    exports = self.shell(f"{line}; export -p").stdout
+                else:
+                    self.assertRegex(self.shell(line).stdout, "(?s)" + command.shape())
 
 
 if __name__ == "__main__":
