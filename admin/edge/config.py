@@ -1,12 +1,14 @@
 """HAProxy's configuration. Hosts are in maps and backends are numbered slots, so that they change without a reload."""
 from dataclasses import dataclass
 
-from .guards import AGAIN, GUARD_MAPS, GUARD_RULES, GUARD_TABLE
+from .guards import AGAIN, GUARD_MAPS, GUARD_RULES, GUARD_TABLE, PASSWORDS_MAP, RATES_MAP, STRICT_MAP
 from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
 
 HEALTH_PATH, CHALLENGE_PATH = "/.aurora/health", "/.well-known/acme-challenge/"
 HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"
-MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP, HOLDS_MAP, *GUARD_MAPS
+CHECKED_MAP = "checked.map"  # the backends in CHECK_MAPS
+CHECK_MAPS = HOLDS_MAP, RATES_MAP, PASSWORDS_MAP, STRICT_MAP
+MAPS = HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP, CHECKED_MAP, HOLDS_MAP, *GUARD_MAPS
 HEALTH_MAP, ACME_MAP, CERTIFICATE_LIST = "health.map", "acme.map", "certificates.list"
 ADMIN_SOCKET, LOG_SOCKET, FAILURES_SOCKET = "admin.sock", "log.sock", "failures.sock"
 UNAVAILABLE_PAGE = "unavailable.html"
@@ -171,7 +173,9 @@ def frontend(settings: Settings, scheme: str) -> str:
     exempt, because a WebSocket over HTTP/2 is a GET whose body never ends. So is a large upload that asks first, which
     the job may want to reject.
 
-    Large uploads stay out of the log of failures, where one that was cancelled would look like a job that hangs."""
+    Large uploads stay out of the log of failures, where one that was cancelled would look like a job that hangs.
+
+    Guards and holds come last, so that `allow` lets all other requests skip their rules."""
     port, options = settings.http_port, ""
     if scheme == "https":
         port, options = settings.https_port, f" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1"
@@ -190,7 +194,7 @@ def frontend(settings: Settings, scheme: str) -> str:
   acl is_large req.body_size gt 30000
   http-request wait-for-body time 5m unless METH_GET || {{ req.hdr(expect) -m found }} is_large
   http-request set-log-level info if !METH_GET is_large
-{ACME_RULE}{backend_rules(settings, scheme)}{GUARD_RULES}{HOLD_RULES}\
+{ACME_RULE}{backend_rules(settings, scheme)}\
   http-request del-header x-forwarded- -m beg
   http-request del-header x_forwarded_ -m beg
   http-request del-header forwarded
@@ -199,6 +203,8 @@ def frontend(settings: Settings, scheme: str) -> str:
   http-request del-header proxy
   http-request add-header X-Forwarded-Proto {"%[var(txn.scheme)]" if settings.trusted_proxies else scheme}
   option forwardfor
+  http-request allow unless {{ var(txn.backend),map({CHECKED_MAP}) -m found }}
+{GUARD_RULES}{HOLD_RULES}\
   use_backend next_{scheme} if {{ stopping }} is_up || {{ var(txn.was_held) -m found }}
   use_backend %[var(txn.backend)]
   default_backend unknown

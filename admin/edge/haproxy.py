@@ -19,6 +19,7 @@ CONFIG_FILE, MASTER_SOCKET = "haproxy.cfg", "master.sock"
 START_S, COMMAND_S, STOP_S = 120, 10, 10
 COMMANDS_PER_LINE = 16  # a line must fit into HAProxy's buffer of 16 KB
 PR_SET_PDEATHSIG = 1
+SHARED_POOLS = "-dMglobal"  # a thread's own cache holds only a few of our large buffers, and would free the rest
 
 
 class HAProxyError(OSError):
@@ -148,8 +149,8 @@ class HAProxy:
 
         self.stop(STOP_S)
         prctl, at_our_end = ctypes.CDLL(None).prctl, 0 if self.outlives_edge else signal.SIGTERM
-        self.process = subprocess.Popen([self.program, "-W", "-S", f"unix@{MASTER_SOCKET}", "-f", CONFIG_FILE],
-                                        stdin=subprocess.DEVNULL, start_new_session=True,
+        self.process = subprocess.Popen([self.program, "-W", "-S", f"unix@{MASTER_SOCKET}", SHARED_POOLS, "-f",
+                                         CONFIG_FILE], stdin=subprocess.DEVNULL, start_new_session=True,
                                         preexec_fn=lambda: prctl(PR_SET_PDEATHSIG, at_our_end))
         self.await_worker(0)
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from .config import HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
+from .config import CHECK_MAPS, CHECKED_MAP, HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
 from .containers import nearest_place
 from .guards import Guard, guard_maps
 from .hold import HOLDS_MAP
@@ -174,6 +174,7 @@ class Routing:
 
     def change_maps(self, wanted: dict[str, dict[str, str]]) -> list[str]:
         """Details come before the entries that lead to them, and long paths before the short ones that cover them."""
+        wanted = wanted | {CHECKED_MAP: {backend: "1" for name in CHECK_MAPS for backend in wanted[name]}}
         commands = []
         for name in reversed(MAPS):
             for key, value in sorted(wanted[name].items() - self.maps[name].items(), reverse=True):
