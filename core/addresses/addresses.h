@@ -1,7 +1,7 @@
 /* -job_addresses: each job with ports or `docker` has an address of its own, at which its available instances are
  * reached. So has each instance with ports.
  *
- *     assign.c: stored addresses ─► feed.c: getAddressState, a long poll ─► aurora-addresses ─► nftables
+ *     assign.c: stored addresses ─► state.c: getAddressState, a feed ─► aurora-addresses ─► nftables
  *                    └─► DNS, for the resolvers of tasks          └─► machines.c: the problem addresses_behind
  *
  * No call between jobs passes through a scheduler. admin/addresses/README.md describes the machines' side. */

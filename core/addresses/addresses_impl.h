@@ -5,15 +5,14 @@
 #include "core/addresses/addresses.h"
 #include "core/addresses/range.h"
 #include "core/base/limits.h"
-#include "core/base/map.h"
+#include "core/sched/feed.h"
 
 enum subject_kind { ADDRESSED_JOB, ADDRESSED_MACHINE };
 
 /* What machines are told about. It is the first member of a job or a machine. */
 struct subject {
-    struct map_link in_feed; /* first member; by the job's key, KEY/INSTANCE, or the machine's name, which has no '/' */
+    struct feed_entry entry; /* first member; by the job's key, KEY/INSTANCE, or the machine's name, which has no '/' */
     enum subject_kind kind;
-    uint64_t version; /* of its last change */
 };
 
 enum address_state {
@@ -59,28 +58,17 @@ struct addresses {
     struct api_job_key *last_extended; /* of the pass that makes up for that; NULL: it begins */
     struct arena extension_arena;
 
-    struct map feed; /* the least recently changed first */
-    uint64_t version;
-    uint64_t forgotten_version; /* changes up to it may be missing in the feed */
-    uint64_t woken_version;     /* when the waiting calls were last woken */
-    int64_t epoch;              /* tells this leader's cursors from those of others; 0: it has made none */
-    uint32_t n_doubted;         /* tasks that the brake held at the last upkeep */
+    struct feed feed;   /* of subjects */
+    uint32_t n_doubted; /* tasks that the brake held at the last upkeep */
 
     struct map machines;
     struct machine_sweep *sweep;
 };
 
-/* ---- feed.c ---- */
+/* ---- state.c ---- */
 
-/* The name must live as long as the subject. */
-void feed_add(struct addresses *all, struct subject *subject, enum subject_kind kind, struct str name);
-void feed_note_change(struct addresses *all, struct subject *subject);
-void feed_remove(struct addresses *all, struct subject *subject);
-/* The version of the feed that a machine with this cursor has applied; 0: none of this leader. */
-uint64_t feed_version_of(const struct addresses *all, struct str cursor);
 /* Makes all machines fetch everything again if the brake's view has changed, which no change of a task announces. */
-void feed_follow_brake(struct sched *s);
-void feed_wake_calls(struct sched *s);
+void addresses_follow_brake(struct sched *s);
 
 /* ---- wall.c ---- */
 

@@ -80,14 +80,14 @@ bool job_name_gives_address(const struct sched *s, const struct job *j)
 static struct addressed_job *find_job(const struct sched *s, const struct api_job_key *key, int32_t instance)
 {
     struct arena a = { 0 };
-    struct map_link *l = map_find(&s->addresses->feed, subject_name(key, instance, &a));
+    struct map_link *l = map_find(&s->addresses->feed.entries, subject_name(key, instance, &a));
     arena_release(&a);
     return (struct addressed_job *)l;
 }
 
 static struct str name_of(const struct addressed_job *job)
 {
-    return job->subject.in_feed.key;
+    return job->subject.entry.by_name.key;
 }
 
 /* Adds the job or instance if it is new. */
@@ -98,7 +98,8 @@ static struct addressed_job *queue_review(struct sched *s, const struct api_job_
         job = xcalloc(1, sizeof(*job));
         job->key = thrift_clone(&api_job_key_desc, key, &job->arena);
         job->instance = instance;
-        feed_add(s->addresses, &job->subject, ADDRESSED_JOB, subject_name(key, instance, &job->arena));
+        job->subject.kind = ADDRESSED_JOB;
+        feed_add(&s->addresses->feed, &job->subject.entry, subject_name(key, instance, &job->arena));
     }
 
     if (!job->is_queued) map_add(&s->addresses->queue, &job->in_queue, name_of(job));
@@ -119,7 +120,7 @@ static void set_state(struct addresses *all, struct addressed_job *job, enum add
     if (list_of(all, job)) map_remove(list_of(all, job), &job->in_state);
     job->state = state;
     if (list_of(all, job)) map_add(list_of(all, job), &job->in_state, name_of(job));
-    feed_note_change(all, &job->subject);
+    feed_note_change(&all->feed, &job->subject.entry);
 }
 
 static bool *taken_flag(struct addresses *all, uint32_t address)
@@ -144,7 +145,7 @@ static void free_job(struct addresses *all, struct addressed_job *job)
     }
     if (list_of(all, job)) map_remove(list_of(all, job), &job->in_state);
     if (job->is_queued) map_remove(&all->queue, &job->in_queue);
-    feed_remove(all, &job->subject);
+    feed_remove(&all->feed, &job->subject.entry);
     buf_release(&job->refused_caller);
     arena_release(&job->arena);
     free(job);
@@ -235,7 +236,7 @@ static void survey_tasks(struct sched *s, struct addressed_job *job)
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks += SURVEY_LOOKS)
         if (task_needs_address(s, t)) (void)queue_review(s, job->key, t->instance_id);
     for (const struct task *t = store_job_last_terminal(j); t; t = store_job_previous(j, t)) {
-        freed_ports_add(s, t, s->addresses->version);
+        freed_ports_add(s, t, s->addresses->feed.version);
         s->step.sla_looks += SURVEY_LOOKS;
     }
 }
@@ -371,7 +372,7 @@ static void upkeep(struct sched *s, struct sched_timer *t)
 {
     if (sched_group_supports(s, GROUP_FEATURES_0_8) && !s->addresses->queue.first) reuse_freed_addresses(s);
     extend_to_instances(s);
-    feed_follow_brake(s);
+    addresses_follow_brake(s);
     problem_set(s, PROBLEM_ADDRESSES_MISSING, STR(""), s->wall_ms, why_addresses_are_missing(s));
     sched_timer_set(s, t, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
 }
@@ -387,7 +388,7 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     struct addressed_job *job = queue_review(s, key, WHOLE_JOB);
 
     /* Its `allow` may have changed. */
-    if (s->config.closed_environments) feed_note_change(s->addresses, &job->subject);
+    if (s->config.closed_environments) feed_note_change(&s->addresses->feed, &job->subject.entry);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
@@ -396,7 +397,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (!s->addresses || !config_needs_address(s, t->config->api)) return;
     struct addressed_job *job = queue_review(s, task_job(t), WHOLE_JOB);
     if (task_needs_address(s, t))
-        feed_note_change(s->addresses, &queue_review(s, task_job(t), t->instance_id)->subject);
+        feed_note_change(&s->addresses->feed, &queue_review(s, task_job(t), t->instance_id)->subject.entry);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
     bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
@@ -404,8 +405,8 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     bool was_on_agent = c->from >= 0 && status_in((enum api_schedule_status)c->from, TASKS_SLAVE_ASSIGNED);
     bool has_left = was_on_agent && (c->deleted || !status_in(t->status, TASKS_SLAVE_ASSIGNED));
     if (has_left || (t->n_ports && (is_listed || host_is_loopback(t->slave_host))))
-        feed_note_change(s->addresses, &job->subject);
-    if (has_left) freed_ports_add(s, t, s->addresses->version);
+        feed_note_change(&s->addresses->feed, &job->subject.entry);
+    if (has_left) freed_ports_add(s, t, s->addresses->feed.version);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -424,7 +425,7 @@ static void on_step_end(struct sched *s)
     /* What a full step leaves belongs to the timer, since a read must not change the store. */
     if (!sched_timer_is_set(&all->work)) work(s, &all->work);
     all->is_ready |= s->leading && records_are_checked(s) && !all->queue.first;
-    feed_wake_calls(s);
+    feed_wake_calls(s, &all->feed);
 }
 
 static void init(struct sched *s)
@@ -440,7 +441,7 @@ static void release(struct sched *s)
     struct addresses *all = s->addresses;
     if (!all) return;
     machines_release(s);
-    for (struct map_link *l = all->feed.first, *next; l; l = next) {
+    for (struct map_link *l = all->feed.entries.first, *next; l; l = next) {
         next = l->next;
         free_job(all, (struct addressed_job *)l);
     }

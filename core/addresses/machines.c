@@ -55,15 +55,16 @@ static struct machine *add_machine(struct addresses *all, struct str name)
 {
     struct machine *m = xcalloc(1, sizeof(*m));
     buf_add_str(&m->name, name);
-    feed_add(all, &m->subject, ADDRESSED_MACHINE, str_c(buf_cstr(&m->name)));
-    map_add(&all->machines, &m->by_name, m->subject.in_feed.key);
+    m->subject.kind = ADDRESSED_MACHINE;
+    feed_add(&all->feed, &m->subject.entry, str_c(buf_cstr(&m->name)));
+    map_add(&all->machines, &m->by_name, m->subject.entry.by_name.key);
     return m;
 }
 
 static void free_machine(struct addresses *all, struct machine *m)
 {
     map_remove(&all->machines, &m->by_name);
-    feed_remove(all, &m->subject);
+    feed_remove(&all->feed, &m->subject.entry);
     buf_release(&m->name);
     buf_release(&m->error);
     buf_release(&m->warning);
@@ -79,13 +80,6 @@ struct api_addressed_machine machine_describe(const struct subject *machine, str
 }
 
 static void seek_confirmation(struct sched *s);
-
-static void copy_line(struct buf *to, struct str text)
-{
-    buf_reset(to);
-    text = utf8_cut(text, ERROR_BYTES);
-    for (uint32_t i = 0; i < text.n; i++) buf_addc(to, (char)((uint8_t)text.p[i] < ' ' ? ' ' : text.p[i]));
-}
 
 bool machines_note_call(struct command *c, const struct api_address_request *request)
 {
@@ -103,19 +97,19 @@ bool machines_note_call(struct command *c, const struct api_address_request *req
     if (!m) m = add_machine(all, caller->name);
 
     map_remove(&all->machines, &m->by_name);
-    map_add(&all->machines, &m->by_name, m->subject.in_feed.key);
+    map_add(&all->machines, &m->by_name, m->subject.entry.by_name.key);
     m->heard_ms = c->s->mono_ms;
     if (m->address != address_parse(caller->address)) {
         logline(LOG_INFO, "agent-address", "agent=%s address=%s user=%s", log_value(caller->name).text,
                 log_value(caller->address).text, log_value(c->user).text);
-        feed_note_change(all, &m->subject);
+        feed_note_change(&all->feed, &m->subject.entry);
     }
     m->address = address_parse(caller->address);
-    copy_line(&m->error, request->error);
-    copy_line(&m->warning, request->warning);
+    feed_keep_report(&m->error, request->error, ERROR_BYTES);
+    feed_keep_report(&m->warning, request->warning, ERROR_BYTES);
 
     /* A machine that reports an error may still have the rules of an earlier version. */
-    uint64_t version = m->error.len ? 0 : feed_version_of(all, request->cursor);
+    uint64_t version = m->error.len ? 0 : feed_version_of(&all->feed, request->cursor);
     if (request->has_is_closed) m->is_closed = request->is_closed;
     if (version > m->version) {
         m->version = version;
@@ -169,7 +163,7 @@ static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
         uint64_t version = m && m->version ? m->version : sweep->last_confirmed;
         if (version < sweep->confirmed) {
             sweep->confirmed = version;
-            copy_line(&sweep->laggard, hosts[i]->host);
+            feed_keep_report(&sweep->laggard, hosts[i]->host, ERROR_BYTES);
         }
 
         struct str trouble = describe_trouble(s, hosts[i]->host, m);
@@ -197,7 +191,7 @@ static void sweep_hosts(struct sched *s, struct sched_timer *t)
     struct machine_sweep *sweep = s->addresses->sweep;
     if (!sweep->last_host.len) {
         sweep->is_urgent = false;
-        sweep->confirmed = s->addresses->version;
+        sweep->confirmed = s->addresses->feed.version;
         buf_reset(&sweep->laggard);
     }
     if (examine_hosts(s, sweep)) {

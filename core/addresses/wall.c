@@ -57,7 +57,7 @@ void wall_describe_job(struct command *c, const struct job *j, struct api_addres
 /* NULL unless the key is that of a job with an address. */
 static struct addressed_job *job_of_key(const struct sched *s, struct str key)
 {
-    struct subject *found = s->addresses ? (struct subject *)map_find(&s->addresses->feed, key) : NULL;
+    struct subject *found = s->addresses ? (struct subject *)map_find(&s->addresses->feed.entries, key) : NULL;
     return found && found->kind == ADDRESSED_JOB ? (struct addressed_job *)found : NULL;
 }
 

@@ -14,9 +14,6 @@ struct edges {
     struct map departures;  /* by task id */
     struct map unreachable; /* jobs, by key */
     uint32_t reviews_with_idle_token; /* in a row */
-
-    int64_t epoch;          /* tells this leader's cursors from those of others; 0: it has made none */
-    uint64_t woken_version; /* of the routes, when the waiting calls were last woken */
 };
 
 /* roster.c. Returns false with an error in the response. */

@@ -194,9 +194,7 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
     e->https_port = request->edge->https_port;
     buf_reset(&e->user);
     buf_add_str(&e->user, c->user);
-    buf_reset(&e->error);
-    struct str error = utf8_cut(request->error, ERROR_BYTES);
-    for (uint32_t i = 0; i < error.n; i++) buf_addc(&e->error, (char)((uint8_t)error.p[i] < ' ' ? ' ' : error.p[i]));
+    feed_keep_report(&e->error, request->error, ERROR_BYTES);
     departures_note_idle(s, e->serial, request);
     unreachable_ports_note(s, request);
     return true;

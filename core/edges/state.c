@@ -1,46 +1,16 @@
-/* getEdgeState: the jobs that have changed since an edge's cursor, a page at a time. Without any, the call waits. */
+/* getEdgeState: the feed of the jobs with routes. */
 #include "core/edges/edges_impl.h"
 
 #include "core/base/text.h"
-#include "core/sched/long_command.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/kills.h"
 #include "core/tasks/unreachable.h"
 
 enum {
-    MAX_WAIT_MS = 20 * 1000,
     PAGE_ROWS = 500, /* jobs, routes and tasks; only the last job of a page may exceed it */
     BRIEF_PENALTY_MS = 5 * 1000,
 };
-
-/* "EPOCH-VERSION-BEGAN" in the RPC. */
-struct position {
-    int64_t epoch;
-    int64_t version; /* the edge has all changes up to it */
-    int64_t began;   /* the table's version at the edge's last reset; it needs no earlier removal */
-};
-
-struct edge_call {
-    struct long_command command; /* first member */
-    struct position from;
-    struct sched_timer patience;
-};
-
-static struct position read_cursor(struct str text)
-{
-    struct position p;
-    bool is_valid = text_parse_i64(str_cut(&text, '-'), &p.epoch) && text_parse_i64(str_cut(&text, '-'), &p.version) &&
-                    text_parse_i64(text, &p.began);
-    return is_valid ? p : (struct position){ 0 };
-}
-
-static bool can_continue(const struct sched *s, struct position p)
-{
-    int64_t forgotten = (int64_t)routes_forgotten_version(s);
-    if (p.epoch != s->edges->epoch || p.version > (int64_t)routes_version(s)) return false;
-    return p.version >= forgotten || p.began >= forgotten;
-}
 
 /* ---------------- one job ---------------- */
 
@@ -144,7 +114,7 @@ static struct api_route route_for_edges(struct api_route route, struct str envir
 static uint32_t describe_job(struct command *c, const struct routed_job *job, struct api_edge_job *out)
 {
     struct port_names names = { 0 };
-    out->job = arena_str(c->a, job->by_text.key);
+    out->job = arena_str(c->a, job->entry.by_name.key);
     THRIFT_SET(out, routes, ARENA_ARRAY(c->a, struct api_route, job->routes.n));
     for (uint32_t i = 0; i < job->routes.n; i++) {
         if (route_rival(c->s, &job->routes.v[i], job->key)) continue;
@@ -171,66 +141,29 @@ static uint32_t describe_job(struct command *c, const struct routed_job *job, st
 
 /* ---------------- the call ---------------- */
 
-static void respond(struct command *c, struct long_command *l)
+static void respond(struct command *c, struct feed_page *page)
 {
-    struct position p = ((struct edge_call *)l)->from;
-    int64_t newest = (int64_t)routes_version(c->s);
     struct api_edge_state *state = command_result(c)->edge_state = ARENA_NEW(c->a, struct api_edge_state);
-    THRIFT_SET(state, is_reset, !can_continue(c->s, p));
-    if (state->is_reset) p = (struct position){ .epoch = c->s->edges->epoch, .began = newest };
+    THRIFT_SET(state, jobs, ARENA_ARRAY(c->a, struct api_edge_job, page->next ? PAGE_ROWS : 0));
+    for (uint32_t rows = 0; page->next && rows < PAGE_ROWS;)
+        rows += describe_job(c, (const struct routed_job *)feed_page_take(page), &state->jobs[state->n_jobs++]);
 
-    const struct routed_job *job = routes_changed_since(c->s, (uint64_t)p.version);
-    THRIFT_SET(state, jobs, ARENA_ARRAY(c->a, struct api_edge_job, job ? PAGE_ROWS : 0));
-    for (uint32_t rows = 0; job && rows < PAGE_ROWS; job = (const struct routed_job *)job->by_text.next) {
-        rows += describe_job(c, job, &state->jobs[state->n_jobs++]);
-        p.version = (int64_t)job->version;
-    }
-
+    THRIFT_SET(state, is_reset, page->is_reset);
+    THRIFT_SET(state, more, page->next != NULL);
+    state->cursor = feed_page_cursor(page, c->a);
     THRIFT_SET(state, takes_stray_errors, true);
     THRIFT_SET(state, takes_unreachable_ports, true);
-    THRIFT_SET(state, more, job != NULL);
-    if (!state->more) p.version = newest;
     state->certificates_mark =
-        arena_strf(c->a, "%lld-%lld", (long long)p.epoch, (long long)routes_certificates_version(c->s));
+        arena_strf(c->a, "%lld-%lld", (long long)page->feed->epoch, (long long)routes_certificates_version(c->s));
     state->framework_id = arena_strf(c->a, "%.*s", STR_ARG(store_framework_id(c->s->store)));
-    state->cursor = arena_strf(c->a, "%lld-%lld-%lld", (long long)p.epoch, (long long)p.version, (long long)p.began);
 }
 
-static enum slice await_change(struct sched *s, struct long_command *l)
-{
-    const struct edge_call *call = (struct edge_call *)l;
-    bool has_news = !can_continue(s, call->from) || call->from.version < (int64_t)routes_version(s);
-    return has_news || !sched_timer_is_set(&call->patience) ? SLICE_LAST : SLICE_WAITS;
-}
-
-static void on_patience_end(struct sched *s, struct sched_timer *t)
-{
-    (void)s;
-    long_command_wake(&container_of(t, struct edge_call, patience)->command);
-}
-
-static void release_call(struct sched *s, struct long_command *l)
-{
-    sched_timer_cancel(s, &((struct edge_call *)l)->patience);
-    free(l);
-}
-
-static const struct long_command_kind edge_call_kind = { await_change, respond, release_call };
+/* An edge that restarts has two calls for a while. */
+static const struct feed_method edge_state = { respond, 2 * LIMIT_EDGES };
 
 void edges_wake_calls(struct sched *s)
 {
-    if (s->edges->woken_version == routes_version(s)) return;
-    s->edges->woken_version = routes_version(s);
-    for (struct long_command *l = s->long_commands; l; l = l->next)
-        if (l->kind == &edge_call_kind) long_command_wake(l);
-}
-
-/* Waiting calls must leave room for other long commands. An edge that restarts has two for a while. */
-static bool may_wait(const struct sched *s)
-{
-    uint32_t n = 0;
-    for (const struct long_command *l = s->long_commands; l; l = l->next) n += l->kind == &edge_call_kind;
-    return n < 2 * LIMIT_EDGES;
+    feed_wake_calls(s, routes_feed(s));
 }
 
 bool edges_table_is_ready(struct command *c)
@@ -243,12 +176,5 @@ void cmd_get_edge_state(struct command *c)
 {
     const struct api_edge_request *request = ((const struct api_get_edge_state_args *)c->args)->request;
     if (!command_ready(c) || !edges_note_call(c, request) || !edges_table_is_ready(c)) return;
-    if (!c->s->edges->epoch) c->s->edges->epoch = c->s->wall_ms + (int64_t)rng_below(&c->s->rng, INT64_MAX / 2);
-
-    struct edge_call *call = xcalloc(1, sizeof(*call));
-    call->from = read_cursor(request->cursor.p ? request->cursor : STR(""));
-    int32_t wait_ms = request->wait_ms < MAX_WAIT_MS ? request->wait_ms : MAX_WAIT_MS;
-    if (wait_ms > 0 && may_wait(c->s))
-        sched_timer_set(c->s, &call->patience, TIMER_NEEDS_NOTHING, wait_ms, on_patience_end);
-    long_command_start(c, &call->command, &edge_call_kind);
+    feed_serve(c, routes_feed(c->s), &edge_state, request->cursor, request->wait_ms);
 }

@@ -19,6 +19,7 @@
 #include "core/base/cursor.h"
 #include "core/base/map.h"
 #include "core/sched/command.h"
+#include "core/sched/feed.h"
 #include "core/thrift/task_routes.h"
 
 extern const struct sched_feature routes_feature;
@@ -76,10 +77,9 @@ const struct api_job_key *route_takes_from(const struct sched *s, const struct a
 /* ---------------- the leader's table: table.c ---------------- */
 
 struct routed_job {
-    struct map_link by_text; /* first member */
+    struct feed_entry entry; /* first member; it changes with its routes, their owners and its endpoints */
     struct api_job_key *key;
     struct route_list routes; /* that it wants. Without any, it only tells edges that they have ended. */
-    uint64_t version;         /* of the last change of its routes, their owners or its endpoints */
 
     struct map_link in_queue; /* while its routes must be reviewed */
     struct map_link by_age;   /* for walks */
@@ -98,12 +98,8 @@ uint64_t routes_hosts_version(const struct sched *s);
 /* Makes all edges ask for their certificates. It may be called between steps. */
 void routes_certificates_changed(struct sched *s);
 uint64_t routes_certificates_version(const struct sched *s);
-/* The newest version of any job. */
-uint64_t routes_version(const struct sched *s);
-/* Changes up to this version may be missing, because their jobs have left the table. */
-uint64_t routes_forgotten_version(const struct sched *s);
-/* The job with the oldest change after this version; by_text.next leads to the others. NULL: there is none. */
-const struct routed_job *routes_changed_since(const struct sched *s, uint64_t version);
+/* Its entries are the jobs, by their keys. */
+struct feed *routes_feed(const struct sched *s);
 /* A walk over several steps. NULL is the end. */
 void routes_walk(const struct sched *s, struct cursor *c);
 const struct routed_job *routes_next_job(struct cursor *c);

@@ -8,11 +8,11 @@
 #include "core/thrift/job_key.h"
 
 struct routes {
-    struct map jobs; /* the least recently changed first */
+    struct feed feed;
     struct map jobs_by_age, queue;
     struct cursor *cursors;
     uint32_t n_routes, n_jobs_with_routes;
-    uint64_t version, hosts_version, certificates_version, forgotten_version;
+    uint64_t hosts_version, certificates_version;
     struct sched_timer timer;
     struct buf admitted; /* the key of the job that was last allowed new routes in this step; empty: none */
 

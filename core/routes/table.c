@@ -17,10 +17,10 @@ enum {
 
 static struct routed_job *find_job(const struct sched *s, const struct api_job_key *key)
 {
-    if (!s->routes->jobs.first) return NULL;
+    if (!s->routes->feed.entries.first) return NULL;
     const struct job *j = store_job(s->store, key);
     struct arena a = { 0 };
-    struct map_link *l = map_find(&s->routes->jobs, j ? j->text : job_key_text(key, &a));
+    struct map_link *l = map_find(&s->routes->feed.entries, j ? j->text : job_key_text(key, &a));
     arena_release(&a);
     return (struct routed_job *)l;
 }
@@ -29,9 +29,8 @@ static struct routed_job *add_job(struct routes *all, const struct job *j)
 {
     struct routed_job *job = xcalloc(1, sizeof(*job));
     job->key = thrift_clone(&api_job_key_desc, &j->key, &job->arena);
-    job->version = ++all->version;
-    map_add(&all->jobs, &job->by_text, arena_str(&job->arena, j->text));
-    map_add(&all->jobs_by_age, &job->by_age, job->by_text.key);
+    feed_add(&all->feed, &job->entry, arena_str(&job->arena, j->text));
+    map_add(&all->jobs_by_age, &job->by_age, job->entry.by_name.key);
     return job;
 }
 
@@ -40,38 +39,29 @@ static void free_job(struct routes *all, struct routed_job *job)
     if (job->is_queued) map_remove(&all->queue, &job->in_queue);
     cursors_skip(all->cursors, &job->by_age, job->by_age.next);
     map_remove(&all->jobs_by_age, &job->by_age);
-    map_remove(&all->jobs, &job->by_text);
+    feed_remove(&all->feed, &job->entry);
     arena_release(&job->routes_arena);
     arena_release(&job->arena);
     free(job);
 }
 
-static void note_change(struct routes *all, struct routed_job *job)
-{
-    struct str text = job->by_text.key;
-    map_remove(&all->jobs, &job->by_text);
-    map_add(&all->jobs, &job->by_text, text);
-    job->version = ++all->version;
-}
-
 void routes_note_change(struct sched *s, const struct api_job_key *key)
 {
     struct routed_job *job = find_job(s, key);
-    if (job) note_change(s->routes, job);
+    if (job) feed_note_change(&s->routes->feed, &job->entry);
 }
 
 /* Forgets many at a time, because it must pass over the other jobs. */
 static void forget_removals(struct routes *all)
 {
     assert(!all->queue.first);
-    uint32_t n = map_count(&all->jobs) - all->n_jobs_with_routes;
+    uint32_t n = map_count(&all->feed.entries) - all->n_jobs_with_routes;
     if (n <= KEPT_REMOVALS) return;
 
-    for (struct map_link *l = all->jobs.first, *next; l && n > KEPT_REMOVALS / 2; l = next) {
+    for (struct map_link *l = all->feed.entries.first, *next; l && n > KEPT_REMOVALS / 2; l = next) {
         next = l->next;
         struct routed_job *job = (struct routed_job *)l;
         if (job->routes.n) continue;
-        all->forgotten_version = job->version;
         free_job(all, job);
         n--;
     }
@@ -142,7 +132,7 @@ static void replace_routes(struct sched *s, struct routed_job *job, const struct
     all->n_routes = all->n_routes - old.n + job->routes.n;
     all->n_jobs_with_routes = all->n_jobs_with_routes - (old.n > 0) + (job->routes.n > 0);
     all->hosts_version++;
-    note_change(all, job);
+    feed_note_change(&all->feed, &job->entry);
     review_hosts(s, job, old);
     arena_release(&old_arena);
 }
@@ -167,7 +157,7 @@ static void review_job(struct sched *s, struct routed_job *job)
 
 static void queue_review(struct routes *all, struct routed_job *job)
 {
-    if (!job->is_queued) map_add(&all->queue, &job->in_queue, job->by_text.key);
+    if (!job->is_queued) map_add(&all->queue, &job->in_queue, job->entry.by_name.key);
     job->is_queued = true;
 }
 
@@ -185,12 +175,12 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     if (!job && find_sources(s, j).n) job = add_job(s->routes, j);
     if (!job) return;
     queue_review(s->routes, job);
-    if (job->routes.n && lacks_instance(j)) note_change(s->routes, job);
+    if (job->routes.n && lacks_instance(j)) feed_note_change(&s->routes->feed, &job->entry);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
-    if (!s->routes->jobs.first) return;
+    if (!s->routes->feed.entries.first) return;
     struct routed_job *job = find_job(s, task_job(c->task));
     if (!job || !job->routes.n) return;
 
@@ -198,7 +188,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
     bool is_listed = was_listed || status_in(c->task->status, listed);
     if (!is_listed && !lacks_instance(store_job(s->store, job->key))) return;
-    note_change(s->routes, job);
+    feed_note_change(&s->routes->feed, &job->entry);
     if (job->takes_over) queue_review(s->routes, job);
 }
 
@@ -254,7 +244,7 @@ static void on_step_end(struct sched *s)
 
 void routes_certificates_changed(struct sched *s)
 {
-    s->routes->certificates_version = ++s->routes->version;
+    s->routes->certificates_version = ++s->routes->feed.version;
 
     /* Edges are woken at the end of a step, so cause one. */
     sched_timer_set(s, &s->routes->timer, TIMER_NEEDS_NOTHING, 0, work);
@@ -268,7 +258,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     struct routes *all = s->routes;
-    for (struct map_link *l = all->jobs.first, *next; l; l = next) {
+    for (struct map_link *l = all->feed.entries.first, *next; l; l = next) {
         next = l->next;
         free_job(all, (struct routed_job *)l);
     }
@@ -314,24 +304,9 @@ uint64_t routes_certificates_version(const struct sched *s)
     return s->routes->certificates_version;
 }
 
-uint64_t routes_version(const struct sched *s)
+struct feed *routes_feed(const struct sched *s)
 {
-    return s->routes->version;
-}
-
-uint64_t routes_forgotten_version(const struct sched *s)
-{
-    return s->routes->forgotten_version;
-}
-
-const struct routed_job *routes_changed_since(const struct sched *s, uint64_t version)
-{
-    const struct routed_job *oldest = NULL;
-    for (const struct map_link *l = s->routes->jobs.last; l; l = l->prev) {
-        if (((const struct routed_job *)l)->version <= version) break;
-        oldest = (const struct routed_job *)l;
-    }
-    return oldest;
+    return &s->routes->feed;
 }
 
 void routes_walk(const struct sched *s, struct cursor *c)

@@ -1,10 +1,8 @@
-/* getAddressState: the jobs and machines that have changed since a machine's cursor, a page at a time. Without any, the
- * call waits. */
+/* getAddressState: the feed of the jobs with addresses, and of the machines that follow it. */
 #include "core/addresses/addresses_impl.h"
 
 #include "core/base/text.h"
 #include "core/launch/names.h"
-#include "core/sched/long_command.h"
 #include "core/store/config_ports.h"
 #include "core/store/job_names.h"
 #include "core/tasks/availability.h"
@@ -12,67 +10,15 @@
 #include "core/tasks/unreachable.h"
 #include "core/thrift/reported_lost.h"
 
-enum {
-    MAX_WAIT_MS = 20 * 1000,
-    MAX_WAITING_CALLS = LIMIT_LONG_COMMANDS / 2, /* they must leave room for other long commands */
-    PAGE_ROWS = 250,                             /* subjects and tasks; only the last job of a page may exceed it */
-};
+enum { PAGE_ROWS = 250 }; /* subjects and tasks; only the last job of a page may exceed it */
 
-/* "EPOCH-VERSION-BEGAN" in the RPC, and "-more" after that while pages are missing. */
-struct position {
-    int64_t epoch;
-    int64_t version; /* the machine has all changes up to it */
-    int64_t began;   /* the feed's version at the machine's last reset; it needs no earlier removal */
-    bool is_partial; /* the machine applies nothing before the last page */
-};
-
-struct address_call {
-    struct long_command command; /* first member */
-    struct position from;
-    struct sched_timer patience;
-};
-
-/* ---------------- the order of changes ---------------- */
-
-void feed_add(struct addresses *all, struct subject *subject, enum subject_kind kind, struct str name)
-{
-    subject->kind = kind;
-    subject->version = ++all->version;
-    map_add(&all->feed, &subject->in_feed, name);
-}
-
-void feed_note_change(struct addresses *all, struct subject *subject)
-{
-    struct str name = subject->in_feed.key;
-    map_remove(&all->feed, &subject->in_feed);
-    feed_add(all, subject, subject->kind, name);
-}
-
-void feed_remove(struct addresses *all, struct subject *subject)
-{
-    if (subject->version > all->forgotten_version) all->forgotten_version = subject->version;
-    map_remove(&all->feed, &subject->in_feed);
-}
-
-void feed_follow_brake(struct sched *s)
+void addresses_follow_brake(struct sched *s)
 {
     struct brake_state brake;
     brake_look(s, &brake);
     if (brake.waiting == s->addresses->n_doubted) return;
     s->addresses->n_doubted = brake.waiting;
-    s->addresses->forgotten_version = ++s->addresses->version;
-}
-
-/* The subject with the oldest change after this version; NULL: there is none. */
-static const struct subject *changed_since(const struct addresses *all, int64_t version)
-{
-    if (!version) return (const struct subject *)all->feed.first;
-    const struct subject *oldest = NULL;
-    for (const struct map_link *l = all->feed.last; l; l = l->prev) {
-        if ((int64_t)((const struct subject *)l)->version <= version) break;
-        oldest = (const struct subject *)l;
-    }
-    return oldest;
+    feed_reset_callers(&s->addresses->feed);
 }
 
 /* ---------------- one job ---------------- */
@@ -202,7 +148,7 @@ static void describe_instance(struct command *c, const struct job *j, int32_t in
 /* Returns the number of tasks that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct addressed_job *job, struct api_addressed_job *out)
 {
-    *out = (struct api_addressed_job){ .job = arena_str(c->a, job->subject.in_feed.key) };
+    *out = (struct api_addressed_job){ .job = arena_str(c->a, job->subject.entry.by_name.key) };
     const struct job *j = store_job(c->s->store, job->key);
     if (!j || job->state != ADDRESS_IN_USE) return 0;
     out->address = address_text(job->address, c->a);
@@ -220,28 +166,6 @@ static uint32_t describe_job(struct command *c, const struct addressed_job *job,
 
 /* ---------------- the call ---------------- */
 
-static struct position read_cursor(struct str text)
-{
-    struct position p;
-    bool is_valid = text.n && text_parse_i64(str_cut(&text, '-'), &p.epoch) &&
-                    text_parse_i64(str_cut(&text, '-'), &p.version) && text_parse_i64(str_cut(&text, '-'), &p.began);
-    p.is_partial = text.n > 0;
-    return is_valid ? p : (struct position){ 0 };
-}
-
-static bool can_continue(const struct addresses *all, struct position p)
-{
-    if (p.epoch != all->epoch || p.version > (int64_t)all->version) return false;
-    return p.version >= (int64_t)all->forgotten_version || p.began >= (int64_t)all->forgotten_version;
-}
-
-uint64_t feed_version_of(const struct addresses *all, struct str cursor)
-{
-    struct position p = read_cursor(cursor);
-    if (p.is_partial || p.epoch != all->epoch || p.version < 0 || p.version > (int64_t)all->version) return 0;
-    return (uint64_t)p.version;
-}
-
 static struct api_address_state *begin_response(struct command *c)
 {
     struct api_address_state *state = command_result(c)->address_state = ARENA_NEW(c->a, struct api_address_state);
@@ -254,10 +178,8 @@ static struct api_address_state *begin_response(struct command *c)
     return state;
 }
 
-static void respond(struct command *c, struct long_command *l)
+static void respond(struct command *c, struct feed_page *page)
 {
-    const struct addresses *all = c->s->addresses;
-    struct position p = ((struct address_call *)l)->from;
     struct api_address_state *state = begin_response(c);
     state->range = arena_str(c->a, c->s->config.job_addresses);
     THRIFT_SET(state, takes_reports, true);
@@ -265,59 +187,20 @@ static void respond(struct command *c, struct long_command *l)
         THRIFT_SET(state, is_closed, true);
         state->allowed_host_ports = arena_str(c->a, c->s->config.allowed_host_ports);
     }
-    state->is_reset = !can_continue(all, p);
-    if (state->is_reset) p = (struct position){ .epoch = all->epoch, .began = (int64_t)all->version };
 
-    const struct subject *next = changed_since(all, p.version);
-    for (uint32_t rows = 0; next && rows < PAGE_ROWS; next = (const struct subject *)next->in_feed.next, rows++) {
-        if (next->kind == ADDRESSED_JOB)
-            rows += describe_job(c, (const struct addressed_job *)next, &state->jobs[state->n_jobs++]);
+    for (uint32_t rows = 0; page->next && rows < PAGE_ROWS; rows++) {
+        const struct subject *subject = (const struct subject *)feed_page_take(page);
+        if (subject->kind == ADDRESSED_JOB)
+            rows += describe_job(c, (const struct addressed_job *)subject, &state->jobs[state->n_jobs++]);
         else
-            state->machines[state->n_machines++] = machine_describe(next, c->a);
-        p.version = (int64_t)next->version;
+            state->machines[state->n_machines++] = machine_describe(subject, c->a);
     }
-
-    state->more = next != NULL;
-    if (!state->more) p.version = (int64_t)all->version;
-    state->cursor = arena_strf(c->a, "%lld-%lld-%lld%s", (long long)p.epoch, (long long)p.version, (long long)p.began,
-                               state->more ? "-more" : "");
+    state->is_reset = page->is_reset;
+    state->more = page->next != NULL;
+    state->cursor = feed_page_cursor(page, c->a);
 }
 
-static enum slice await_change(struct sched *s, struct long_command *l)
-{
-    const struct address_call *call = (struct address_call *)l;
-    bool has_news = !can_continue(s->addresses, call->from) || call->from.version < (int64_t)s->addresses->version;
-    return has_news || !sched_timer_is_set(&call->patience) ? SLICE_LAST : SLICE_WAITS;
-}
-
-static void on_patience_end(struct sched *s, struct sched_timer *t)
-{
-    (void)s;
-    long_command_wake(&container_of(t, struct address_call, patience)->command);
-}
-
-static void release_call(struct sched *s, struct long_command *l)
-{
-    sched_timer_cancel(s, &((struct address_call *)l)->patience);
-    free(l);
-}
-
-static const struct long_command_kind address_call_kind = { await_change, respond, release_call };
-
-void feed_wake_calls(struct sched *s)
-{
-    if (s->addresses->woken_version == s->addresses->version) return;
-    s->addresses->woken_version = s->addresses->version;
-    for (struct long_command *l = s->long_commands; l; l = l->next)
-        if (l->kind == &address_call_kind) long_command_wake(l);
-}
-
-static bool may_wait(const struct sched *s)
-{
-    uint32_t n = 0;
-    for (const struct long_command *l = s->long_commands; l; l = l->next) n += l->kind == &address_call_kind;
-    return n < MAX_WAITING_CALLS;
-}
+static const struct feed_method address_state = { respond, LIMIT_LONG_COMMANDS / 2 };
 
 void cmd_get_address_state(struct command *c)
 {
@@ -339,12 +222,5 @@ void cmd_get_address_state(struct command *c)
                            "The leader has yet to give all jobs their addresses.");
         return;
     }
-    if (!all->epoch) all->epoch = c->s->wall_ms + (int64_t)rng_below(&c->s->rng, INT64_MAX / 2);
-
-    struct address_call *call = xcalloc(1, sizeof(*call));
-    call->from = read_cursor(request->cursor);
-    int32_t wait_ms = request->wait_ms < MAX_WAIT_MS ? request->wait_ms : MAX_WAIT_MS;
-    if (wait_ms > 0 && may_wait(c->s))
-        sched_timer_set(c->s, &call->patience, TIMER_NEEDS_NOTHING, wait_ms, on_patience_end);
-    long_command_start(c, &call->command, &address_call_kind);
+    feed_serve(c, &all->feed, &address_state, request->cursor, request->wait_ms);
 }
