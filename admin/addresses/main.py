@@ -1,6 +1,5 @@
 """Loads the last state, follows the scheduler, and keeps the machine in step. The rules stay when it stops."""
 import argparse
-import fcntl
 import logging
 import os
 import signal
@@ -8,17 +7,17 @@ import threading
 import time
 from pathlib import Path
 
+from edge.files import enter_directory
 from edge.login import Login
 from edge.options import absolute, edge_name, list_of
 from edge.scheduler import Scheduler, origin_of
-from edge.state import MALFORMED
+from edge.state import STATE_FILE, read_state_file
 
 from . import rules
-from .follower import Follower, Report
+from .follower import AddressFollower, Report
 from .machine import Machine
-from .state import State, ipv4, load_state, save_state
+from .state import State, ipv4, read_state, save_state
 
-STATE_FILE = Path("state.json")
 RENEWAL_S = rules.LEASE_S / 3
 PAUSE_S = 0.02  # lets a burst of changes end
 APPLICATION_S = 10
@@ -43,29 +42,6 @@ def parse_options() -> argparse.Namespace:
     return ap.parse_args()
 
 
-def enter_directory(directory: Path) -> None:
-    """Resolvers read it as other users. It belongs to one process at a time."""
-    os.umask(0o022)
-    directory.mkdir(parents=True, exist_ok=True)
-    os.chdir(directory)
-    if os.stat(".").st_uid != os.geteuid() or os.stat(".").st_mode & 0o002:
-        raise OSError(f"{directory} must belong to this user, and must not be writable by all")
-    try:
-        fcntl.flock(os.open("lock", os.O_CREAT | os.O_WRONLY, 0o600), fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        raise OSError(f"another aurora-addresses is using {directory}") from None
-
-
-def last_state() -> State | None:
-    try:
-        return load_state(STATE_FILE)
-    except FileNotFoundError:
-        return None
-    except (OSError, *MALFORMED) as e:
-        logging.error("cannot read %s, so the rules stay as they are until a scheduler responds: %s", STATE_FILE, e)
-        return None
-
-
 class Applier:
     def __init__(self, machine: Machine, stored: State | None) -> None:
         self.machine, self.stored = machine, stored
@@ -88,7 +64,7 @@ class Applier:
             self.state = state
 
         if state is not self.stored:
-            save_state(STATE_FILE, state)
+            save_state(state)
             self.stored = state
 
     def attempt(self, state: State) -> None:
@@ -115,7 +91,7 @@ class Applier:
 
 
 def serve(options: argparse.Namespace) -> None:
-    stored = last_state()
+    stored = read_state_file(read_state)
     has_work = threading.Event()
     applier = Applier(Machine(options.ip, has_work.set), stored)
     if options.remove:
@@ -124,7 +100,8 @@ def serve(options: argparse.Namespace) -> None:
         return
 
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
-    follower = Follower(scheduler, {"name": options.name, "address": options.ip}, stored, applier.report, has_work.set)
+    identity = {"name": options.name, "address": options.ip}
+    follower = AddressFollower(scheduler, identity, stored, applier.report, has_work.set)
     thread = threading.Thread(target=follower.run, daemon=True)
     thread.start()
     while thread.is_alive():
@@ -143,7 +120,7 @@ def main() -> None:
     for number in signal.SIGTERM, signal.SIGINT:
         signal.signal(number, lambda *_: os._exit(0))  # files are replaced in one step, and lookups are not awaited
     try:
-        enter_directory(options.directory)
+        enter_directory(options.directory, "aurora-addresses", is_private=False)  # resolvers read it as other users
         serve(options)
     except OSError as e:
         raise SystemExit(f"aurora-addresses: {e}") from None

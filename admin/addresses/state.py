@@ -1,18 +1,14 @@
 """What the scheduler says about the addresses of jobs, as checked values."""
-import json
 import re
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
-from pathlib import Path
 from typing import Any, NamedTuple
 
-from edge.files import replace_file
-from edge.state import checked, number
+from edge.state import checked, number, write_state_file
 
 NAME = re.compile(r"[A-Za-z0-9_.-]{1,253}")
 PROTOCOL = re.compile("tcp|udp")
 PATTERN = re.compile(r"[A-Za-z0-9_.*-]+/[A-Za-z0-9_.*-]+")
-FILE_VERSION = 1  # new fields need no new version
 
 
 class Forward(NamedTuple):
@@ -76,11 +72,7 @@ def read_job(job: Any, addresses: IPv4Network | None) -> Job:
                [checked(PATTERN, pattern) for pattern in job.get("allow", [])], job.get("runsAsRole") is True, job)
 
 
-def load_state(path: Path) -> State:
-    """Raises OSError or one of MALFORMED."""
-    stored = json.loads(path.read_bytes())
-    if stored["version"] != FILE_VERSION:
-        raise ValueError("a later release has written it")
+def read_state(stored: Any) -> State:
     addresses = read_range(stored["range"])
     return State(addresses, {job["job"]: read_job(job, addresses) for job in stored["jobs"]},
                  {name: ipv4(address) for name, address in stored["agents"].items()}, stored["frameworkId"],
@@ -88,9 +80,8 @@ def load_state(path: Path) -> State:
                  read_ports(stored.get("allowedHostPorts", "")))
 
 
-def save_state(path: Path, state: State) -> None:
-    replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id,
-                                   "range": str(state.range or ""), "agents": state.agents,
-                                   "machines": sorted(state.machines), "isClosed": state.is_closed,
-                                   "allowedHostPorts": ",".join(map(str, state.allowed_host_ports)),
-                                   "jobs": [job.source for job in state.jobs.values()]}))
+def save_state(state: State) -> None:
+    write_state_file({"frameworkId": state.framework_id, "range": str(state.range or ""), "agents": state.agents,
+                      "machines": sorted(state.machines), "isClosed": state.is_closed,
+                      "allowedHostPorts": ",".join(map(str, state.allowed_host_ports)),
+                      "jobs": [job.source for job in state.jobs.values()]})

@@ -32,7 +32,7 @@ class Edge:
         self.lock = threading.Lock()
         self.routing, self.tls = Routing(), Tls(haproxy)
         self.state: State | None = None  # the last that was applied
-        self.health = "down"
+        self.health = "up"
         self.is_leaving = False  # it still serves, but fails its health check
         self.needs_reload = False  # a command has failed, so HAProxy may differ from self.routing
 
@@ -65,13 +65,13 @@ class Edge:
         self.needs_reload = False
 
     def start(self) -> None:
-        """Starts HAProxy with self.state. An edge that has never had one fails its health check."""
+        """Starts HAProxy with self.state."""
         with self.lock:
-            state = self.state or State()
+            state = self.state
+            assert state
             wanted = wanted_servers(state)
             self.routing.n_slots = self.routing.slots_for(wanted)
             self.routing.change(state, wanted, self.tls.write_list())
-            self.health = "up" if self.state else "down"
             try:
                 self.launch_worker(self.haproxy.start, self.routing.n_slots)
             except OSError:
@@ -82,7 +82,7 @@ class Edge:
 
     def update_health(self) -> None:
         with self.lock:
-            health = "up" if self.state and not self.is_leaving else "down"
+            health = "down" if self.is_leaving else "up"
             if health != self.health:
                 self.haproxy.change([f"set map {HEALTH_MAP} health {health}"])
                 self.health = health
@@ -101,7 +101,6 @@ class Edge:
                 # Even if the reload has failed, the jobs that have a slot must follow their instances.
                 self.send(self.routing.change(state, wanted, self.tls.served))
             self.state = state
-        self.update_health()
 
     def send(self, commands: list[str]) -> None:
         try:

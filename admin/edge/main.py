@@ -1,7 +1,6 @@
 """Starts HAProxy from the last state, keeps it running, and stops it."""
 import argparse
 import contextlib
-import fcntl
 import logging
 import os
 import select
@@ -16,14 +15,15 @@ from . import certificates, figures, reach, watcher
 from .access_log import AccessLog, make_room_for_start
 from .config import FAILURES_SOCKET, LOG_SOCKET, Settings
 from .edge import Edge
-from .files import replace_file
-from .haproxy import STOP_S, HAProxy
+from .files import enter_directory, replace_file
+from .follower import RETRY_S
+from .haproxy import STOP_S, HAProxy, find_master
 from .log_reader import LogReader
 from .login import Login
 from .options import parse_options
 from .page import read_page
 from .scheduler import Scheduler
-from .state import MALFORMED, State, load_state
+from .state import MALFORMED, read_state, read_state_file
 
 
 def try_instances(edge: Edge) -> None:
@@ -42,37 +42,6 @@ THREADS: dict[str, Callable[[Edge], None]] = {
 }
 RESTART_S, CHECK_S = 5, 0.5
 PID_FILE = Path("edge.pid")  # tells aurora-edge.service that this process takes SIGHUP for a restart
-
-
-def enter_directory(directory: Path) -> None:
-    """It holds private keys, and belongs to one edge at a time."""
-    os.umask(0o077)
-    directory.mkdir(parents=True, exist_ok=True)
-    os.chdir(directory)
-    if os.stat(".").st_uid != os.geteuid() or os.stat(".").st_mode & 0o002:
-        raise OSError(f"{directory} must belong to this user, and must not be writable by all")
-    try:
-        fcntl.flock(os.open(".", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        raise OSError(f"another aurora-edge is using {directory}") from None
-
-
-def last_state() -> State | None:
-    try:
-        return load_state(watcher.STATE_FILE)
-    except FileNotFoundError:
-        return None
-    except (OSError, *MALFORMED) as e:
-        logging.error("cannot read %s, so there are no routes until a scheduler responds: %s", watcher.STATE_FILE, e)
-        return None
-
-
-def fetch_first_state(edge: Edge) -> None:
-    """DNS may already lead to a new edge. A visitor tries the next address if the port is closed, but not after a 404.
-    If this one attempt fails, the threads repeat it, and report why."""
-    with contextlib.suppress(OSError, *MALFORMED):
-        watcher.fetch_before_start(edge)
-        certificates.fetch_before_start(edge)
 
 
 def keep_running(edge: Edge, name: str, run: Callable[[Edge], None]) -> None:
@@ -104,12 +73,35 @@ def announce_readiness(address: str) -> None:
             s.sendto(b"READY=1", "\0" + address[1:] if address.startswith("@") else address)
 
 
+def await_ending(edge: Edge, signals: int, seconds: float) -> int | None:
+    """Returns a signal that ends the edge. Another signal only ends the wait."""
+    endings = {signal.SIGTERM, signal.SIGINT} | ({signal.SIGHUP} if edge.haproxy.outlives_edge else set())
+    if select.select([signals], [], [], seconds)[0] and (received := os.read(signals, 1)[0]) in endings:
+        return received
+    return None
+
+
+def await_first_state(edge: Edge, signals: int, notify_address: str) -> int | None:
+    """DNS may already lead to a new edge. A visitor tries the next address if the port is closed, but not after a 404.
+    So HAProxy must wait. Returns a signal that ends the edge meanwhile."""
+    first = watcher.Watcher(edge)
+    while not first.fetch_first_state():
+        # Neither a boot nor `systemctl start` may wait for a scheduler.
+        announce_readiness(notify_address)
+        notify_address = ""
+        if received := await_ending(edge, signals, RETRY_S):
+            return received
+
+    with contextlib.suppress(OSError, *MALFORMED):  # the thread repeats it, and reports why
+        certificates.fetch_before_start(edge)
+    return None
+
+
 def supervise(edge: Edge, signals: int) -> int:
     """Starts HAProxy again whenever it has ended. Returns the signal that ends the edge."""
-    endings = {signal.SIGTERM, signal.SIGINT} | ({signal.SIGHUP} if edge.haproxy.outlives_edge else set())
     while True:
         # Look at intervals too, because an adopted HAProxy sends no SIGCHLD.
-        if select.select([signals], [], [], CHECK_S)[0] and (received := os.read(signals, 1)[0]) in endings:
+        if received := await_ending(edge, signals, CHECK_S):
             return received
         if not edge.haproxy.is_running:
             logging.error("HAProxy has ended; starting it again")
@@ -136,7 +128,7 @@ def stop(edge: Edge, leave_seconds: int, finish_seconds: int) -> None:
 
 def serve(options: argparse.Namespace) -> None:
     signals = catch_signals()
-    enter_directory(options.directory)
+    enter_directory(options.directory, "aurora-edge", is_private=True)  # it holds private keys
     settings = Settings(options.listen, options.http_port, options.https_port, options.access_log_mb > 0,
                         options.proxy_protocol_from, options.trusted_proxies)
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
@@ -147,14 +139,18 @@ def serve(options: argparse.Namespace) -> None:
     if settings.has_access_log:
         threads["access log"] = LogReader(LOG_SOCKET, AccessLog(options.access_log_mb << 20).append).run
 
-    edge.state = last_state()
+    edge.state = read_state_file(read_state)
     make_room_for_start()
     if options.keep_haproxy:
         with contextlib.suppress(OSError):  # a full disk must not keep the sites down
             replace_file(PID_FILE, f"{os.getpid()}\n", durable=False)
-    if not edge.state:
-        fetch_first_state(edge)
     notify_address = os.environ.pop("NOTIFY_SOCKET", "")
+    if not edge.state and (received := await_first_state(edge, signals, notify_address)):
+        # An earlier edge may have left HAProxy running.
+        if received != signal.SIGHUP:
+            edge.haproxy.process = find_master()
+            edge.haproxy.stop(STOP_S)
+        return
     edge.start()
     announce_readiness(notify_address)
     logging.info("listening on ports %d and %d", settings.http_port, settings.https_port)

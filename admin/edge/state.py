@@ -1,10 +1,12 @@
 """What the scheduler says about jobs, as checked values. No other text of a job reaches HAProxy."""
 import json
+import logging
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from .containers import Containers, read_containers
 from .files import replace_file
@@ -14,8 +16,10 @@ HOST = re.compile(r"(\*\.)?[a-z0-9][a-z0-9.-]{0,252}")
 PATH = re.compile(r"/[A-Za-z0-9/._~@-]{0,199}")
 HEX = re.compile(r"[0-9a-f]{16,64}")
 MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
-FILE_VERSION = 1  # new fields need no new version
+STATE_FILE, FILE_VERSION = Path("state.json"), 1  # new fields need no new version
 DEFAULT_HOLD_MS = 30000
+
+Stored = TypeVar("Stored")
 
 
 @dataclass(frozen=True)
@@ -110,17 +114,31 @@ def read_job(job: Any) -> Job:
                job.get("isStarting") is True, [str(task_id) for task_id in job.get("stoppingTasks", [])], job)
 
 
-def load_state(path: Path) -> State:
-    """Raises OSError or one of MALFORMED."""
-    stored = json.loads(path.read_bytes())
-    if stored["version"] != FILE_VERSION:
-        raise ValueError("a later release has written it")
+def read_state_file(read: Callable[[Any], Stored]) -> Stored | None:
+    """Also for aurora-addresses. `read` gets the file's fields, and may raise one of MALFORMED."""
+    try:
+        stored = json.loads(STATE_FILE.read_bytes())
+        if stored["version"] != FILE_VERSION:
+            raise ValueError("a later release has written it")
+        return read(stored)
+    except FileNotFoundError:
+        return None
+    except (OSError, *MALFORMED) as e:
+        logging.error("cannot read %s, so nothing changes until a scheduler responds: %s", STATE_FILE, e)
+        return None
+
+
+def write_state_file(fields: dict[str, Any]) -> None:
+    replace_file(STATE_FILE, json.dumps({"version": FILE_VERSION} | fields))
+
+
+def read_state(stored: Any) -> State:
     return State({job["job"]: read_job(job) for job in stored["jobs"]},
                  {name: plain_address(address) for name, address in stored["addresses"].items()}, stored["frameworkId"],
                  read_logins(stored.get("logins", [])), read_containers())
 
 
-def save_state(path: Path, state: State) -> None:
+def save_state(state: State) -> None:
     logins = [{"job": job, "secret": secret, **one._asdict()} for (job, secret), one in state.logins.items()]
-    replace_file(path, json.dumps({"version": FILE_VERSION, "frameworkId": state.framework_id, "logins": logins,
-                                   "jobs": [job.source for job in state.jobs.values()], "addresses": state.addresses}))
+    write_state_file({"frameworkId": state.framework_id, "logins": logins,
+                      "jobs": [job.source for job in state.jobs.values()], "addresses": state.addresses})

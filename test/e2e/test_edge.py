@@ -141,21 +141,58 @@ class FirstStartTest(Case):
         super().setUp()
         self.scheduler.jobs["web"] = job([route("a.test"), route("safe.test", certificate="AUTO")], self.a)
         self.tls = self.issue("safe.test")
+        self.edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"])
+        self.addCleanup(self.edge.stop)
+
+    def is_listening(self):
+        with socket.socket() as s:
+            return s.connect_ex(("127.0.0.1", self.edge.https_port)) == 0
+
+    def spawn_without_scheduler(self):
+        """Returns when several of its calls have failed."""
+        calls = []
+        self.scheduler.verify_request = lambda *_: calls.append(1)
+        self.edge.spawn()
+        wait_until(lambda: len(calls) >= 3, what="the edge repeats its call")
+
+    def check_first_requests(self):
+        # Once a port is open the scheduler takes no call, so the edge has only what it knew before.
+        self.scheduler.verify_request = lambda *_: not self.is_listening()
+        self.edge.wait_ready(self.is_listening)
+        self.assertEqual(b"a", self.edge.get("a.test").body)
+        self.assertEqual(b"a", self.edge.get("safe.test", tls=self.tls).body)
 
     def test_the_ports_open_with_routes_and_certificates(self):
-        edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"])
+        """systemd hears of the start before that."""
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        systemd.bind(f"{self.dir}/notify")
+        self.edge.argv[:0] = ["/usr/bin/env", f"NOTIFY_SOCKET={self.dir}/notify"]
+        self.spawn_without_scheduler()
+        self.assertFalse(self.is_listening())
+        self.assertEqual(b"READY=1", systemd.recv(100, socket.MSG_DONTWAIT))
+        self.assertIn("the ports stay closed", self.edge.log)
+        self.check_first_requests()
 
-        def is_listening():
-            with socket.socket() as s:
-                return s.connect_ex(("127.0.0.1", edge.https_port)) == 0
+    def test_a_state_that_cannot_be_saved_is_served(self):
+        obstacle = self.edge.state / "state.json.new"
+        obstacle.mkdir(parents=True)
+        self.spawn_without_scheduler()
+        self.check_first_requests()
 
-        # From then on the scheduler takes no call, so the edge has only what it knew before.
-        self.scheduler.verify_request = lambda *_: not is_listening()
-        edge.spawn()
-        self.addCleanup(edge.stop)
-        edge.wait_ready(is_listening)
-        self.assertEqual(b"a", edge.get("a.test").body)
-        self.assertEqual(b"a", edge.get("safe.test", tls=self.tls).body)
+        self.scheduler.verify_request = lambda *_: True
+        wait_until(lambda: "state.json.new" in self.scheduler.last["error"], what="the edge's report")
+        obstacle.rmdir()
+        wait_until((self.edge.state / "state.json").exists, what="the saved state")
+
+    def test_a_lost_state_leaves_a_running_haproxy_as_it_is(self):
+        self.edge.argv.append("--keep-haproxy")
+        self.edge.start()
+        self.edge.kill9()
+        (self.edge.state / "state.json").unlink()
+        self.spawn_without_scheduler()
+        self.assertEqual(b"a", self.edge.get("a.test").body)
+        self.assertEqual(0, self.edge.stop())
+        self.assertFalse(self.is_listening())
 
     def test_a_bad_certificate_prevents_no_start(self):
         kinds = "CERTIFICATE", "PRIVATE KEY"
@@ -346,16 +383,15 @@ class EdgeTest(Case):
     def test_starts_and_stops_without_a_scheduler(self):
         edge = self.start("--leave-seconds=3")
         self.publish(web=job([route("a.test")], self.a))
-        self.scheduler.close()
-        self.kill_worker(edge)
-        edge.wait_for("a.test", b"a")
-
         for options, message in [([], "another aurora-edge is using"),
                                  ([f"--directory={self.dir}/second"], "Address already in use")]:
             second = subprocess.run(edge.argv + options, capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual(1, second.returncode)
             self.assertIn(message, second.stderr)
 
+        self.scheduler.close()
+        self.kill_worker(edge)
+        edge.wait_for("a.test", b"a")
         edge.popen.terminate()
         edge.wait_for("a.test", 503, HEALTH)
         self.assertEqual(b"a", edge.get("a.test", "/sleep/4").body)
@@ -366,8 +402,10 @@ class EdgeTest(Case):
 
         edge.stop()
         (edge.state / "state.json").write_text('{"jobs": [')
-        edge.start(health=503)
+        edge.spawn()
+        wait_until(lambda: "the ports stay closed" in edge.log)
         self.assertIn("cannot read state.json", edge.log)
+        self.assertRaises(ConnectionRefusedError, edge.connect, "a.test")
 
     @extended
     def test_servers_and_the_access_log_are_bounded(self):

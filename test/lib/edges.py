@@ -54,9 +54,9 @@ class Edge(Process):
     def __exit__(self, *_: object) -> None:
         self.stop()
 
-    def start(self, health: int = 200) -> None:
+    def start(self) -> None:
         self.spawn()
-        self.wait_ready(lambda: self.get("any", HEALTH).status == health, pause=0.05)
+        self.wait_ready(lambda: self.get("any", HEALTH).status == 200, pause=0.05)
 
     def connect(self, host: str, tls: ssl.SSLContext | None = None) -> http.client.HTTPConnection:
         connection = http.client.HTTPConnection(host)
