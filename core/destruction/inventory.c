@@ -62,9 +62,31 @@ static void note_config(const struct api_task_config *task, void *arg)
     struct route_list routes = task_routes(task, &a);
     for (uint32_t i = 0; i < routes.n; i++) {
         add_name(&u->secrets, routes.v[i].secret, u->arena);
+        add_name(&u->secrets, route_password_in(&routes.v[i], task->job->environment), u->arena);
         if (map_count(&u->hosts) < MAX_HOSTS) add_name(&u->hosts, routes.v[i].host, u->arena);
     }
     arena_release(&a);
+}
+
+/* Whether the text has the name, perhaps with a character of it as an escape of JSON. */
+static bool may_spell(struct str text, struct str name)
+{
+    if (!text.n) return false;
+    const char *escape = memchr(text.p, '\\', text.n);
+    if (escape && memmem(escape, text.n - (size_t)(escape - text.p), "\\u", 2)) return true;
+    return memmem(text.p, text.n, name.p, name.n) != NULL;
+}
+
+/* Whether the config may have a name of `own` that `others` lacks. That takes a fraction of the time of reading it. */
+static bool may_add_name(const struct api_task_config *task, const struct map *own, const struct map *others)
+{
+    for (const struct map_link *name = own->first; name; name = name->next) {
+        if (map_find(others, name->key)) continue;
+        if (task->executor_config && may_spell(task->executor_config->data, name->key)) return true;
+        for (uint32_t i = 0; i < task->n_metadata; i++)
+            if (may_spell(task->metadata[i].value, name->key)) return true;
+    }
+    return false;
 }
 
 /* ---------------- who is in the environment ---------------- */
@@ -91,15 +113,6 @@ static bool is_own_job(const struct inventory *k, const struct api_job_key *job)
     return false;
 }
 
-static void note_configs(struct sched *s, const struct job *j, struct uses *u)
-{
-    job_each_config(s, j, note_config, u);
-
-    /* Count the stored versions too, because a revert needs their data. */
-    struct job_versions all = store_job_versions(s->store, &j->key);
-    for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, u);
-}
-
 /* Whether the job is what `aurora run` has left behind, which never runs again. */
 static bool is_ended_one_off(struct sched *s, const struct job *j)
 {
@@ -108,15 +121,41 @@ static bool is_ended_one_off(struct sched *s, const struct job *j)
     return !task->is_service && !job_is_stopped(j) && task_is_one_off(task);
 }
 
-static bool note_job(const struct job *j, void *arg)
+static bool is_examined(const struct inventory *k, const struct job *j)
+{
+    return is_in_environment(k, &j->key) && !is_ended_one_off(k->s, j);
+}
+
+/* Stored versions count too, because a revert needs their data. */
+static bool note_member(const struct job *j, void *arg)
 {
     struct inventory *k = arg;
-    if (!is_in_environment(k, &j->key) || is_ended_one_off(k->s, j)) return true;
+    if (!is_examined(k, j) || !is_member(k, &j->key)) return true;
 
-    bool is_own = is_own_job(k, &j->key);
-    k->has_neighbor |= !is_own;
-    if (is_member(k, &j->key)) note_configs(k->s, j, &k->own);
-    if (!is_own) note_configs(k->s, j, &k->others);
+    job_each_config(k->s, j, note_config, &k->own);
+    struct job_versions all = store_job_versions(k->s->store, &j->key);
+    for (uint32_t i = 0; i < all.n; i++) note_config(all.v[i]->job->task_config, &k->own);
+    return true;
+}
+
+/* Beside a neighbor, only the application's own names can be deleted, so a version without any need not be read. */
+static void note_version_of_neighbor(struct inventory *k, const struct api_task_config *task)
+{
+    if (may_add_name(task, &k->own.directories, &k->others.directories) ||
+        may_add_name(task, &k->own.secrets, &k->others.secrets))
+        note_config(task, &k->others);
+}
+
+/* k->own must be complete. */
+static bool note_neighbor(const struct job *j, void *arg)
+{
+    struct inventory *k = arg;
+    if (!is_examined(k, j) || is_own_job(k, &j->key)) return true;
+
+    k->has_neighbor = true;
+    job_each_config(k->s, j, note_config, &k->others);
+    struct job_versions all = store_job_versions(k->s->store, &j->key);
+    for (uint32_t i = 0; i < all.n; i++) note_version_of_neighbor(k, all.v[i]->job->task_config);
     return true;
 }
 
@@ -220,8 +259,9 @@ struct api_destruction *inventory_take(struct sched *s, const struct api_stored_
 
     /* An application that does not exist owns nothing, so a mistyped name deletes nothing. */
     k.has_neighbor = !app->n_releases;
-    store_each_job(s->store, app->key->role, note_job, &k);
+    store_each_job(s->store, app->key->role, note_member, &k);
     note_releases(&k);
+    store_each_job(s->store, app->key->role, note_neighbor, &k);
     list_volumes(&k);
     list_directories(&k);
     list_secrets(&k);
@@ -239,8 +279,10 @@ struct str inventory_find_directory_user(struct sched *s, const struct api_job_k
     struct api_job_key nobody = { directory->role, directory->environment, STR("") };
     struct api_stored_application app = { .key = &nobody };
     struct inventory k = { .s = s, .app = &app, .others = { .arena = &s->step.scratch, .sought = directory->name } };
-    store_each_job(s->store, directory->role, note_job, &k);
+    add_name(&k.own.directories, directory->name, &s->step.scratch);
+    store_each_job(s->store, directory->role, note_neighbor, &k);
     note_releases(&k);
+    uses_release(&k.own);
     uses_release(&k.others);
     return k.others.user;
 }

@@ -119,6 +119,24 @@ class DestroyTest(DirectoryCase):
         self.assertEqual((self.secrets(), self.listed("volumes")), (["later@prod"], []))
         self.wait_text("up/seen", "aa")
 
+    def test_what_only_an_old_version_or_a_password_of_a_neighbor_names_stays(self):
+        for name in ("db", "old", "inside", "gate", "unshared"):
+            self.set_secret("prod", name, "user:password")
+        application = store("prod")
+        application["jobs"][2]["secrets"] = {name.upper(): name for name in ("old", "inside", "gate", "unshared")}
+        self.aurora("job run", application)
+
+        nightly = {"command": "true", "cron": NOT_DUE}
+        self.aurora("job run @other", nightly | {"secrets": {"A": "old"}})
+        self.aurora("job run @other", nightly | {"env": {"A": {"template": "%secret:inside%"}}})
+        self.aurora("job run @other", nightly | {"storage": {"up": "up"}})
+        self.aurora("job run @other", nightly)
+        self.aurora("job run @site", {"command": IDLE, "ports": ["http"], "update": {"watch": "0s"},
+                                      "routes": [{"host": "site.example.test", "password": {"secret": "gate"}}]})
+
+        plan = json.loads(self.aurora("app destroy --dry-run --with-data --json @store"))
+        self.assertEqual((plan["deleted"]["secrets"], plan["deleted"]["directories"]), (["db", "unshared"], []))
+
     def planned_deletions(self):
         return json.loads(self.aurora("app destroy --dry-run --with-data --json @store"))["deleted"]["volumes"]
 
