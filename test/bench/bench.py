@@ -15,6 +15,7 @@ import group_addresses  # noqa: E402
 import group_aurora  # noqa: E402
 import group_configs  # noqa: E402
 import group_core  # noqa: E402
+import group_destroy  # noqa: E402
 import group_dns  # noqa: E402
 import group_edge  # noqa: E402
 import group_everyday  # noqa: E402
@@ -41,7 +42,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "failover": group_failover.run, "aurora": group_aurora.run, "placement": group_placement.run,
           "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run,
           "spread": group_placement.run_spread, "launch": group_placement.run_launch, "submit": group_submit.run,
-          "configs": group_configs.run, "edge": group_edge.run,
+          "configs": group_configs.run, "edge": group_edge.run, "destroy": group_destroy.run,
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "addresses": group_addresses.run,
           "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,

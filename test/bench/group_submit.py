@@ -13,6 +13,7 @@ from nomad import Nomad
 from table import median, row
 
 SERVERS, CLIENTS, JOBS = 3, 8, 1000
+NOMAD_ATTEMPTS = 4
 SESSION_MS = 15000  # the default
 MEMORY_MB = 1000000
 KEY = {"role": "www-data", "environment": "prod", "name": "j#"}
@@ -40,13 +41,30 @@ def our_turn(build, c, turn):
     return figures
 
 
-def nomad_turn(build, nomad, turn):
-    leader = nomad.leader()
-    figures = post(build, leader.ports["http"], "/v1/jobs", NOMAD_JOB, '"EvalID":"', turn)
+def nomad_attempt(build, nomad, number):
+    """None if Nomad has had an election meanwhile, which fails or delays submissions."""
+    leader, figures = nomad.leader(), None
+    term, n_jobs = leader.term(), len(leader.get("/v1/jobs"))
+    try:
+        figures = post(build, leader.ports["http"], "/v1/jobs", NOMAD_JOB, '"EvalID":"', number)
+    except (subprocess.CalledProcessError, subprocess.TimeoutExpired):
+        if nomad.leader().term() == term:
+            raise
+
     wait_until(lambda: leader.get("/v1/evaluations?status=pending&per_page=1") == [], 120, 0.5, "Nomad's evaluations")
-    assert len(leader.get("/v1/jobs")) == (turn + 1) * JOBS
-    nomad.leader()
+    if nomad.leader().term() != term:
+        return None
+    assert len(leader.get("/v1/jobs")) == n_jobs + JOBS
     return figures
+
+
+def nomad_turn(build, nomad, turn):
+    """Each attempt submits jobs with new names."""
+    for attempt in range(NOMAD_ATTEMPTS):
+        if figures := nomad_attempt(build, nomad, turn * NOMAD_ATTEMPTS + attempt):
+            return figures
+        print("  Nomad has lost its leader, so its turn is repeated", flush=True)
+    raise RuntimeError(f"Nomad has lost its leader in {NOMAD_ATTEMPTS} turns in a row")
 
 
 def summary(turns):

@@ -31,6 +31,10 @@ class Server(Process):
     def get(self, path):
         return json.loads(get(self.ports["http"], path))
 
+    def term(self):
+        """Raft's, which grows with each election."""
+        return self.get("/v1/agent/self")["stats"]["raft"]["term"]
+
 
 class Nomad:
     def __init__(self, program, directory, n):
