@@ -7,8 +7,8 @@ CA_BUNDLE := /etc/ssl/certs/ca-certificates.crt
 
 deps-client:
 	@$(call install_missing,$(PKGS_BUILD) libzookeeper-st-dev ca-certificates cmake dpkg-dev)
-client: deps-client ## build/client/aurora: the client as one file that runs on any Linux of this architecture
-	+@$(SUBMAKE) $(CLIENT)/aurora $(CLIENT)/licenses.txt
+client: deps-client ## in build/client: the client as one file for any Linux of this architecture, and as an image
+	+@$(SUBMAKE) $(CLIENT)/aurora-image.tar
 
 # Debian has no static cJSON or ISA-L, and its static libcurl needs Kerberos, which is only shared. So these three are
 # compiled from Debian's sources.
@@ -43,9 +43,18 @@ $(CLIENT)/licenses.txt: LICENSE NOTICE $(CLIENT)/src/fetched
 	@tail -n +1 LICENSE NOTICE $(CLIENT)/src/*/debian/copyright /usr/share/common-licenses/LGPL-2.1 \
 	    $(patsubst %,/usr/share/doc/%/copyright,libc6 libssl-dev libuv1-dev libyaml-dev zlib1g-dev libzookeeper-st-dev \
 	    uthash-dev ca-certificates) >$@
-test-client: client deps-quick ## try that client in an empty root directory; needs root
-	+@$(SUBMAKE) all
-	@BUILD=$(abspath $(B)) PYTHONPATH=test/lib unshare --net --mount $(PYTHON) -B test/static_client.py
+$(CLIENT)/aurora-image.tar: admin/packaging/client-image $(CLIENT)/aurora $(CLIENT)/licenses.txt
+	@sh $^ $@
+
+# Only unpacked, as the C library of a root directory.
+$(CLIENT)/musl/unpacked:
+	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && { apt-get download -qq musl || \
+	    { apt-get update -qq && apt-get download -qq musl; }; } && dpkg-deb -x *.deb root
+	@touch $@
+test-client: client deps-quick ## try that client in a root directory with only musl, and its image in Docker; needs root
+	@$(call install_missing,busybox-static iptables $(if $(shell command -v dockerd),,docker.io))
+	+@$(SUBMAKE) all $(CLIENT)/musl/unpacked
+	@BUILD=$(abspath $(B)) PYTHONPATH=test/lib:test/e2e unshare --net --mount $(PYTHON) -B test/static_client.py
 
 # ---- the files of a version ----
 DOWNLOADS := $(B)/downloads
@@ -56,8 +65,9 @@ DISTRIBUTION = $(shell . /etc/os-release && echo "$$ID$$VERSION_ID")
 downloads-deb: deb ## put the packages for this Debian into build/downloads, as one archive
 	@mkdir -p $(DOWNLOADS)
 	cd $(B) && tar -cf downloads/aurora-$(DISTRIBUTION)-$(ARCHITECTURE).tar --exclude='*-dbgsym_*' aurora-*.deb
-downloads-client: client ## put the static client into build/downloads
+downloads-client: client ## put the static client and its image into build/downloads
 	install -D $(CLIENT)/aurora $(DOWNLOADS)/aurora-linux-$(ARCHITECTURE)
+	cp $(CLIENT)/aurora-image.tar $(DOWNLOADS)/aurora-image-$(ARCHITECTURE).tar
 	cp $(CLIENT)/licenses.txt $(DOWNLOADS)/aurora-linux-$(ARCHITECTURE).licenses.txt
 checksums:
 	cd $(DOWNLOADS) && sha256sum aurora-* >SHA256SUMS
@@ -70,7 +80,11 @@ publish: check-tag checksums ## attach build/downloads to a tag on GitHub, with 
 	gh release upload --clobber $(BUILD_TAG) $(DOWNLOADS)/*
 	gh release edit $(BUILD_TAG) --draft=false
 
-.PHONY: test-unit
+.PHONY: test-unit test-downloads
+test-downloads: deps-deb ## run the steps of the workflow for HEAD, in a new Debian 12 and 13, up to a mock of GitHub; needs root
+	@$(call install_missing,python3-yaml)
+	+@$(SUBMAKE) all
+	@$(PYTHON) -B test/downloads.py
 test-unit: deps-quick ## run only the unit tests, without sanitizers
 	+@$(SUBMAKE) all $(UNIT)
 	@$(PYTHON) test/run.py --build $(B) --only unit --tier quick

@@ -32,6 +32,8 @@ GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "dat
                                          "routes", "placement", "reference/load-balancing")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
+# test_production also types these in their order, each on what the one before has left.
+FIRST_STEPS = [f"docs/{name}.md" for name in ("one-server", "production", "database", "secrets", "recovery")]
 GUIDES += ["docs/offsite.md"]  # test_offsite types it, with a repository
 GUIDES += ["docs/reference/point-in-time.md"]  # test_dump_presets types it
 CREDENTIALS = "docs/reference/credentials.md"
@@ -61,6 +63,7 @@ NOT_RUN = {
     r".*(init --job-addresses|AuroraAdmin:getAddressState)": "test_job_addresses; this cluster has no real agents",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"make test$": ".ci/run",
+    r"docker (load -i aurora-image|run .* localhost/aurora )": "test/static_client.py",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/log.md does the same for a group",
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
