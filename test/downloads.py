@@ -97,7 +97,8 @@ def check_upload(publisher: Job, tag: str, debians: list[int]) -> None:
         expected |= {client, f"{client}.licenses.txt", f"aurora-image-{ARCHITECTURE}.tar"}
 
     calls = [line.split() for line in (publisher.root / "gh.log").read_text().splitlines()]
-    assert [call[1] for call in calls] == ["view", "create", "upload", "edit"] and all(tag in call for call in calls), calls
+    assert [call[1] for call in calls] == ["view", "create", "upload", "edit"], calls
+    assert all(tag in call for call in calls), calls
     assert {Path(word).name for word in calls[2] if "/" in word} == expected, calls[2]
     run("sha256sum", "--check", "SHA256SUMS", cwd=publisher.workspace / "build/downloads")
     print(f"{tag} would get {', '.join(sorted(expected))}")

@@ -1,5 +1,5 @@
-"""Runs the client of `make client` in a root directory with only musl, and its image in Docker. `make test-client` gives
-it a network of its own."""
+"""Runs the client of `make client` in a root directory with only musl, and its image in Docker. `make test-client`
+gives it a network of its own."""
 import os
 import shutil
 import socketserver
@@ -50,7 +50,7 @@ class StaticClientTest(unittest.TestCase):
         c.scheduler.argv.remove("-ip=127.0.0.1")
         require_logins(c, "-private_reads=true")
         c.start()
-        shutil.copytree(CLIENT / "musl/root", self.root, symlinks=True, ignore=shutil.ignore_patterns("etc"))
+        shutil.copytree(CLIENT / "musl/files", self.root, symlinks=True, ignore=shutil.ignore_patterns("etc"))
         self.assertTrue(list(self.root.rglob("ld-musl-*.so.1")))
         shutil.copy(CLIENT / "aurora", self.root)
 

@@ -6,7 +6,17 @@ from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from .config import CHECK_MAPS, CHECKED_MAP, HTTP_MAP, HTTPS_MAP, MAPS, REDIRECTS_MAP, SERVER_OPTIONS, TIMEOUTS_MAP, route_key
+from .config import (
+    CHECK_MAPS,
+    CHECKED_MAP,
+    HTTP_MAP,
+    HTTPS_MAP,
+    MAPS,
+    REDIRECTS_MAP,
+    SERVER_OPTIONS,
+    TIMEOUTS_MAP,
+    route_key,
+)
 from .containers import nearest_place
 from .guards import Guard, guard_maps
 from .hold import HOLDS_MAP

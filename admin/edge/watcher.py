@@ -43,7 +43,8 @@ class Watcher(Follower[Job]):
     def next_request(self) -> dict[str, Any]:
         errors = self.edge.errors.copy()
         wait_s = min(self.wait_s, 1 if errors else WAIT_S)
-        request = {"edge": identity(self.edge), "waitMs": round(wait_s * 1000), "error": "; ".join(errors.values())[:300]}
+        request = {"edge": identity(self.edge), "waitMs": round(wait_s * 1000),
+                   "error": "; ".join(errors.values())[:300]}
 
         # Send each report only once, since the next leader may be of 0.7.0, and reject it. A lost one costs only time.
         if self.newly_idle:

@@ -49,7 +49,7 @@ $(CLIENT)/aurora-image.tar: admin/packaging/client-image $(CLIENT)/aurora $(CLIE
 # Only unpacked, as the C library of a root directory.
 $(CLIENT)/musl/unpacked:
 	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && { apt-get download -qq musl || \
-	    { apt-get update -qq && apt-get download -qq musl; }; } && dpkg-deb -x *.deb root
+	    { apt-get update -qq && apt-get download -qq musl; }; } && dpkg-deb -x *.deb files
 	@touch $@
 test-client: client deps-quick ## try that client in a root directory with only musl, and its image in Docker; needs root
 	@$(call install_missing,busybox-static iptables $(if $(shell command -v dockerd),,docker.io))

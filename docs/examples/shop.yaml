@@ -19,7 +19,7 @@
   health:
     command: /usr/lib/postgresql/*/bin/pg_isready -q -t 0 -h 127.0.0.1
     every: 1s
-    timeout: 1m  # a failed check takes the database out of DNS
+    timeout: 1m  # after a failed check, callers cannot reach the database
     grace: 5m
     failures: unlimited
   stop_signal: SIGINT  # on SIGTERM, PostgreSQL waits for its clients to leave

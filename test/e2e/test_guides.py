@@ -101,7 +101,7 @@ class DatabaseTest(Case):
         add_postgres(self.engine, "postgres:17")
         add_postgres(self.engine, "postgres:18")
         self.follow("database")
-        login = "aurora task exec shop/prod/counter/0 -- psql postgres://postgres:$(cat password)@db/postgres -c ''"
+        login = "aurora task exec shop/test/counter/0 -- psql postgres://postgres:$(cat password)@db/postgres -c ''"
         self.assertIn("authentication failed", self.shell(login).stdout)
 
 
