@@ -12,7 +12,7 @@ from releases import build_release
 from schedules import NOT_DUE
 from secured import require_logins
 from test_shared_transfers import IDLE, DirectoryCase, sharing
-from tiers import in_ci
+from tiers import in_ci, older_release
 from transfers import archive, service
 
 TIER = "full"
@@ -243,6 +243,7 @@ class DestroyTest(DirectoryCase):
         self.wait_tidy()
         self.assertEqual(os.listdir(outside), ["file"])
 
+    @older_release
     def test_version_0_7_opens_the_state_and_ends_both_deletions(self):
         token = self.aurora("token create --deploy www-data/prod --destroy www-data ci").split()[0]
         slow = service(f"trap '' TERM; touch data/rows; while [ ! -e {self.c.dir}/go ]; do sleep 1; done", stop="5m")
