@@ -107,6 +107,7 @@ class OneMasterTest(VisitedCluster):
         self.assertNotIn("Warning", self.type(command))
         for name, machine in self.machines.items():
             self.assertEqual(machine.run("ss -Htn state established dport 2181").stdout, "", name)
+        self.assertIn("Drain the agent before", self.type("aurora_admin check --rollback-to=0.8.0"))
         self.assertNotIn("aurora", self.type("cat /etc/zookeeper/conf/zoo.cfg; ls /etc/zookeeper/conf/"))
         self.assert_undisturbed(tasks)
 

@@ -455,6 +455,15 @@ static void find_in_access(struct check *c)
                               "ignore them. See docs/upgrading.md.");
 }
 
+/* Earlier releases do not know the credentials that a locked agent now gives its executors. */
+static void find_in_executors(struct check *c)
+{
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
+        if (strcmp(a->access, "closed") == 0 && strcmp(a->program, "mesos-local") != 0)
+            check_add_finding(c, LEVEL_NOTE, a->host,
+                              "Drain the agent before you restart it with that release, which would kill its tasks.");
+}
+
 static void find_in_log(struct check *c)
 {
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++) {
@@ -519,6 +528,7 @@ static void find_losses(struct check *c, enum target target)
     if (target >= TARGET_0_7) find_in_settings(c, target);
     if (target < TARGET_0_7) find_in_log(c);
     if (target < TARGET_0_5) find_in_access(c);
+    if (target >= TARGET_0_5) find_in_executors(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
     if (target < TARGET_0_8) find_in_transfers(c, target);
     if (target < TARGET_0_7) find_in_secrets(c, target);
