@@ -108,6 +108,16 @@ hdr Retry-After 10 hdr Cache-Control no-store
   http-request disable-l7-retry unless METH_GET
   http-request set-timeout server be_name,map_str_int({TIMEOUTS_MAP}) \
 if {{ be_name,map_str_int({TIMEOUTS_MAP}) -m found }} !{{ req.hdr(accept) -m beg text/event-stream }}
+  http-response set-var-fmt(txn.response_ms) %Tr
+  http-response track-sc0 be_name table timing
+  http-response sc-inc-gpc0(0)
+  http-response sc-set-gpt0(0) sc0_get_gpt0,add(txn.response_ms),and(4294967295)
+"""
+
+# The number of each backend's responses, and the sum of their times. HAProxy itself has only a moving average.
+TIMING_TABLE = """
+backend timing from own
+  stick-table type string len 16 size 100k store gpt0,gpc0
 """
 
 ACME_RULE = f"""\
@@ -263,7 +273,8 @@ def render(settings: Settings, slots: dict[str, list[str]]) -> str:
     else:
         parts += [FRONTEND_DEFAULTS, "  option dontlog-normal\n"]
     parts += [LOG_RULES, frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
-    parts += [HOLD_TABLE, GUARD_TABLE, next_worker("http"), next_worker("https"), BACKEND_DEFAULTS, "\n"]
+    parts += [HOLD_TABLE, GUARD_TABLE, TIMING_TABLE, next_worker("http"), next_worker("https")]
+    parts += [BACKEND_DEFAULTS, "\n"]
     for name, servers in slots.items():
         parts.append(f"backend {name} from jobs\n")
         parts += [f"  server {server} {SERVER_OPTIONS}\n" for server in servers]

@@ -15,9 +15,10 @@ from .routing import Backend
 from .scheduler import SchedulerError
 
 # 6 selects backends and servers. Despite its name, the last command resets only maximums.
-COMMANDS = "show info;show stat -1 6 -1;clear counters"
+COMMANDS = "show table timing;show info;show stat -1 6 -1;clear counters"
 WHOLE_BACKEND = "BACKEND"  # in place of a server's name
-COLUMNS = ("status", "req_tot", "hrsp_5xx", "econ", "eresp", "srv_abrt", "rtime", "rtime_max")
+COLUMNS = ("status", "req_tot", "hrsp_5xx", "econ", "eresp", "srv_abrt", "rtime_max")
+TIMING, WRAP = re.compile(r" key=(\S+) .* gpt0=(\d+) gpc0=(\d+)$", re.M), 1 << 32
 JOBS_PER_REPORT, TASKS_PER_REPORT = 200, 1000  # the limits of TrafficReport
 SHORTEST_PAUSE_S, LONGEST_PAUSE_S, RESPONSE_S = 1.0, 4.0, 3.0
 PAUSE_PER_READING = 200  # the pause grows with the time of a reading, so that many jobs cost little CPU
@@ -28,7 +29,6 @@ class Row(NamedTuple):
     requests: int = 0
     errors: int = 0
     unconnected: int = 0  # the errors for lack of a connection
-    response_ms: int = 0  # HAProxy's moving average of 1,024 responses
     is_down: bool = False
     stray_errors: int = 0  # only from findings
 
@@ -39,10 +39,10 @@ class Row(NamedTuple):
         return self._replace(requests=self.requests - earlier.requests, errors=self.errors - earlier.errors,
                              unconnected=self.unconnected - earlier.unconnected)
 
-    def figures(self) -> dict[str, int]:
+    def figures(self, response_ms: float) -> dict[str, float]:
         """Clamps the errors, because HAProxy's threads go on counting while it writes a row."""
         errors = min(max(self.errors, 0), self.requests)
-        figures = {"requests": self.requests, "errors": errors, "responseMs": self.response_ms}
+        figures = {"requests": self.requests, "errors": errors, "responseMs": response_ms}
         return figures | ({"strayErrors": min(self.stray_errors, errors)} if self.stray_errors else {})
 
     def amended(self, finding: Finding) -> "Row":
@@ -54,6 +54,8 @@ class Reading(NamedTuple):
     worker: str  # its process id. Each worker counts from zero.
     backends: dict[str, dict[str, Row]]
     slowest_ms: dict[str, int]  # the slowest response of each backend since the last reading
+    timing: dict[str, tuple[int, int]]  # of each backend: the sum of its response times in ms, and their number
+    mean_ms: dict[str, float]  # see add_means()
 
 
 def parse_reading(text: str) -> Reading:
@@ -66,19 +68,30 @@ def parse_reading(text: str) -> Reading:
     positions = [heading.split(",").index(name) for name in COLUMNS]
     pick, n_cells = operator.itemgetter(*positions), max(positions) + 1
 
-    reading = Reading(worker[1], {}, {})
+    reading = Reading(worker[1], {}, {}, {name: (int(ms), int(n)) for name, ms, n in TIMING.findall(info)}, {})
     for line in lines:
         cells = line.split(",", n_cells)
         status, *numbers = pick(cells)
-        requests, errors, unconnected, broken, cut_short, response_ms, slowest_ms = (int(cell or 0) for cell in numbers)
+        requests, errors, unconnected, broken, cut_short, slowest_ms = (int(cell or 0) for cell in numbers)
         if cells[1] == WHOLE_BACKEND:
             reading.slowest_ms[cells[0]] = slowest_ms
 
         # A backend counts the 502, 503 and 504 that HAProxy sends in a server's place, but the server does not.
         unanswered = 0 if cells[1] == WHOLE_BACKEND else unconnected + max(broken - cut_short, 0)
-        row = Row(requests + unanswered, errors + unanswered, unconnected, response_ms, status.startswith("DOWN"))
+        row = Row(requests + unanswered, errors + unanswered, unconnected, status.startswith("DOWN"))
         reading.backends.setdefault(cells[0], {})[cells[1]] = row
     return reading
+
+
+def add_means(reading: Reading, earlier: Reading) -> None:
+    """Sets each backend's mean response time since the earlier reading. Without a new response the last mean stays,
+    because a request is counted only when its response has ended."""
+    before = earlier.timing if earlier.worker == reading.worker else {}
+    reading.mean_ms.update(earlier.mean_ms)
+    for name, (total_ms, n) in reading.timing.items():
+        earlier_ms, earlier_n = before.get(name, (0, 0))
+        if n != earlier_n:
+            reading.mean_ms[name] = round((total_ms - earlier_ms) % WRAP / ((n - earlier_n) % WRAP), 3)
 
 
 def blame_unreachable(whole: Row, servers: dict[str, Row]) -> None:
@@ -92,7 +105,7 @@ def blame_unreachable(whole: Row, servers: dict[str, Row]) -> None:
 
 
 def entries_of(backend: Backend, rows: Mapping[str, Row], earlier: Mapping[str, Row],
-               findings: list[Finding]) -> Iterator[tuple[str, Any]]:
+               findings: list[Finding], response_ms: float) -> Iterator[tuple[str, Any]]:
     """Yields each entry with the name of its list in a report."""
     gained = {name: row.since(earlier.get(name, Row())) for name, row in rows.items()}
     whole = gained.pop(WHOLE_BACKEND)
@@ -105,10 +118,10 @@ def entries_of(backend: Backend, rows: Mapping[str, Row], earlier: Mapping[str, 
     whole = whole._replace(requests=max(whole.requests, whole.errors))
     for name, row in gained.items():
         if row.requests and name in backend.servers:
-            yield "tasks", {"taskId": backend.servers[name].task_id, "figures": row.figures()}
+            yield "tasks", {"taskId": backend.servers[name].task_id, "figures": row.figures(response_ms)}
     if whole.requests:
         key = dict(zip(("role", "environment", "name"), backend.job.split("/"), strict=True))
-        yield "jobs", {"job": key, "figures": whole.figures()}
+        yield "jobs", {"job": key, "figures": whole.figures(response_ms)}
 
 
 def reports_of(reading: Reading, earlier: Reading, backends: Mapping[str, Backend],
@@ -122,7 +135,8 @@ def reports_of(reading: Reading, earlier: Reading, backends: Mapping[str, Backen
     for name, rows in reading.backends.items():
         if name not in backends or (rows == before.get(name) and name not in by_backend):
             continue
-        for kind, entry in entries_of(backends[name], rows, before.get(name, {}), by_backend.get(name, [])):
+        for kind, entry in entries_of(backends[name], rows, before.get(name, {}), by_backend.get(name, []),
+                                      reading.mean_ms.get(name, 0)):
             report[kind].append(entry)
             if len(report["jobs"]) == JOBS_PER_REPORT or len(report["tasks"]) == TASKS_PER_REPORT:
                 yield report
@@ -146,6 +160,7 @@ def run(edge: Edge) -> None:
         edge.reach.down = {name for rows in reading.backends.values() for name, row in rows.items() if row.is_down}
         edge.failures.note_slowest(now, reading.slowest_ms)
         findings = [f for f in edge.failures.findings(now, backends) if edge.sends_stray_errors or not f.stray_errors]
+        add_means(reading, earlier or reading)
 
         # The first reading is not reported, since its requests may be of any age.
         with contextlib.suppress(SchedulerError):

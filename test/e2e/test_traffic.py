@@ -153,6 +153,20 @@ class TrafficTest(test_routes.Case):
         wait_until(lambda: second.get(HOST, "/up") and self.recent(), pause=1, what="figures at the next leader")
         self.assertEqual(self.recent()["errors"], 0)
 
+    def test_a_response_time_is_the_mean_of_its_interval(self):
+        edge = self.publish(job())
+        for _ in range(200):
+            edge.get(HOST)
+        self.expect_figures(200, 0)
+        before = self.recent()["responseMs"] * 200
+        edge.get(HOST, "/sleep/1.5")
+        self.expect_figures(201, 0)
+        self.assertTrue(1500 <= self.recent()["responseMs"] * 201 - before + 1 < 5000, self.recent())
+
+        (usage,) = self.c.rpc("getJobUsageHistory", job=KEY)["result"]["jobUsageHistoryResult"]["jobs"]
+        self.assertEqual(usage["total"]["requests"], 201)
+        self.assertAlmostEqual(usage["total"]["responseMs"], self.recent()["responseMs"], delta=0.1)
+
     @extended
     def test_the_field_is_checked_and_exported(self):
         self.start()
