@@ -92,10 +92,14 @@ static int get_slaves(struct control *c)
 
 static int get_statistics(struct control *c)
 {
+    long long with_machine;
+    if (!query_number(c, "machine", 0, &with_machine)) return endpoint_reject(c, 400, "machine must be 0 or 1");
+
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
+    double now_secs = (double)now.tv_sec + (double)now.tv_nsec / 1e9;
     if (c->w->runner)
-        runner_write_statistics(c->w->runner, &c->census, (double)now.tv_sec + (double)now.tv_nsec / 1e9, &c->out);
+        runner_write_statistics(c->w->runner, &c->census, now_secs, with_machine != 0, &c->out);
     else
         buf_adds(&c->out, "[]\n"); /* simulated tasks use nothing */
     return 200;
@@ -301,11 +305,14 @@ static bool is_for_statistics(const struct http_request *r)
 static void read_files(uv_work_t *work)
 {
     struct file_request *f = work->data;
-    if (is_for_statistics(&f->copy))
-        memory_census_take(&f->c.census);
-    else
+    if (!is_for_statistics(&f->copy)) {
         f->status = dispatch(&f->c);
-    if (f->c.machine) machine_use_measure(f->c.machine, &f->c.census);
+        return;
+    }
+    if (!f->c.w->runner) return; /* simulated tasks have no processes */
+    memory_census_take(&f->c.census);
+    memory_census_apportion(&f->c.census);
+    if (f->c.machine) machine_use_measure(f->c.machine);
 }
 
 static void on_files_read(uv_work_t *work, int status)

@@ -71,15 +71,16 @@ static double busy_cpu_secs(void)
     return ticks / (double)sysconf(_SC_CLK_TCK);
 }
 
-/* Resident sizes count shared pages once for each process, so those of a database can add up to more than the machine
- * has. Mapped files are left out, as in the machine's own figure. */
-static void apportion_memory(struct session_process *p)
+void memory_census_apportion(struct memory_census *census)
 {
-    char path[sizeof("/proc/2147483647/smaps_rollup")], text[PROC_TEXT_BYTES];
-    (void)snprintf(path, sizeof(path), "/proc/%d/smaps_rollup", (int)p->pid);
-    read_proc(path, text);
-    int64_t bytes = proc_bytes(text, "Pss_Anon:") + proc_bytes(text, "Pss_Shmem:");
-    if (bytes) p->memory_bytes = (uint64_t)bytes;
+    for (struct session_process *p = census->processes; p < census->processes + census->n; p++) {
+        if (!p->memory_bytes) continue;
+        char path[sizeof("/proc/2147483647/smaps_rollup")], text[PROC_TEXT_BYTES];
+        (void)snprintf(path, sizeof(path), "/proc/%d/smaps_rollup", (int)p->pid);
+        read_proc(path, text);
+        int64_t bytes = proc_bytes(text, "Pss_Anon:") + proc_bytes(text, "Pss_Shmem:");
+        if (bytes) p->memory_bytes = (uint64_t)bytes;
+    }
 }
 
 static bool is_same_disk(const struct disk *a, const struct disk *b)
@@ -104,15 +105,13 @@ static void measure_disks(struct disk *disks)
     }
 }
 
-void machine_use_measure(struct machine_use *m, struct memory_census *census)
+void machine_use_measure(struct machine_use *m)
 {
     clock_gettime(CLOCK_REALTIME, &m->at);
     m->cpu_secs = busy_cpu_secs();
     m->cpus = sysconf(_SC_NPROCESSORS_ONLN);
     read_proc("/proc/meminfo", m->meminfo);
     measure_disks(m->disks);
-    for (uint32_t i = 0; i < census->n; i++)
-        if (census->processes[i].memory_bytes) apportion_memory(&census->processes[i]);
 }
 
 /* ---------------- on the loop ---------------- */
@@ -123,11 +122,29 @@ static void add_megabytes(struct buf *out, const char *name, int64_t bytes)
 }
 
 /* Memory counts as used unless a new process could get it, so the page cache does not. */
+static int64_t used_memory_bytes(const char *meminfo)
+{
+    return proc_bytes(meminfo, "MemTotal:") - proc_bytes(meminfo, "MemAvailable:");
+}
+
+void machine_write_as_executor(double now_secs, struct buf *out)
+{
+    char meminfo[PROC_TEXT_BYTES];
+    read_proc("/proc/meminfo", meminfo);
+    json_begin_object_element(out);
+    json_add_string_field(out, "executor_id", STR("(machine)"));
+    json_begin_object_field(out, "statistics");
+    json_add_raw_field(out, "timestamp", "%.3f", now_secs);
+    json_add_raw_field(out, "cpus_user_time_secs", "%.2f", busy_cpu_secs());
+    json_add_int_field(out, "cpus_system_time_secs", 0);
+    json_add_int_field(out, "mem_rss_bytes", used_memory_bytes(meminfo));
+    json_end_objects(out, 2);
+}
+
 static void write_memory(const char *meminfo, struct buf *out)
 {
-    int64_t total = proc_bytes(meminfo, "MemTotal:");
-    add_megabytes(out, "ramTotalMb", total);
-    add_megabytes(out, "ramMb", total - proc_bytes(meminfo, "MemAvailable:"));
+    add_megabytes(out, "ramTotalMb", proc_bytes(meminfo, "MemTotal:"));
+    add_megabytes(out, "ramMb", used_memory_bytes(meminfo));
     add_megabytes(out, "swapMb", proc_bytes(meminfo, "SwapTotal:") - proc_bytes(meminfo, "SwapFree:"));
 }
 

@@ -54,8 +54,9 @@ void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
 void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);
 void runner_release(struct runner *r, const struct task *t);
-/* Appends the answer to an agent's /monitor/statistics: what running tasks use. */
-void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out);
+/* Appends the answer to an agent's /monitor/statistics: what running tasks use. Only a server adds its machine. */
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool with_machine,
+                             struct buf *out);
 
 enum stop_scope {
     STOP_ALL,

@@ -1,4 +1,5 @@
 /* The answer to an agent's /monitor/statistics, with one entry for each executor. */
+#include "mesos/local/agent/machine_use.h"
 #include "mesos/local/agent/run.h"
 
 #include "core/json/write.h"
@@ -126,10 +127,12 @@ void runner_count_use(struct runner *r, const struct memory_census *census)
     for (uint32_t i = 0; i < census->n; i++) add_process(&census->processes[i], r);
 }
 
-void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, struct buf *out)
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool with_machine,
+                             struct buf *out)
 {
     runner_count_use(r, census);
     buf_addc(out, '[');
+    if (with_machine && runner_config(r)->is_server) machine_write_as_executor(now_secs, out);
     for (const struct run *run = runner_runs(r); run; run = run->next)
         if (run_stands_for_executor(run)) write_executor(run, now_secs, out);
     buf_adds(out, "]\n");
