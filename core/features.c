@@ -40,6 +40,7 @@
 #include "core/traffic/traffic.h"
 #include "core/transfer/transfer.h"
 #include "core/update/update.h"
+#include "core/usage/rows.h"
 #include "core/volumes/volumes.h"
 #include "core/routes/routes.h"
 #include "core/edges/edges.h"
@@ -67,6 +68,7 @@ const struct sched_feature *const sched_features[] = {
     &reconcile_feature,
     &task_stats_feature,
     &usage_stats_feature,
+    &usage_feature,
     &traffic_feature,
     &error_rate_feature,
     &surge_feature,

@@ -83,6 +83,7 @@ const struct method method_table[] = {
           .run = cmd_list_volumes_with_copies),
     READS(GET_PINNED_INSTANCES, .for_all_users = true, .needs_leader = true, .run = cmd_get_pinned_instances),
     READS(GET_JOB_TRAFFIC, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_job_traffic),
+    READS(GET_JOB_USAGE_HISTORY, .for_all_users = true, .needs_leader = true, .checks_arguments = true),
     READS(PLAN_REBALANCE, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_plan_rebalance),
     READS(GET_LOGIN, .for_all_users = true, .checks_arguments = true),
     READS(LIST_SECRETS, .needs_leader = true, .role = "role", .environment = "environment",

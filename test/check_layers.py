@@ -22,14 +22,14 @@ MODULES = {
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
 SUBFOLDERS = {
-    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
+    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
              "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "addresses", "release", "secrets", "certificates", "edges", "offsite",
              "destruction"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["names", "output", "transfer", "local/master", "local/agent/process", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
               "client/operator", "client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
-              "api/dns", "server/cluster", "server/backup", "server/certificates", "api/http", "server/offsite", "tools", "server"],
+              "api/dns", "server/cluster", "server/backup", "server/certificates", "api/http", "server/offsite", "server/usage", "tools", "server"],
 }
 # The same for the imports of the web interface.
 UI_FOLDERS = ["lib", "parts", "pages"]

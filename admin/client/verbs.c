@@ -11,7 +11,7 @@ const struct verb from_aurora = { .name = "", .summary = FROM_AURORA };
 const struct noun nouns[] = {
     { "Deploy", "job", "Deploy, inspect and change jobs", {
         HEADING("Deploy"), &job_run, &job_plan, &job_revert,
-        HEADING("Look"), &job_status, &job_list, &job_history, &job_endpoints, &job_open,
+        HEADING("Look"), &job_status, &job_list, &job_history, &job_usage, &job_endpoints, &job_open,
         HEADING("Operate"), &job_scale, &job_restart, &job_stop, &job_start, &job_forget, &job_rebalance,
         HEADING("Job files"), &job_inspect, &job_export, &job_import,
         &from_aurora, &job_create, &job_diff, &job_add, &job_kill, &job_killall } },

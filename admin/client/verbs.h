@@ -38,7 +38,7 @@ extern const struct verb job_add, job_create, job_diff, job_endpoints, job_expor
 extern const struct verb update_abort, update_info, update_list, update_pause, update_resume, update_rollback,
     update_start, update_wait;
 extern const struct verb job_history, job_plan, job_revert, job_run, job_scale, update_promote;
-extern const struct verb job_forget, job_import, job_rebalance, job_start, job_stop;
+extern const struct verb job_forget, job_import, job_rebalance, job_start, job_stop, job_usage;
 extern const struct verb agent_activate, agent_drain, agent_list, cluster_status, completion_script;
 extern const struct verb volume_abort, volume_delete, volume_export, volume_import, volume_list, volume_move,
     volume_use, volume_verify;

@@ -14,6 +14,7 @@
 #include "admin/server/process/procstats.h"
 #include "admin/server/token_watch.h"
 #include "admin/server/trial_advice.h"
+#include "admin/server/usage/history.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/origin.h"
@@ -205,6 +206,15 @@ static int start_driver(struct app *a)
     return err;
 }
 
+static void start_usage_history(struct app *a)
+{
+    struct usage_history_config c = { .sampler = { a->loop, a->sched, a->settings->executors, a->agents },
+                                      .survey = a->survey,
+                                      .log_directory = flag_text(a->flags, FLAG_native_log_file_path),
+                                      .now_ms = app_now_ms };
+    a->usage_history = usage_history_start(&c);
+}
+
 /* The log is replayed, and this process is its writer. */
 static void on_leading(void *arg)
 {
@@ -218,6 +228,7 @@ static void on_leading(void *arg)
         return;
     }
     app_enter(a, PHASE_LEADING);
+    start_usage_history(a);
     struct sched_event ev = { .type = EV_LEADING };
     pipeline_step(a->pipeline, &ev);
     on_master(master_pid(a->master), a);
@@ -666,6 +677,7 @@ static void close_parts(uv_timer_t *t)
         trial_advice_close(a->trial_advice, part_closed, a);
         a->trial_advice = NULL;
     }
+    usage_history_stop(a->usage_history);
     if (a->http) http_server_close(a->http, part_closed, a);
     if (a->thrift) http_server_close(a->thrift, part_closed, a);
     if (a->https) http_server_close(a->https, part_closed, a);
@@ -715,6 +727,7 @@ void app_free(struct app *a)
     issuer_free(a->issuer);
     proxies_release(&a->trusted_edges);
     problem_watch_free(a->problem_watch);
+    usage_history_free(a->usage_history);
     calls_free(a->calls);
     site_free(a->site);
     auth_free(a->auth);

@@ -3,6 +3,7 @@
 #include "admin/api/agents/feature_warnings.h"
 #include "admin/server/certificate_calls.h"
 #include "admin/server/exposed_secrets.h"
+#include "admin/server/usage/history.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 
@@ -12,6 +13,7 @@ static void collect_warnings(struct app *a, const struct launch_plan *plan, stru
     feature_warnings_add(survey_results(a->survey), sched_store(a->sched), plan, lines);
     certificate_calls_warn(a, plan->task, lines);
     exposed_secrets_warn(a, plan, lines);
+    usage_history_warn(a->usage_history, plan, lines);
 }
 
 const struct api_job_configuration *job_warnings_job(const struct rpc_request *q)

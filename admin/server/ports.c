@@ -15,6 +15,7 @@
 #include "admin/server/token_calls.h"
 #include "admin/server/token_watch.h"
 #include "admin/server/trial_advice.h"
+#include "admin/server/usage/history.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -84,6 +85,13 @@ static void run_call(struct rpc_call *call, void *app)
     }
     if (method_id(q->method) == API_METHOD_TEST_NOTIFICATIONS) {
         notifications_test(a, call);
+        return;
+    }
+    if (method_id(q->method) == API_METHOD_GET_JOB_USAGE_HISTORY) {
+        if (steps_lead(a))
+            usage_history_serve(a->usage_history, call);
+        else
+            rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Storage is not READY");
         return;
     }
     /* A scheduler that does not lead answers what needs no storage. The commands refuse the rest. */

@@ -248,6 +248,10 @@
 #define LIMIT_USAGE_AGENTS 16
 #define LIMIT_USAGE_REQUESTS 16
 #define LIMIT_CLIENT_USAGE_REQUESTS 8
+/* The history of usage: jobs and machines that have a file, and calls that wait to read them. */
+#define LIMIT_HISTORY_JOBS 2000
+#define LIMIT_HISTORY_MACHINES 500
+#define LIMIT_HISTORY_READS 64
 /* The survey of agents' flags: concurrent requests, and the time and size of one response. */
 #define LIMIT_SURVEY_REQUESTS 16
 #define LIMIT_SURVEY_MS 5000

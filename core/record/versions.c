@@ -8,6 +8,7 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/tokens/tokens.h"
+#include "core/usage/rows.h"
 
 #include <assert.h>
 
@@ -365,6 +366,7 @@ struct deployed_version version_begin(struct sched *s, struct api_stored_job_ver
         version_matches(present, draft->job))
         return (struct deployed_version){ .number = draft->replaced };
 
+    usage_count(s, job_key_text(key, &s->step.scratch), (struct str){ 0 }, &(struct usage_row){ .releases = 1 });
     if (!number_draft(s, draft)) return (struct deployed_version){ 0 };
     return (struct deployed_version){ draft->info->number, draft };
 }

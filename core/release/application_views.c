@@ -20,7 +20,7 @@ static void judge_jobs(struct sched *s, const struct api_stored_application *app
     out->state = API_APPLICATION_STATE_STOPPED;
     out->summary = STR("No service runs, and no cron job is scheduled.");
     const struct api_release_request *current = request_find(s, app->key, app->current);
-    const struct str *troubled = NULL, *stopped = NULL;
+    const struct str *troubled = NULL, *stopped = NULL, *down = NULL;
     bool has_live_job = false;
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
@@ -32,11 +32,15 @@ static void judge_jobs(struct sched *s, const struct api_stored_application *app
         if (is_wanted && r->goal != API_JOB_GOAL_RUNNING) stopped = &app->job_names[i];
         if (is_wanted && r->kind == API_JOB_KIND_SERVICE && r->state != API_JOB_STATE_RUNNING && !troubled)
             troubled = &app->job_names[i];
+        if (!down && job_is_down(store_job(s->store, &key), r)) down = &app->job_names[i];
     }
     if (!has_live_job) return;
 
     out->state = API_APPLICATION_STATE_DEGRADED;
-    if (stopped) {
+    if (down) {
+        THRIFT_SET(out, is_down, true);
+        out->summary = arena_strf(a, "Job %.*s is down: no instance is available.", STR_ARG(*down));
+    } else if (stopped) {
         out->summary = arena_strf(a, "Job %.*s is stopped.", STR_ARG(*stopped));
     } else if (troubled) {
         out->summary = arena_strf(a, "Job %.*s is not fully available.", STR_ARG(*troubled));

@@ -154,6 +154,7 @@ struct sched {
     struct reconcile *reconcile;
     struct history *history;
     struct gate *gate;
+    struct usage_rows *usage_rows;
     struct traffic *traffic;
     struct error_rates *error_rates;
     struct cron *cron;

@@ -69,10 +69,10 @@ static void describe_entry(struct api_job_attention *entry, const struct verdict
 }
 
 /* Tasks that are only reported lost in a mass failure may still serve, so they do not make a service down. */
-static bool is_service_down(const struct job *j, const struct api_job_record *r)
+bool job_is_down(const struct job *j, const struct api_job_record *r)
 {
     if (r->kind != API_JOB_KIND_SERVICE || r->goal != API_JOB_GOAL_RUNNING) return false;
-    return job_running_healthy(j) == 0;
+    return !j || job_running_healthy(j) == 0;
 }
 
 /* Returns the cost. */
@@ -92,7 +92,7 @@ static uint32_t examine_job(struct attention_search *search, const struct sched 
         entry->job = thrift_clone(&api_job_key_desc, &j->key, search->arena);
         entry->reason = verdict_text(s, j, r, &v, search->arena);
         describe_entry(entry, &v, search->arena);
-        if (is_service_down(j, r)) THRIFT_SET(entry, is_down, true);
+        if (job_is_down(j, r)) THRIFT_SET(entry, is_down, true);
     }
     arena_release(&scratch);
 

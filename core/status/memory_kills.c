@@ -7,6 +7,7 @@
 #include "core/tasks/status.h"
 #include "core/tasks/status_message.h"
 #include "core/tasks/stop_cause.h"
+#include "core/usage/advice.h"
 
 enum { KEPT_MS = 3600 * 1000 };
 
@@ -81,6 +82,8 @@ static void note_kill(struct sched *s, const struct status_update *u)
     k->n++;
     memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
     sched_timer_set(s, &k->expiry, TIMER_NEEDS_NOTHING, KEPT_MS, expire);
+    usage_count(s, job, t->slave_host,
+                &(struct usage_row){ .memory_kills = 1, .ram_limit_mb = instance_limit_mb(config_plan(t->config)) });
 
     if (u->state != MESOS_RUNNING) return;
     logline(LOG_WARN, "process-out-of-memory", "task=%s", log_value(u->task_id).text);

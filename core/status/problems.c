@@ -4,6 +4,7 @@
 #include "core/base/logline.h"
 #include "core/base/map.h"
 #include "core/sched/sched_impl.h"
+#include "core/usage/rows.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -181,6 +182,11 @@ static struct entry *begin_problem(struct sched *s, enum problem_kind kind, stru
     map_add(&s->problems->entries, &e->by_id, id);
     add_to_metrics(s, e);
     s->problems->version++;
+
+    struct str none = { 0 };
+    enum problem_subject about = problem_kinds[kind].subject;
+    usage_count(s, about == SUBJECT_JOB ? subject : none, about == SUBJECT_AGENT ? subject : none,
+                &(struct usage_row){ .has_problem = true, .problem = kind });
     return e;
 }
 

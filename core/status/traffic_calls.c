@@ -5,6 +5,7 @@
 #include "core/thrift/job_key.h"
 #include "core/traffic/traffic.h"
 #include "core/update/update.h"
+#include "core/usage/rows.h"
 
 static bool figures_ok(struct command *c, const struct api_traffic_figures *f)
 {
@@ -32,11 +33,27 @@ static bool report_ok(struct command *c, const struct api_traffic_report *report
     return true;
 }
 
+static struct usage_row as_row(const struct api_traffic_figures *f)
+{
+    return (struct usage_row){ .requests = f->requests,
+                               .errors = f->errors,
+                               .response_sum_ms = f->response_ms * (double)f->requests };
+}
+
+static void count_for_machine(struct sched *s, const struct task *t, const struct api_traffic_figures *figures)
+{
+    struct usage_row counts = as_row(figures);
+    struct usage_row *row = t->slave_host.n ? usage_rows_get(usage_present(s), USAGE_OF_MACHINE, t->slave_host) : NULL;
+    if (row) usage_row_merge(row, &counts);
+}
+
 static void count_for_job(struct sched *s, const struct api_job_traffic *entry)
 {
     const struct job *j = store_job(s->store, entry->job);
     if (!j) return;
     traffic_add(s, j->text, entry->figures);
+    struct usage_row counts = as_row(entry->figures);
+    usage_count(s, j->text, (struct str){ 0 }, &counts);
 
     /* A job that has the problem already is examined at intervals. */
     if (!entry->figures->errors || !job_present(j) || problem_of(s, PROBLEM_JOB_FAILING_REQUESTS, j->text)) return;
@@ -55,6 +72,7 @@ void cmd_report_traffic(struct command *c)
     error_rate_count(s, report->tasks, report->n_tasks);
     for (uint32_t i = 0; i < report->n_tasks; i++) {
         const struct task *t = store_task(s->store, report->tasks[i].task_id);
+        if (t) count_for_machine(s, t, report->tasks[i].figures);
         if (t && error_rate_rejects(s, t)) update_review_task(s, t);
     }
 }

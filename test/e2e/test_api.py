@@ -70,7 +70,7 @@ class ApiTest(unittest.TestCase):
 
     def test_missing_arguments(self):
         need_none = {"getLogin", "getJobSummary", "getJobs", "getClusterStatus", "listVolumes", "listSecrets",
-                     "listRoutes", "listApplications", "getEdgeCertificates"}
+                     "listRoutes", "listApplications", "getEdgeCertificates", "getJobUsageHistory"}
         take_job_files = {"planJob", "applyJob"}
         methods = json.loads(self.cluster.scheduler.request("GET", "/api/v1")[2])
         cases = [(m["name"], {}, m["arguments"][0]) for m in methods if m["arguments"] and m["name"] not in need_none | take_job_files]

@@ -130,7 +130,7 @@ class CompletionTest(unittest.TestCase):
                          {f"aurora secret {verb}" for verb in ("set", "list", "copy", "delete", "restore")} |
                          {"aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
-                          "export endpoints plan run history revert scale stop start forget".split()} |
+                          "export endpoints plan run history usage revert scale stop start forget".split()} |
                          {f"aurora token {verb}" for verb in ("create", "list", "revoke")} |
                          {f"aurora_admin replica {verb}" for verb in ("list", "add", "remove", "replace")})
 

@@ -146,6 +146,15 @@ class OnACluster(unittest.TestCase):
             self.assertIn(f"Job {name} is stopped.", self.aurora("app status @shop"))
             self.aurora(f"job start @{name}")
 
+    def test_an_application_whose_only_instance_is_gone_is_down(self):
+        self.start()
+        gone = f"{self.c.dir}/gone"
+        web = SERVICE | {"job": "www/prod/web", "command": f"until [ -e {gone} ]; do sleep 0.1; done"}
+        self.aurora("job run", {"application": "www/prod/shop", "jobs": [web]})
+        Path(gone).touch()
+        wait_until(lambda: "Job web is down: no instance is available." in self.aurora("app status @shop"), pause=0.2)
+        wait_until(lambda: " down " in self.aurora("app list"), pause=0.2)
+
     def test_only_a_job_of_the_same_kind_from_another_file_may_be_renamed(self):
         self.start("-mesos_role=aurora")
         db = SERVICE | {"data": {"size": 1}}

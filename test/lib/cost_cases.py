@@ -152,6 +152,8 @@ class Requests:
             args["host"] = f"{self.key['name']}.test"
         if method == "exportVolume":
             args["copyId"] = ""
+        if method == "getJobUsageHistory":
+            args = {"host": "a"} if dimension and dimension.path == ("host",) else {"job": self.key}
         if method == "moveVolume":
             del args["host"]
         if method == "importVolume":

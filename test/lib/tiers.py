@@ -28,6 +28,7 @@ NO_CASE = "no case of this module is in the tiers"
 # starts containers, signals process trees, and enforces and measures limits. Modules that need sessions or the checks
 # of task groups are not among them, because clusterd has neither on cgroups v2.
 ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools",
+                 "test_usage_history.Measuring",
                  "test_dumps.CommandsTest.test_a_dump_stops_nothing_and_is_loaded_in_private"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
 DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",

@@ -148,11 +148,12 @@ static void complete_agent(struct survey *s, struct str agent_id, const char *wh
     }
 }
 
-static void on_executor(struct str executor_id, struct str fields, void *survey)
+static void on_executor(const struct executor_use *use, void *survey)
 {
     struct survey *s = survey;
     for (struct usage_instance *i = s->q.instances; i < s->q.instances + s->q.n_instances; i++)
-        if (i->state == USAGE_ASKED && str_eq(i->executor_id, executor_id)) i->fields = arena_str(&s->q.arena, fields);
+        if (i->state == USAGE_ASKED && str_eq(i->executor_id, use->executor))
+            i->fields = executor_use_fields(use, &s->q.arena);
 }
 
 static void ask_agents(void *survey);

@@ -76,8 +76,15 @@ void sandbox_write_gap(int64_t offset, int64_t resume, int64_t size, struct buf 
 void sandbox_write_gone(int64_t offset, int64_t resume, struct buf *out);
 /* Writes what an executor uses, as far as the agent measures it. ERR_NOT_FOUND, ERR_MALFORMED, ... */
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
-/* Calls fn for each executor with the same fields, each after a comma. cpuLimit is only an enforced limit. */
-int usage_each_executor(struct str json, void (*fn)(struct str executor, struct str fields, void *arg), void *arg);
+struct executor_use {
+    struct str executor;
+    double at_ms, cpu_secs, ram_mb; /* NAN: the agent does not measure it */
+    const struct usage_search *search;
+};
+/* Calls fn for each executor. */
+int usage_each_executor(struct str json, void (*fn)(const struct executor_use *use, void *arg), void *arg);
+/* For fn: the fields of sandbox_write_usage(), each after a comma, or unset. cpuLimit is only an enforced limit. */
+struct str executor_use_fields(const struct executor_use *use, struct arena *a);
 /* The sizes of the secret files that any user may read. A copy has neither a private mode nor their date, but it has
  * their size, whichever program has made it. */
 struct secret_sizes {

@@ -19,11 +19,11 @@ static const struct measure {
     { "disk_used_bytes", "diskMb", 1.0 / (1 << 20) },
     { "disk_limit_bytes", "diskLimitMb", 1.0 / (1 << 20) },
 };
-enum { TIME, MEASURES = sizeof(measures) / sizeof(measures[0]) };
+enum { TIME, USER_SECS, SYSTEM_SECS, CPU_LIMIT, RAM, MEASURES = sizeof(measures) / sizeof(measures[0]) };
 
 struct usage_search {
-    struct str executor;                                             /* the one that is wanted */
-    void (*each)(struct str executor, struct str fields, void *arg); /* instead: all are wanted */
+    struct str executor;                                     /* the one that is wanted */
+    void (*each)(const struct executor_use *use, void *arg); /* instead: all are wanted */
     void *arg;
     struct str found; /* of the present element */
     double v[MEASURES];
@@ -99,6 +99,23 @@ static void write_usage(const struct usage_search *s, struct buf *out)
 
 #define FOUND 1
 
+/* NAN unless the agent has sent a figure that can be true. */
+static double measured(const struct usage_search *s, int i)
+{
+    return s->has[i] && s->v[i] >= 0 && s->v[i] < 0x1p62 ? s->v[i] * measures[i].factor : (double)NAN;
+}
+
+struct str executor_use_fields(const struct executor_use *use, struct arena *a)
+{
+    struct buf object = { 0 };
+    struct str fields = { 0 };
+    write_usage(use->search, &object);
+    object.data[0] = ',';
+    if (object.len > 2) fields = arena_str(a, (struct str){ buf_cstr(&object), (uint32_t)object.len - 1 });
+    buf_release(&object);
+    return fields;
+}
+
 static int on_executor(struct jsonin *in, void *search)
 {
     struct usage_search *s = search;
@@ -106,11 +123,12 @@ static int on_executor(struct jsonin *in, void *search)
     int err = json_each_member(in, on_member, s);
     if (err || !s->each) return !err && str_eq(s->found, s->executor) ? FOUND : err;
 
-    struct buf object = { 0 };
-    write_usage(s, &object);
-    object.data[0] = ',';
-    if (object.len > 2) s->each(s->found, (struct str){ buf_cstr(&object), (uint32_t)object.len - 1 }, s->arg);
-    buf_release(&object);
+    struct executor_use use = { .executor = s->found,
+                                .at_ms = measured(s, TIME),
+                                .cpu_secs = measured(s, USER_SECS) + measured(s, SYSTEM_SECS),
+                                .ram_mb = measured(s, RAM),
+                                .search = s };
+    if (s->found.p) s->each(&use, s->arg);
     return 0;
 }
 
@@ -131,7 +149,7 @@ int sandbox_write_usage(struct str json, struct str executor, struct buf *out)
     return err == FOUND ? 0 : err ? err : ERR_NOT_FOUND;
 }
 
-int usage_each_executor(struct str json, void (*fn)(struct str executor, struct str fields, void *arg), void *arg)
+int usage_each_executor(struct str json, void (*fn)(const struct executor_use *use, void *arg), void *arg)
 {
     return search_executors(json, &(struct usage_search){ .each = fn, .arg = arg });
 }

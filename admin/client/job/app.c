@@ -75,13 +75,20 @@ static int compare_keys(const void *a, const void *b)
                           ((const struct api_application *)b)->key);
 }
 
+/* Programs that watch for "degraded" must still find an application that is down. */
+static const char *state_text(const struct api_application *app)
+{
+    if (app->destroying) return "destroying";
+    if (app->is_down && output_is_for_people()) return "down";
+    return enum_words(&api_application_state_enum, app->state);
+}
+
 static void print_list(const struct api_applications_result *all)
 {
     struct table_out table = { 0 };
     table_row(&table, "APPLICATION", "RELEASE", "STATE", "ADDRESSES", NULL);
     for (const struct api_application *app = all->applications; app < all->applications + all->n_applications; app++)
-        table_row(&table, job_key_text(app->key, &client.arena).p, number_text(app->release),
-                  app->destroying ? "destroying" : enum_words(&api_application_state_enum, app->state),
+        table_row(&table, job_key_text(app->key, &client.arena).p, number_text(app->release), state_text(app),
                   addresses_text(app->addresses, app->n_addresses), NULL);
     table_print(&table);
 }

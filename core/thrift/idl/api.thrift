@@ -1593,6 +1593,63 @@ struct JobTrafficResult {
   4: i64 endMs
 }
 
+/** What a job, a machine or the cluster has used in a period. A figure that is unset is not known. */
+struct UsageRow {
+  1: i64 startMs
+  /** The mean of the samples, and the highest, of all instances together. */
+  2: optional double cpus
+  3: optional double peakCpus
+  /** The highest sample of all instances together. */
+  4: optional double ramMb
+  /** Of a job: the highest sample of a single instance, and the memory that one was allowed. */
+  5: optional double peakRamMb
+  6: optional i64 ramLimitMb
+  /** The most that were measured at one time. */
+  7: optional i32 instances
+  /** As in TrafficFigures. Unset if no edge has reported a request. */
+  8: optional i64 requests
+  9: optional i64 errors
+  10: optional double responseMs
+  /** The counts from here on are unset if they are 0. Restarts are those for any reason but an update. */
+  11: optional i32 restarts
+  12: optional i32 memoryKills
+  /** New versions of jobs. */
+  13: optional i32 releases
+  /** Copies of data: dumps, backups, exports and moves. */
+  14: optional i32 dumps
+  /** The title of the most urgent problem. */
+  15: optional string problem
+}
+
+struct JobUsage {
+  1: JobKey job
+  /** Of the whole period. */
+  2: UsageRow total
+  /** The memory that an instance is allowed now. Unset if the job no longer exists. */
+  3: optional i64 ramLimitMb
+  /** From the whole history, whatever the period: a better limit, and why, with the field to write it into. */
+  4: optional i64 advisedRamMb
+  5: optional string advice
+}
+
+struct UsageGap {
+  1: i64 startMs
+  2: i64 endMs
+}
+
+struct JobUsageHistoryResult {
+  /** The period, rounded to whole steps. */
+  1: i64 sinceMs
+  2: i64 untilMs
+  3: i64 stepMs
+  /** The oldest first. A step in which nothing was recorded has no row. Empty if `job` is only part of a key. */
+  4: list<UsageRow> rows
+  /** With `job`: the jobs that have rows in the period, sorted by key. */
+  5: list<JobUsage> jobs
+  /** Times of which this scheduler has no rows, because it was down or did not lead, or has lost them. */
+  6: list<UsageGap> gaps
+}
+
 struct RebalancePlan {
   /** In their order; at most 100. */
   1: list<InstanceMove> moves
@@ -1904,6 +1961,8 @@ struct Application {
   30: optional bool destroying
   /** Why destroyApplication has failed, if no release has followed. */
   31: optional string destructionError
+  /** Set in the state DEGRADED if a service has no available instance. */
+  32: optional bool isDown
 }
 
 struct ApplicationsResult {
@@ -2601,6 +2660,7 @@ union Result {
   50: VolumesResult volumesResult
   51: PinnedInstancesResult pinnedInstancesResult
   100: JobTrafficResult jobTrafficResult
+  101: JobUsageHistoryResult jobUsageHistoryResult
   105: OffsiteCopies offsiteCopies
   55: SecretsResult secretsResult
   56: ReencryptSecretsResult reencryptSecretsResult
@@ -2718,6 +2778,11 @@ service ReadOnlyScheduler {
   Response getPinnedInstances(1: set<string> hosts)
   /** The requests that the edges have passed to a job. */
   Response getJobTraffic(1: JobKey job)
+  /**
+   * The last 14 days of a job, of the machine `host`, or without either of the cluster. A part of the key that is left
+   * out stands for all. The default period is the last day, and the default step five minutes.
+   */
+  Response getJobUsageHistory(1: JobKey job, 2: string host, 3: i64 sinceMs, 4: i64 untilMs, 5: i64 stepMs)
   /** The moves that rebalanceJob would make. */
   Response planRebalance(1: JobKey job)
   /** Who is calling, and what the caller may do with a job. A part of the key that is left out stands for all. */

@@ -1,0 +1,23 @@
+/* Asks each agent what its tasks use, and adds the sums to the present rows (core/usage/rows.h). */
+#ifndef AURORA_ADMIN_API_AGENTS_SAMPLER_H
+#define AURORA_ADMIN_API_AGENTS_SAMPLER_H
+
+#include "admin/api/agents/agents.h"
+#include "core/sched/sched.h"
+
+struct executors;
+
+struct sampler_config {
+    uv_loop_t *loop;
+    struct sched *sched;
+    const struct executors *executors;
+    const struct agents *agents; /* only for its login and TLS */
+};
+
+struct sampler *sampler_new(const struct sampler_config *c);
+/* The loop frees it. */
+void sampler_close(struct sampler *s);
+/* Begins a round over these agents if one is due. The list may be NULL. Returns the time until the next call. */
+int64_t sampler_tick(struct sampler *s, struct agent_list *list, int64_t wall_ms);
+
+#endif

@@ -1,0 +1,205 @@
+/* aurora job usage */
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/lib/times.h"
+#include "admin/client/lib/typos.h"
+#include "admin/client/verbs.h"
+#include "core/thrift/job_key.h"
+
+#include <stdio.h>
+
+static struct job_pattern pattern;
+static struct api_get_job_usage_history_args args;
+
+static bool parse_since(const char *text, void *to, struct buf *why)
+{
+    struct time_span span;
+    if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
+    if (span.first_ms > time_now_ms()) {
+        buf_adds(why, "must not be in the future");
+        return false;
+    }
+    THRIFT_SET((struct api_get_job_usage_history_args *)to, since_ms, span.first_ms);
+    return true;
+}
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' is a wildcard"),
+    VALUE("since", 0, "TIME", parse_since, &args, "the start of the period, such as 7d or 2027-01-05 (default: 1d)"),
+    OPTIONS_END,
+};
+
+/* ---- cells ---- */
+
+static const char *figure_text(bool is_known, double value, int decimals, const char *unit)
+{
+    return is_known ? arena_strf(&client.arena, "%.*f%s", decimals, value, unit).p : "-";
+}
+
+static const char *count_text(bool is_known, int64_t n)
+{
+    return figure_text(is_known, (double)n, 0, "");
+}
+
+static const char *minute_text(int64_t ms)
+{
+    return arena_strf(&client.arena, "%.16s", time_text(ms)).p;
+}
+
+static void add_heading(struct table_out *table, const char *first, const char *last)
+{
+    table_row(table, first, "CPUS", "PEAK", "MEMORY", "RAM", "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", last,
+              NULL);
+}
+
+/* `limit_mb` is 0 if it is unknown. */
+static void add_row(struct table_out *table, const char *first, const struct api_usage_row *r, int64_t limit_mb,
+                    const char *last)
+{
+    table_row(table, first, figure_text(r->has_cpus, r->cpus, 2, ""), figure_text(r->has_cpus, r->peak_cpus, 2, ""),
+              figure_text(r->has_peak_ram_mb, r->peak_ram_mb, 0, " MB"),
+              figure_text(limit_mb, (double)limit_mb, 0, " MB"), count_text(r->has_requests, r->requests),
+              count_text(r->has_requests, r->errors), figure_text(r->has_response_ms, r->response_ms, 0, " ms"),
+              count_text(true, r->restarts), count_text(true, r->memory_kills), last, NULL);
+}
+
+static const char *notes_text(const struct api_usage_row *r)
+{
+    struct str notes = arena_strf(&client.arena, "%s%s%s%s", r->releases ? ", release" : "", r->dumps ? ", dump" : "",
+                                  r->problem.n ? ", " : "", one_line(r->problem));
+    return notes.n ? notes.p + strlen(", ") : "-";
+}
+
+/* ---- tables ---- */
+
+/* A terminal would cut the last column off, so people get the advice below the table. */
+static void print_jobs(const struct cluster *c, const struct api_job_usage_history_result *h)
+{
+    struct table_out table = { 0 };
+    bool has_column = !output_is_for_people();
+    add_heading(&table, "JOB", has_column ? "ADVICE" : NULL);
+    for (const struct api_job_usage *j = h->jobs; j < h->jobs + h->n_jobs; j++) {
+        const char *advice = j->advice.n ? one_line(j->advice) : "-";
+        const char *name = has_column ? job_text(c->name, j->job) : job_key_text(j->job, &client.arena).p;
+        add_row(&table, name, j->total, j->ram_limit_mb, has_column ? advice : NULL);
+    }
+    table_print(&table);
+}
+
+static void print_intervals(const struct api_job_usage_history_result *h)
+{
+    struct table_out table = { 0 };
+    add_heading(&table, "FROM", "NOTES");
+    for (const struct api_usage_row *r = h->rows; r < h->rows + h->n_rows; r++)
+        add_row(&table, minute_text(r->start_ms), r, r->ram_limit_mb, notes_text(r));
+    table_print(&table);
+}
+
+/* ---- sentences, on standard error ---- */
+
+/* A week has 2,016 lines, so name those that a reader is looking for. */
+static void say_extremes(const struct api_job_usage_history_result *h)
+{
+    const struct api_usage_row *slowest = h->rows, *busiest = h->rows, *killed = NULL;
+    for (const struct api_usage_row *r = h->rows; r < h->rows + h->n_rows; r++) {
+        if (r->response_ms > slowest->response_ms) slowest = r;
+        if (r->cpus > busiest->cpus) busiest = r;
+        if (r->memory_kills) killed = r;
+    }
+    if (slowest->response_ms > 0)
+        say("Slowest responses: %.0f ms at %s.", slowest->response_ms, minute_text(slowest->start_ms));
+    if (busiest->cpus >= 0.01) say("Most CPU: %.2f at %s.", busiest->cpus, minute_text(busiest->start_ms));
+    if (killed) say("Last kill for memory: %s.", minute_text(killed->start_ms));
+}
+
+static void say_advice(const struct api_job_usage_history_result *h)
+{
+    for (const struct api_job_usage *j = h->jobs; j < h->jobs + h->n_jobs; j++)
+        if (j->advice.n) say("Advice for %s: %s.", job_key_text(j->job, &client.arena).p, one_line(j->advice));
+}
+
+static void say_gaps(const struct api_job_usage_history_result *h)
+{
+    enum { NAMED = 5 };
+    uint32_t first = h->n_gaps > NAMED ? h->n_gaps - NAMED : 0;
+    for (const struct api_usage_gap *gap = h->gaps + first; gap < h->gaps + h->n_gaps; gap++)
+        say("No history from %s to %s.", minute_text(gap->start_ms), minute_text(gap->end_ms));
+    if (first) say("--json also has %s.", plural(first, "earlier gap"));
+    if (h->n_gaps) say("This scheduler was not leading then, or could not keep its files.");
+}
+
+/* ---- the call ---- */
+
+/* The leading parts of the pattern that have no wildcard. */
+static struct api_job_key literal_parts(void)
+{
+    struct api_job_key key = { 0 };
+    if (!strpbrk(pattern.role, "*?")) key.role = str_c(pattern.role);
+    if (key.role.p && !strpbrk(pattern.environment, "*?")) key.environment = str_c(pattern.environment);
+    if (key.environment.p && !strpbrk(pattern.name, "*?")) key.name = str_c(pattern.name);
+    return key;
+}
+
+static enum status fetch(struct cluster *c, struct api_job_usage_history_result **ret)
+{
+    struct api_response *r;
+    enum status st = rpc_call(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, RPC_IF_KNOWN, &client.arena, &r);
+    if (!st) st = rpc_check(r);
+    if (st) return st;
+
+    struct api_job_usage_history_result *h = *ret = r->result ? r->result->job_usage_history_result : NULL;
+    if (!h) {
+        (void)fail(STATUS_REFUSED, "The leading scheduler keeps no history of usage. That needs release 0.9 or later.");
+        return STATUS_REFUSED;
+    }
+
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < h->n_jobs; i++)
+        if (h->jobs[i].job && h->jobs[i].total && job_pattern_fits(&pattern, h->jobs[i].job)) h->jobs[n++] = h->jobs[i];
+    h->n_jobs = n;
+    return STATUS_OK;
+}
+
+static enum status run(void)
+{
+    struct cluster *c;
+    struct api_job_usage_history_result *h;
+    enum status st = pattern_complete(&job_usage, &pattern);
+    if (!st) st = cluster_find(pattern.cluster, &c);
+    if (st) return st;
+
+    args.job = ARENA_NEW(&client.arena, struct api_job_key);
+    *args.job = literal_parts();
+    st = fetch(c, &h);
+    if (st) return st;
+    if (!h->n_jobs && args.job->name.p) warn_if_job_is_unknown(c, args.job);
+    if (client.json) {
+        print_json(&api_job_usage_history_result_desc, h);
+        return STATUS_OK;
+    }
+
+    if (h->n_rows)
+        print_intervals(h);
+    else if (h->n_jobs)
+        print_jobs(c, h);
+    else
+        say("Nothing is recorded of such a job since %s.", minute_text(h->since_ms));
+
+    (void)fflush(stdout);
+    if (h->n_rows) say_extremes(h);
+    if (h->n_rows || output_is_for_people()) say_advice(h);
+    say_gaps(h);
+    return STATUS_OK;
+}
+
+const struct verb job_usage = {
+    .name = "usage",
+    .summary = "Show what jobs have used in the last two weeks, and which ram they need",
+    .description =
+        "It prints a line for each job, or for a single job a line for every five minutes. CPUS is the mean of all "
+        "instances together while they ran, and PEAK their highest sample. MEMORY is the highest sample of one "
+        "instance, and RAM its limit. TIME is the mean response time, and KILLS counts kills for memory. A dash is a "
+        "figure that is not known. Advice follows from all 14 days, and changes nothing.",
+    .options = options,
+    .run = run,
+};

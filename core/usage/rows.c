@@ -1,0 +1,105 @@
+#include "core/usage/rows.h"
+
+#include "core/base/limits.h"
+#include "core/sched/sched_impl.h"
+
+#include <math.h>
+
+/* More than have a file, so that the sums of a large cluster's machines leave room for its jobs. */
+enum { MAX_ROWS = 10 * (LIMIT_HISTORY_JOBS + LIMIT_HISTORY_MACHINES) };
+
+void usage_row_merge(struct usage_row *row, const struct usage_row *more)
+{
+    row->cpu_samples += more->cpu_samples;
+    row->cpu_sum += more->cpu_sum;
+    row->peak_cpus = fmax(row->peak_cpus, more->peak_cpus);
+
+    row->has_ram |= more->has_ram;
+    row->ram_mb = fmax(row->ram_mb, more->ram_mb);
+    row->peak_ram_mb = fmax(row->peak_ram_mb, more->peak_ram_mb);
+    if (more->instances > row->instances) row->instances = more->instances;
+
+    /* Keep the lower limit, so that a kill is never blamed on a limit that was raised after it. */
+    if (more->ram_limit_mb && (!row->ram_limit_mb || more->ram_limit_mb < row->ram_limit_mb))
+        row->ram_limit_mb = more->ram_limit_mb;
+
+    row->requests += more->requests;
+    row->errors += more->errors;
+    row->response_sum_ms += more->response_sum_ms;
+
+    row->restarts += more->restarts;
+    row->memory_kills += more->memory_kills;
+    row->releases += more->releases;
+    row->dumps += more->dumps;
+
+    /* The kinds are sorted by urgency. */
+    if (more->has_problem && (!row->has_problem || more->problem < row->problem)) row->problem = more->problem;
+    row->has_problem |= more->has_problem;
+}
+
+struct usage_row *usage_rows_get(struct usage_rows *rows, const char *prefix, struct str name)
+{
+    struct buf text = { 0 };
+    buf_adds(&text, prefix);
+    buf_add_str(&text, name);
+    struct str key = { buf_cstr(&text), (uint32_t)text.len };
+
+    struct keyed_row *found = (struct keyed_row *)map_find(&rows->by_key, key);
+    if (!found && map_count(&rows->by_key) < MAX_ROWS) {
+        found = ARENA_NEW(&rows->arena, struct keyed_row);
+        map_add(&rows->by_key, &found->by_key, arena_str(&rows->arena, key));
+    }
+    buf_release(&text);
+    return found ? &found->row : NULL;
+}
+
+void usage_rows_release(struct usage_rows *rows)
+{
+    table_release(&rows->by_key.table);
+    arena_release(&rows->arena);
+    *rows = (struct usage_rows){ 0 };
+}
+
+struct usage_rows *usage_present(const struct sched *s)
+{
+    return s->usage_rows;
+}
+
+static void count_in(struct sched *s, const char *prefix, struct str name, const struct usage_row *counts)
+{
+    struct usage_row *row = name.p ? usage_rows_get(s->usage_rows, prefix, name) : NULL;
+    if (row) usage_row_merge(row, counts);
+}
+
+void usage_count(struct sched *s, struct str job, struct str host, const struct usage_row *counts)
+{
+    struct usage_row shared = *counts;
+    shared.ram_limit_mb = 0; /* only a job has one */
+    count_in(s, USAGE_OF_CLUSTER, STR(""), &shared);
+    count_in(s, USAGE_OF_MACHINE, host, &shared);
+    count_in(s, USAGE_OF_JOB, job, counts);
+}
+
+/* ---------------- the feature ---------------- */
+
+/* A restart is a task that takes the place of one that has run. Those of updates have no ancestor. */
+static void on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    if (c->deleted || c->from != API_SCHEDULE_STATUS_INIT || !c->task->ancestor_id.p) return;
+    const struct task *ancestor = store_task(s->store, c->task->ancestor_id);
+    if (!ancestor || !ancestor->slave_host.n) return;
+    usage_count(s, store_job_of(ancestor)->text, ancestor->slave_host, &(struct usage_row){ .restarts = 1 });
+}
+
+static void init(struct sched *s)
+{
+    s->usage_rows = xcalloc(1, sizeof(*s->usage_rows));
+}
+
+static void release(struct sched *s)
+{
+    usage_rows_release(s->usage_rows);
+    free(s->usage_rows);
+}
+
+const struct sched_feature usage_feature = { .init = init, .release = release, .on_task_changed = on_task_changed };
