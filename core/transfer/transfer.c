@@ -17,6 +17,7 @@
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/transfer/transfer_impl.h"
+#include "core/usage/rows.h"
 #include "core/volumes/volume_use.h"
 
 #include <assert.h>
@@ -607,6 +608,10 @@ static void on_end(struct sched *s, struct operation *op)
     const struct api_persistent_volume *target = store_volume(s->store, api->id);
     if (target_is_worthless(op, target)) placement_delete_volume(s, target);
     if (api->shared && !api->copy_id.p) directory_on_end(s, op);
+    if (api->bytes && (api->kind == API_TRANSFER_KIND_EXPORT || api->kind == API_TRANSFER_KIND_MOVE)) {
+        struct str job = api->shared ? (struct str){ 0 } : job_key_text(api->job, &s->step.scratch);
+        usage_count(s, job, (struct str){ 0 }, &(struct usage_row){ .dumps = 1 });
+    }
     if (t->on_end) t->on_end(s, api);
 }
 
