@@ -39,6 +39,7 @@ export interface Release {
 export interface Application {
     key: JobKey;
     state: "RUNNING" | "RELEASING" | "RELEASE_FAILED" | "DEGRADED" | "STOPPED";
+    isDown?: boolean;
     summary: string;
     release?: number;
     activeRelease?: number;

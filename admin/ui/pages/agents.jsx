@@ -15,6 +15,7 @@ import { Confirm } from "../parts/dialog.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { special } from "../parts/heat.jsx";
+import { HistoryPanel } from "../parts/history";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
 import { IfAllowed } from "../parts/login";
@@ -316,6 +317,7 @@ function Agent({ host }) {
                     </div>
                 </Panel>
             </div>
+            {a && <HistoryPanel host={host} />}
             {dialog}
         </>
     );

@@ -22,8 +22,8 @@ import { Addresses, downSentence } from "../parts/applications";
 import { JobsBackups } from "../parts/backups";
 import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
+import { HistoryPanel } from "../parts/history";
 import { Icon } from "../parts/icons.jsx";
-import { TrafficPanel } from "../parts/traffic";
 import { AbortRelease, RevertApplication } from "./release-dialogs";
 import { NextRelease } from "./release-form";
 import { Differences, originText, Progress, RELEASE_STATES, valuesText } from "./release-panels";
@@ -173,7 +173,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
             <div className="cols">
                 <div className="stack">
                     <Progress release={release} />
-                    <TrafficPanel jobs={app.jobs.map((job) => job.key)} />
+                    {app.jobs.length > 0 && <HistoryPanel jobs={app.jobs.map((job) => job.key)} />}
                     <Panel title="Releases">
                         <ul className="versions">
                             {app.releases.map((r) => (

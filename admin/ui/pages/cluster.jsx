@@ -12,6 +12,7 @@ import { BackupsPanel, useStoredData } from "../parts/backups";
 import { Panel, ReadError } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Heat } from "../parts/heat.jsx";
+import { HistoryPanel } from "../parts/history";
 import { ConfirmFailure, useDialog } from "../parts/actions.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { JobTable } from "../parts/jobtable.jsx";
@@ -144,6 +145,7 @@ export function ClusterPage() {
             {jobs <= FEW_JOBS && <AllJobs />}
             <div className="cols">
                 <div className="stack">
+                    <HistoryPanel />
                     <TasksPanel />
                     {!(c.oneServer && c.agents.length === 1) && <Heat agents={c.agents} />}
                     <WaitingPanel waiting={c.waiting} now={now} />

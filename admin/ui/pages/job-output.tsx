@@ -1,6 +1,7 @@
 // The output of all tasks of a job, with a filter and a time range.
-import { useMemo, useState } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import { count, moment, number } from "../lib/format.js";
+import type { Period } from "../lib/history";
 import { isDeep, MOST_LINES, mostTasks, SEARCHED_MB, tasksInRange, useJobOutput } from "../lib/job-output";
 import type { JobOutput, Line, Search } from "../lib/job-output";
 import { removedText } from "../lib/output.js";
@@ -54,6 +55,17 @@ interface Props {
     tasks: Map<string, Task>;
     history: TaskHistory;
     sidecars: string[];
+    /** A moment that was chosen in a graph. */
+    period?: Period;
+}
+
+/** The value of an input of the type datetime-local. */
+const localTime = (ms: number) => new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toISOString().slice(0, 16);
+
+function firstForm(period?: Period): Form {
+    const form: Form = { text: "", minutes: 24 * 60, from: "", to: "", sidecar: "" };
+    if (!period) return form;
+    return { ...form, minutes: "between", from: localTime(period.sinceMs), to: localTime(period.untilMs) };
 }
 
 function Lines({ tasks, history, search }: Omit<Props, "sidecars"> & { search: Search }) {
@@ -80,8 +92,13 @@ function Lines({ tasks, history, search }: Omit<Props, "sidecars"> & { search: S
     );
 }
 
-function Reader({ tasks, history, sidecars }: Props) {
-    const [form, setForm] = useState<Form>({ text: "", minutes: 24 * 60, from: "", to: "", sidecar: "" });
+function Reader({ tasks, history, sidecars, period }: Props) {
+    const [form, setForm] = useState(() => firstForm(period));
+    const top = useRef<HTMLDivElement>(null);
+    const hasPeriod = !!period;
+    useEffect(() => {
+        if (hasPeriod) top.current?.scrollIntoView({ block: "center" });
+    }, [hasPeriod]);
     const settled = useSettled(form);
     const search = useMemo(() => searchOf(settled), [settled]);
     const set = (change: Partial<Form>) => setForm({ ...form, ...change });
@@ -89,7 +106,7 @@ function Reader({ tasks, history, sidecars }: Props) {
         <input type="datetime-local" aria-label={label} value={form[end]} onChange={(e) => set({ [end]: e.target.value })} />
     );
     return (
-        <div className="pb job-output">
+        <div className="pb job-output" ref={top}>
             <div className="acts">
                 <Filter value={form.text} onChange={(text: string) => set({ text })} label="Filter the lines" />
                 {sidecars.length > 0 && (
@@ -115,7 +132,7 @@ function Reader({ tasks, history, sidecars }: Props) {
 }
 
 export function OutputPanel({ instances, ...props }: Props & { instances: number }) {
-    const [isOpen, setOpen] = useState(instances <= FEW);
+    const [isOpen, setOpen] = useState(instances <= FEW || !!props.period);
     return (
         <Fold title="All output" note="each line with its instance and version" open={isOpen} onToggle={setOpen}>
             {isOpen && <Reader {...props} />}

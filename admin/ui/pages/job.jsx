@@ -3,6 +3,7 @@ import { useEffect, useMemo, useState } from "react";
 import { call } from "../lib/api.js";
 import { sidecarNames } from "../lib/sidecars";
 import { count, duration, expand, moment, number } from "../lib/format.js";
+import { periodOf } from "../lib/history";
 import { applyEvents, countStates, fromTask, instancesOf } from "../lib/instances.js";
 import { jobKey, jobName, sameJob, updateUrl } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, usePoll, useRead } from "../lib/live.js";
@@ -13,11 +14,11 @@ import { useTaskHistory } from "../lib/task-history";
 import { useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
+import { HistoryPanel } from "../parts/history";
 import { IfAllowed } from "../parts/login";
 import { Drawer } from "../parts/output.jsx";
 import { Restart, RestartProgress } from "../parts/restart";
 import { SettingsTable } from "../parts/settings";
-import { TrafficPanel } from "../parts/traffic";
 import { JobActions, restartProps } from "./job-actions";
 import { AddressPanel } from "./job-addresses";
 import { ApplicationPanel } from "./job-application";
@@ -148,7 +149,8 @@ const ActiveUpdate = ({ job, status }) => (
     </Panel>
 );
 
-export function JobPage({ job }) {
+export function JobPage({ job, query }) {
+    const [period, setPeriod] = useState(() => periodOf(query)); // chosen in a graph
     const cluster = useCluster();
     const { tasks, summary, configs, reasons, updates, status, history } = useJob(job);
     const taskHistory = useTaskHistory(job, tasks.data?.size > 0);
@@ -235,13 +237,15 @@ export function JobPage({ job }) {
                     )}
                     {tasks.data?.size > 0 && (
                         <OutputPanel
+                            key={period && `${period.sinceMs}-${period.untilMs}`}
                             tasks={tasks.data}
                             history={taskHistory}
                             instances={instances.length}
                             sidecars={sidecarNames(config)}
+                            period={period}
                         />
                     )}
-                    {status.data?.isService && <TrafficPanel jobs={[jobKey(job)]} />}
+                    {(status.data || period) && <HistoryPanel jobs={[jobKey(job)]} choice={[period, setPeriod]} />}
                     {instances.some((i) => i.task.host && !ENDED.has(i.task.status)) && <UsagePanel job={job} />}
                     {groups.length > 0 ? (
                         <Configurations job={job} groups={groups} isUpdating={!!status.data?.updateId} />

@@ -42,6 +42,7 @@ export function ApplicationTable({ applications, status }: Props) {
     const rows = applications.map((app) => {
         const down = servicesDown(app, status);
         if (down.length) return { ...app, state: "DOWN" as const, summary: downSentence(down) };
+        if (app.isDown) return { ...app, state: "DOWN" as const };
         return app.state === "RELEASE_FAILED" ? { ...app, summary: runningSentence(app, status) } : app;
     });
     rows.sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state) || +isProduction(b.key) - +isProduction(a.key));

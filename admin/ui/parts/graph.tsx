@@ -11,22 +11,25 @@ interface Props<Point> {
     className: string;
     /** The scale reaches at least this value. */
     least?: number;
+    /** A dashed line. */
+    limit?: (p: Point) => number | undefined;
 }
 
 /** A point's `x` goes from 0 at the left to 1 at the right. */
-export function Graph<Point extends { x: number }>({ title, points, value, className, least = 1 }: Props<Point>) {
-    const high = roundUp(Math.max(least, ...points.map((p) => value(p) ?? 0)));
+export function Graph<Point extends { x: number }>({ title, points, value, className, least = 1, limit }: Props<Point>) {
+    const high = roundUp(Math.max(least, ...points.map((p) => Math.max(value(p) ?? 0, limit?.(p) ?? 0))));
+    const scaled = (of: Props<Point>["value"]) => points.map((p) => [p.x, (of(p) ?? NaN) / high]);
     return (
         <>
-            <div className="cap">{title}</div>
+            <div className="cap">
+                {title}
+                {limit && <span className="dim">The dashed line is its limit.</span>}
+            </div>
             <Scale marks={[high, 0]} />
             <svg className="plot" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none">
                 <GridLines height={HEIGHT} />
-                <Curve
-                    height={HEIGHT}
-                    className={className}
-                    points={points.map((p) => [p.x, (value(p) ?? NaN) / high])}
-                />
+                {limit && <Curve height={HEIGHT} className="ln limit" points={scaled(limit)} />}
+                <Curve height={HEIGHT} className={className} points={scaled(value)} />
             </svg>
         </>
     );
