@@ -35,7 +35,8 @@ class ScalingTest(TokenCase):
         self.release(1)
 
         create, store = re.search(r"`aurora (token create .*) \| aurora (.*)`", PAGE).groups()
-        self.aurora(store, input=self.aurora(create).stdout)
+        token = self.aurora(create).stdout
+        self.aurora(store, input=token)
         (text,) = re.findall(r"(?s)```yaml\n(.*?)```", PAGE)
         for old, new in (("* * * * *", NOT_DUE), ("-h redis", f"-p {port}"), ("aurora job", f"{c.build}/aurora job"),
                          ("https://127.0.0.1:8443", f"http://127.0.0.1:{c.scheduler.http_port}")):
@@ -49,9 +50,16 @@ class ScalingTest(TokenCase):
         self.aurora("app revert shop/prod/store")
         self.assertEqual(self.workers(), 3)
 
+        # The cron job and its token still work, and the token is good for no other job.
+        subprocess.run(push, capture_output=True, check=True)
+        self.aurora("cron start --wait shop/prod/scaler")
+        self.assertEqual(self.workers(), 5)
+        for line in "job scale shop/prod/scaler 2", "job stop shop/prod/scaler", "app revert shop/prod/store":
+            self.assertIn("scaler lacks the grant", self.aurora(line, token=token.strip(), status=None).stderr, line)
+
         redis.kill()
         self.assertNotEqual(self.aurora("cron start --wait shop/prod/scaler", status=None).returncode, 0)
-        self.assertEqual(self.workers(), 3)
+        self.assertEqual(self.workers(), 5)
 
 
 if __name__ == "__main__":
