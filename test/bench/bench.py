@@ -34,6 +34,7 @@ import group_sizes  # noqa: E402
 import group_start  # noqa: E402
 import group_submit  # noqa: E402
 import group_transfer  # noqa: E402
+import group_usage  # noqa: E402
 import group_waits  # noqa: E402
 import group_work  # noqa: E402
 from table import print_table  # noqa: E402
@@ -47,7 +48,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
-          "offsite": group_offsite.run, "server": group_server.run,
+          "offsite": group_offsite.run, "server": group_server.run, "usage": group_usage.run,
           "output": group_output.run, "transfer": group_transfer.run, "waits": group_waits.run, "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"configs", "spread", "launch", "start", "release", "next", "many", "update", "waits"}
