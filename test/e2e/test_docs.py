@@ -54,6 +54,7 @@ NOT_RUN = {
     r"(ip|resolvectl) .*aurora-dns": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
+    r"aurora job usage --since 7d shop/": "test_slow_night; it needs a week of history",
     r"sudo aurora-setup restore": "test_setup_restore",
     r"sudo aurora-setup (upgrade|replace-server|remove-agent)|aurora_admin check --may-stop": "test_setup_machines",
     r"sudo aurora-setup (add-servers aurora4|rotate-credentials)": "test_one_master",
