@@ -59,7 +59,8 @@ class SlowNight(Case):
         self.c.rpc("reportTraffic", report={"jobs": [{"job": key("web"), "figures": figures}], "tasks": []})
 
     def cpu_seconds(self, name):
-        return json.loads(self.c.scheduler.get(f"/api/v1/jobusage?job=www/prod/{name}"))["instances"][0].get("cpuSecs", 0)
+        (instance,) = json.loads(self.c.scheduler.get(f"/api/v1/jobusage?job=www/prod/{name}"))["instances"]
+        return instance.get("cpuSecs", 0)
 
     def live_week(self):
         self.prepare(master_flags=["--enforce-memory"])

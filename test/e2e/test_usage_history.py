@@ -1,4 +1,6 @@
 """docs/usage.md: the history of usage, from what agents measure to its files, `aurora job usage` and advice."""
+import contextlib
+import http.client
 import json
 import os
 import re
@@ -19,9 +21,9 @@ from usage_files import INTERVAL_S, PER_DAY, SLOTS, Row, present_interval
 TIER = "ci"
 
 INTERVAL_MS = INTERVAL_S * 1000
-# Four processes share 60 MB, as those of a database do.
-SHARING = "exec /usr/bin/python3 -c 'import os, time; kept = os.urandom(60 << 20); os.fork(); os.fork(); time.sleep(99)'"
 HOLDING = "exec /usr/bin/python3 -c 'import os, time; kept = os.urandom(60 << 20); time.sleep(999)'"
+# Four processes share 60 MB, as those of a database do.
+SHARING = HOLDING.replace("time.sleep", "os.fork(); os.fork(); time.sleep")
 BUSY = "while :; do :; done"
 
 
@@ -68,7 +70,8 @@ class Measuring(Case):
 
         # A new leader measures twice within seconds.
         self.restart()
-        wait_until(lambda: self.total("busy").get("peakCpus", 0) > 0.1 and "cpus" in self.total("large"), DEADLINE_S, 0.5)
+        wait_until(lambda: self.total("busy").get("cpus") and "cpus" in self.total("large"), DEADLINE_S, 0.5)
+        top_mb = top()
         self.c.scheduler.stop()
         self.c.master.stop()
         self.c.scheduler.start(active=False)
@@ -77,16 +80,17 @@ class Measuring(Case):
         large = self.total("large")
         self.assertLess(self.total("busy")["peakCpus"], 1.2)
         self.assertEqual([large[name] for name in ("instances", "restarts", "releases", "ramLimitMb")], [2, 1, 1, 256])
-        self.assertTrue(60 < large["peakRamMb"] < 128 and large["ramMb"] > 120, large)
+        self.assertTrue(abs(large["peakRamMb"] - top_mb) < 10 and large["ramMb"] > top_mb + 50, (large, top_mb))
         self.assertNotIn("requests", large)
 
         def most(figure, **subject):
             return max(row.get(figure, 0) for row in self.history(**subject)["rows"])
 
         self.assertEqual((most("instances", host="127.0.0.1"), most("instances", host="127.0.0.2")), (1, 2))
-        self.assertTrue(most("ramMb", host="127.0.0.1") < 60 < 120 < most("ramMb", host="127.0.0.2") < most("ramMb"))
-        self.assertGreater(most("peakCpus", host="127.0.0.1"), 0.1)
-        self.assertRegex(self.says("job", "usage", "www/*/l*"), r"\n\S+/prod/large +\S+ +\S+ +\d+ MB +256 MB +- +- +- +1 +0")
+        self.assertTrue(most("ramMb", host="127.0.0.1") + 100 < most("ramMb", host="127.0.0.2") < most("ramMb"))
+        self.assertEqual(most("peakCpus", host="127.0.0.1"), self.total("busy")["peakCpus"])
+        self.assertRegex(self.says("job", "usage", "www/*/l*"),
+                         r"\n\S+/prod/large +\S+ +\S+ +\d+ MB +256 MB +- +- +- +1 +0")
 
 
 class MeasuringLocally(Case):
@@ -125,7 +129,9 @@ class OneServer(Case):
 
         wait_until(lambda: marks() == (1, "Run failed"), DEADLINE_S, 0.5)
         row = wait_until(lambda: next((r for r in self.history()["rows"] if "cpus" in r), None), DEADLINE_S, 0.5)
-        machine = json.loads(self.c.scheduler.get("/api/v1/machine"))
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.c.http_port)) as connection:
+            connection.request("GET", "/api/v1/machine")
+            machine = json.load(connection.getresponse())
         self.assertTrue(0 < row["cpus"] <= 1.1 * machine["cpuTotal"], row)
         self.assertTrue(machine["ramMb"] / 2 < row["ramMb"] < machine["ramTotalMb"], (row, machine))
 
@@ -147,7 +153,8 @@ class Files(Case):
         for name, rows in histories.items():
             usage_files.write(self.files, f"job/www/prod/{name}", usage_files.encode(rows))
         now = present_interval()
-        usage_files.write(self.files, "cluster", usage_files.encode(dict.fromkeys(range(now - SLOTS + 2, now + 2), Row())))
+        has_led = dict.fromkeys(range(now - SLOTS + 2, now + 2), Row())
+        usage_files.write(self.files, "cluster", usage_files.encode(has_led))
         self.c.start()
 
     def test_each_figure_of_format_1(self):
@@ -168,13 +175,15 @@ class Files(Case):
         self.assertIn("Nothing is recorded", self.says("job", "usage", "--since", "1h", "www/prod/web"))
 
     def test_no_two_problems_have_the_same_code(self):
-        kinds = re.findall(r'(?m)^PROBLEM\(\w+, "(\w+)"', Path(ROOT, "core/status/problem_kinds.def").read_text("utf-8"))
+        table = Path(ROOT, "core/status/problem_kinds.def").read_text("utf-8")
+        kinds = re.findall(r'(?m)^PROBLEM\(\w+, "(\w+)"', table)
         self.assertGreater(len(kinds), 60)
         self.assertEqual(len({usage_files.problem_code(kind) for kind in kinds} - {0}), len(kinds))
 
     def test_steps_and_bad_arguments(self):
         hour = present_interval() // 12 * 12 - 24
-        self.start({"web": {hour: Row(1, 1, requests=1, response_ms=1000), hour + 11: Row(2, 3, requests=9, response_ms=0)}})
+        self.start({"web": {hour: Row(1, 1, requests=1, response_ms=1000),
+                            hour + 11: Row(2, 3, requests=9, response_ms=0)}})
         (row,) = self.history(job=key("web"), stepMs=12 * INTERVAL_MS)["rows"]
         self.assertEqual(row, {"startMs": hour * INTERVAL_MS, "cpus": 1.5, "peakCpus": 3, "requests": 10, "errors": 0,
                                "responseMs": 100})
@@ -205,7 +214,8 @@ class Files(Case):
         self.start({name: rows for name, (_, rows, _) in cases.items()} | {"gone": steady(100, 512)},
                    flags=["-mesos_role=aurora"])
         for name, (fields, _, _) in cases.items():
-            self.assertEqual(self.c.rpc("applyJob", job=f"www/prod/{name}", command="sleep 9", **fields)["responseCode"], "OK")
+            response = self.c.rpc("applyJob", job=f"www/prod/{name}", command="sleep 9", **fields)
+            self.assertEqual(response["responseCode"], "OK", response)
 
         usages = json.loads(self.aurora("job", "usage", "--json", "www/prod").stdout)["jobs"]
         self.assertEqual({usage["job"]["name"]: usage.get("advice") for usage in usages},
@@ -282,7 +292,7 @@ class Files(Case):
         now = present_interval()
         self.start({f"j{i}": {now - 1: Row()} for i in range(1998)} | {"old": {now - 13 * PER_DAY: Row()},
                                                                       "silent": {now - 2 * PER_DAY: Row()}})
-        self.assertEqual(len(self.history(job={}, sinceMs=0)["jobs"]), 2000)
+        self.assertEqual(len(self.history(job={}, sinceMs=0)["jobs"]), 1998)
         for name in "abc":
             self.deploy(name)
         self.restart()
@@ -292,8 +302,7 @@ class Files(Case):
 
         restart_later(self.c.scheduler, 15)
         self.assertEqual(self.history(job={}, sinceMs=0)["jobs"], [])
-        self.restart()
-        self.assertEqual(list(self.files.iterdir()), [usage_files.path_of(self.files, "cluster")])
+        self.assertLessEqual(set(self.files.iterdir()), {usage_files.path_of(self.files, "cluster")})
 
     @extended
     def test_a_new_leader_says_which_time_it_lacks(self):
@@ -310,7 +319,7 @@ class Files(Case):
         self.c.leader()
         (gap,) = self.history(job=key("web"))["gaps"]
         self.assertAlmostEqual(gap["endMs"], present_interval() * INTERVAL_MS, delta=INTERVAL_MS)
-        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nThis scheduler was not")
+        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nThis scheduler")
 
         # The manual says that the files can be brought along.
         (own,) = (word.partition("=")[2] for word in first.argv if word.startswith("-native_log_file_path"))

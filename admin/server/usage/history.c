@@ -175,7 +175,9 @@ static void write_in_pool(uv_work_t *work)
 {
     const struct usage_history *h = work->data;
     struct batch *b = h->batches;
-    for (const struct map_link *l = b->expired.by_key.first; l; l = l->next) usage_file_delete(h->directory, l->key);
+    for (const struct map_link *l = b->expired.by_key.first; l && !h->is_stopping; l = l->next)
+        usage_file_delete(h->directory, l->key);
+    if (!b->rows.by_key.first) return;
     b->error = check_directory(h->directory);
     if (b->error) return;
 
@@ -385,6 +387,11 @@ struct usage_history *usage_history_start(const struct usage_history_config *c)
     h->first_interval = now_ms(h) / USAGE_INTERVAL_MS;
     begin_interval(h, h->first_interval);
     start_work(h, load_in_pool, on_loaded);
+
+    /* A batch without rows deletes what has expired while this scheduler did not lead. */
+    h->batches = xcalloc(1, sizeof(*h->batches));
+    h->batches->interval = h->first_interval;
+
     uv_timer_init(c->sampler.loop, &h->timer);
     uv_timer_start(&h->timer, on_timer, 0, 0);
     return h;
