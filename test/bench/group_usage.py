@@ -9,7 +9,7 @@ from cluster import Cluster, wait_until
 from table import get, row
 from usage_files import INTERVAL_S, SLOTS, Row
 
-JOBS, QUERIES_PER_ROUND = 1000, 10
+JOBS, QUERIES_PER_ROUND, AGENT_SAMPLES = 1000, 10, 5
 SETTLE_S = 20
 QUERY = "/api/v1/getJobUsageHistory"
 
@@ -51,17 +51,24 @@ def measure_queries(c: Cluster, rounds: int) -> None:
     row("the same, the totals of all jobs", f"{wall_ms:.0f} ms", f"CPU time: {cpu_ms:.0f} ms")
 
 
+def sample_cpu_s(c: Cluster) -> float:
+    """What mesos-local spends on one sample."""
+    used = cpu_s(c.master.pid)
+    for _ in range(AGENT_SAMPLES):
+        assert len(json.loads(c.master.get("/monitor/statistics?machine=1"))) == JOBS
+    return (cpu_s(c.master.pid) - used) / AGENT_SAMPLES
+
+
 def measure_idle(c: Cluster) -> None:
-    """The history works in a few seconds of each interval. So all CPU time above that of a usual second is charged to
-    it, also that of other periodic work."""
+    """The history works in a few seconds of each interval. So all of the scheduler's CPU time above that of a usual
+    second is charged to it, also that of other periodic work. With so many tasks, an interval has one sample."""
     seconds = []
-    pids = c.scheduler.pid, c.master.pid
     for _ in range(INTERVAL_S):
-        before = [cpu_s(pid) for pid in pids]
+        used = cpu_s(c.scheduler.pid)
         time.sleep(1)
-        seconds.append([cpu_s(pid) - used for pid, used in zip(pids, before, strict=True)])
-    scheduler, agent = (statistics.mean(own) - statistics.median(own) for own in zip(*seconds, strict=True))
-    row("the same, more CPU while idle, at most", f"{scheduler + agent:.2%} of a core",
+        seconds.append(cpu_s(c.scheduler.pid) - used)
+    scheduler, agent = statistics.mean(seconds) - statistics.median(seconds), sample_cpu_s(c) / INTERVAL_S
+    row("the same, more CPU while idle", f"{scheduler + agent:.2%} of a core",
         f"scheduler: {scheduler:.2%}; mesos-local: {agent:.2%}", aim="< 0.5%")
 
 
@@ -82,3 +89,4 @@ def run(build: str, rounds: int) -> None:
         samples = json.loads(get(c.scheduler.http_port, f"/graphdata/?metrics=loop_cpu_micros&since={since_ms}"))
         row("the same, CPU time of the longest event-loop iteration",
             f"{max(micros for _, micros in samples['data']) / 1000:.1f} ms", aim="< 10 ms")
+        c.master.kill9()  # it would stop its tasks one by one
