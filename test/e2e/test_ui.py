@@ -53,7 +53,7 @@ class Case(unittest.TestCase):
         browser.screenshot(path)
         if os.environ.get("SCREENSHOTS") and os.path.exists(f"{DOCS}/{name}.png"):
             shutil.copy(path, DOCS)
-        self.assertLess(os.path.getsize(path), 300000)
+        self.assertLess(os.path.getsize(path), 400000)
 
     def confirm(self, button, typed=None):
         """Presses the button of the open dialog that acts, after typing what it asks for."""

@@ -6,6 +6,7 @@ const WIDTH = 720;
 const DASH = 5;
 const LEAST_MS = 1800000; // that a chart of tasks shows
 const SHORT_MS = 600000; // below this, times have seconds
+const LONG_MS = 2 * 86400000; // above this, they are days
 const ROUND = [1, 2, 2.5, 5, 10];
 
 /** The next round number that is not smaller. */
@@ -37,7 +38,7 @@ export const TimeAxis = ({ from, to, parts = 6 }) => (
     <div className="x" aria-hidden="true">
         {Array.from({ length: parts + 1 }, (_, i) => from + ((to - from) * i) / parts).map((t, i) => (
             <span key={i} className={i % 2 ? "opt" : ""}>
-                {to - from > 86400000 ? when(t) : clock(t, to - from < SHORT_MS)}
+                {to - from > LONG_MS ? when(t) : clock(t, to - from < SHORT_MS)}
             </span>
         ))}
     </div>
