@@ -97,8 +97,8 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     for (uint32_t i = 0; i < in->n; i++)
         in->members[i].only_marks = health_check_only_marks(plan->task, plan->processes[i].command.health_check);
 
-    /* An earlier leader has heard the start. Only a sidecar or a check keeps a task STARTING once its command runs. */
-    if (t->status == API_SCHEDULE_STATUS_STARTING && !c.n_sidecars && !c.health_check)
+    /* An earlier leader has heard the start, and would have recorded that the command runs. */
+    if (t->status == API_SCHEDULE_STATUS_STARTING && launch_fetches(plan) && !task_command_runs(t))
         in->members[0].state = MEMBER_STARTING;
 
     map_add(&s->members->instances, &in->by_id, in->members[0].id);
@@ -419,6 +419,14 @@ static void take_end(struct sched *s, struct instance *in, struct member *m, con
     }
 }
 
+/* Only with this fact can the next leader tell a failed download from a command that exits with 1. */
+static void record_that_command_runs(struct sched *s, const struct instance *in)
+{
+    const struct task *t = store_task(s->store, in->members[0].id);
+    if (in->members[0].state != MEMBER_RUNNING || t->status != API_SCHEDULE_STATUS_STARTING) return;
+    if (launch_fetches(config_plan(t->config))) task_set_command_runs(s, t);
+}
+
 static void take_progress(struct sched *s, struct instance *in, struct member *m, const struct status_update *u)
 {
     if (u->state == MESOS_RUNNING && m->state < MEMBER_RUNNING) {
@@ -436,6 +444,7 @@ static void take_progress(struct sched *s, struct instance *in, struct member *m
         if (in->is_ending) running.health = HEALTH_BAD;
         status_apply(s, &running, (struct str){ 0 });
     }
+    record_that_command_runs(s, in);
     status_acknowledge(s, u);
     if (!sched_timer_is_set(&in->follow_up)) follow_up_soon(s, in);
 }

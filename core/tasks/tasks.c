@@ -115,10 +115,11 @@ static void drop_oldest_partition(struct api_scheduled_task *d)
 /* A copy with its presence flags, in the memory of the step; NULL if it says nothing. */
 static struct api_task_event_facts *draft_facts(struct sched *s, struct api_task_event_facts facts)
 {
-    if (!facts.note && !facts.is_extra && !facts.stop && !facts.image_id.p) return NULL;
+    if (!facts.note && !facts.is_extra && !facts.stop && !facts.image_id.p && !facts.command_runs) return NULL;
     facts.has_note = facts.note != 0;
     facts.has_wait_ms = facts.wait_ms != 0;
     facts.has_is_extra = facts.is_extra;
+    facts.has_command_runs = facts.command_runs;
     facts.has_follows_full_disk = facts.follows_full_disk;
     return memcpy(ARENA_NEW(&s->step.scratch, struct api_task_event_facts), &facts, sizeof(facts));
 }
@@ -232,18 +233,46 @@ void task_make_extra(struct sched *s, const struct task *t, int32_t instance)
     task_changed(s, save(s, d), (int)t->status, false);
 }
 
-void task_set_image_id(struct sched *s, const struct task *t, struct str id)
+/* The position of the task's first event with this status; n_events if it has none. */
+static uint32_t first_event(const struct task *t, enum api_schedule_status status)
+{
+    uint32_t i = 0;
+    while (i < t->n_events && t->events[i].status != status) i++;
+    return i;
+}
+
+static void save_facts(struct sched *s, const struct task *t, uint32_t event, struct api_task_event_facts facts)
 {
     step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
-    for (uint32_t i = 0; i < t->n_events; i++) {
-        if (t->events[i].status != API_SCHEDULE_STATUS_ASSIGNED) continue;
-        struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
-        facts.image_id = id;
-        d->task_events[i].facts = draft_facts(s, facts);
-        save(s, d);
-        return;
-    }
+    d->task_events[event].facts = draft_facts(s, facts);
+    save(s, d);
+}
+
+void task_set_image_id(struct sched *s, const struct task *t, struct str id)
+{
+    uint32_t i = first_event(t, API_SCHEDULE_STATUS_ASSIGNED);
+    if (i == t->n_events) return;
+
+    struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
+    facts.image_id = id;
+    save_facts(s, t, i, facts);
+}
+
+bool task_command_runs(const struct task *t)
+{
+    uint32_t i = first_event(t, API_SCHEDULE_STATUS_STARTING);
+    return i < t->n_events && task_event_facts(&t->events[i])->command_runs;
+}
+
+void task_set_command_runs(struct sched *s, const struct task *t)
+{
+    uint32_t i = first_event(t, API_SCHEDULE_STATUS_STARTING);
+    if (i == t->n_events || task_command_runs(t)) return;
+
+    struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
+    facts.command_runs = true;
+    save_facts(s, t, i, facts);
 }
 
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config)

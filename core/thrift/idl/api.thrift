@@ -417,6 +417,8 @@ struct TaskEventFacts {
   15: optional bool followsFullDisk
   /** With ASSIGNED, in a job of an application: the id of the Docker image that the agent has started. */
   16: optional string imageId
+  /** With STARTING, in a task group: its main process runs, while the task awaits a sidecar or a health check. */
+  17: optional bool commandRuns
 }
 
 struct TaskEvent {

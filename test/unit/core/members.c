@@ -350,6 +350,8 @@ static void test_a_new_leader_blames_the_fetch_only_if_the_command_cannot_have_r
 {
     (void)state;
     assert_true(new_leader_blames_the_fetch(FILES, MESOS_STARTING));
+    assert_true(new_leader_blames_the_fetch(FILES "," TCP_CHECK, MESOS_STARTING));
+    assert_true(new_leader_blames_the_fetch(FILES ",\\\"sidecars\\\":[" SIDECAR("shipper") "}]", MESOS_STARTING));
     assert_false(new_leader_blames_the_fetch(FILES, MESOS_RUNNING));
     assert_false(new_leader_blames_the_fetch(FILES "," TCP_CHECK, MESOS_RUNNING));
     assert_false(new_leader_blames_the_fetch(FILES ",\\\"sidecars\\\":[" SIDECAR("shipper") "}]", MESOS_RUNNING));
