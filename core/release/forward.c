@@ -368,6 +368,16 @@ static struct str why_update_failed(const struct api_job_update_details *d)
     return (struct str){ 0 };
 }
 
+static const char *describe_failed_update(struct sched *s, const struct api_release_job *j, struct str cause)
+{
+    struct arena *a = &s->step.scratch;
+    cause = utf8_cut(cause, LIMIT_STATUS_MESSAGE_BYTES);
+    const char *text = arena_strf(a, "Its update has failed.%s%.*s", cause.n ? " " : "", STR_ARG(cause)).p;
+
+    const struct api_task_exit *e = job_failure_since(s, j->key, j->started_ms);
+    return e ? arena_strf(a, "%s The task %s.", text, exit_words(e, a)).p : text;
+}
+
 /* Deploys the job of a revert a second time. */
 static bool retry(struct sched *s, struct execution *x, struct api_release_job *j)
 {
@@ -398,9 +408,7 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (chance == CHANCE_NOW) return retry(s, x, j);
 
     struct str cause = why_update_failed(d);
-    const char *reason = arena_strf(&s->step.scratch, "Its update has failed.%s%.*s", cause.n ? " " : "",
-                                    STR_ARG(utf8_cut(cause, LIMIT_STATUS_MESSAGE_BYTES)))
-                             .p;
+    const char *reason = describe_failed_update(s, j, cause);
 
     /* Fail as soon as the update turns back, so that the other jobs roll back at the same time. */
     if (!x->release->reverts_to || !job_has_data(s, j->key)) return forward_fail(s, x, j, reason, cause);

@@ -67,8 +67,7 @@ static const char *memory_words(const char *message, struct arena *a)
     return arena_strf(a, "ran out of memory; raise \"%s\", which is %lld MB", field, (long long)mb).p;
 }
 
-/* Completes "instance N ...". The message itself may quote the task's output or the URL of a download. */
-static const char *exit_words(const struct api_task_exit *e, struct arena *a)
+const char *exit_words(const struct api_task_exit *e, struct arena *a)
 {
     static const struct {
         const char *phrase, *words;

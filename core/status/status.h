@@ -71,6 +71,11 @@ struct str final_failure_text(const struct api_task_exit *e, struct arena *a);
 struct str verdict_text(const struct sched *s, const struct job *j, const struct api_job_record *r,
                         const struct verdict *v, struct arena *a);
 
+/* ---- job_problems.c ---- */
+
+/* Completes "instance N ...". The message itself may quote the task's output or the URL of a download. */
+const char *exit_words(const struct api_task_exit *e, struct arena *a);
+
 /* ---- attention.c ---- */
 
 /* Whether it is a service that should run, and has no instance that does. `j` may be NULL. */

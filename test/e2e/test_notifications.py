@@ -148,7 +148,7 @@ class NotificationsTest(unittest.TestCase):
         for receiver, expected in ((everyone, [failed, late]), (team, [failed]), (others, [late])):
             receiver.wait_for("began", expected[-1])
             self.assertEqual(receiver.ids("began"), expected)
-        self.assertRegex(team.messages[0]["text"].splitlines()[0], r"failed at job web\..* instance 0 exited")
+        self.assertRegex(team.messages[0]["text"].splitlines()[0], r"failed at job web\..* exited with status 1")
         self.assertIn(" https://aurora.test:444/applications/www/prod/store", team.messages[0]["text"])
 
     @extended

@@ -357,8 +357,8 @@ CASE(any_failure_rolls_all_jobs_back)
 
     assert_non_null(run("migrate=3 web=3x3 added=3 worker=3! nightly=3 smoke=3")->failure->task_exit);
     EXPECT_IN(problem(),
-              "failed at job worker. Its update has failed. Latest failure: instance 0 exited. Rolled back: web, "
-              "added, worker.");
+              "failed at job worker. Its update has failed. Latest failure: instance 0 exited. The task failed. "
+              "Rolled back: web, added, worker.");
     assert_string_equal(running(), RUNNING(1));
 
     run("migrate=4 web=4 worker=4 nightly=4 smoke=4!");
