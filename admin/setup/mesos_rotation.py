@@ -111,7 +111,8 @@ def users_step(machine: Machine, path: str) -> Step:
     """The operator's own list of users is a copy of the bundle's, with additions."""
     def wanted() -> bytes:
         users = settings.load(machine, path)
-        for name, password in re.findall(r"(?m)^(operator|monitor) = (\w+)", in_bundle(machine, "scheduler", "shiro.ini")):
+        bundled = in_bundle(machine, "scheduler", "shiro.ini")
+        for name, password in re.findall(r"(?m)^(operator|monitor) = (\w+)", bundled):
             users = re.sub(rf"(?m)^(\s*{name}\s*=\s*)[^,\s]+", rf"\g<1>{password}", users)
         return settings.encode(users)
 

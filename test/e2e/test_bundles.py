@@ -98,13 +98,15 @@ class BundlesTest(unittest.TestCase):
     @in_ci
     def test_executors_outlast_a_rotation_and_trust_only_their_agent(self):
         own = "/run/aurora-mesos-agent/own"
-        self.sh(f"start agent; cp -r /run/aurora-mesos-agent /srv/old; sha256sum {own}/{{own.pem,../tokens.key}} >/srv/sums")
+        self.sh("start agent; cp -r /run/aurora-mesos-agent /srv/old")
+        self.sh(f"sha256sum {own}/{{own.pem,../tokens.key}} >/srv/sums")
         self.sh(f"for name in trust switch drop; do make-bundles --rotate $name {BUNDLES}; start agent; done")
         self.sh("sha256sum -c /srv/sums")
         self.assertNotEqual(*self.sh(f"cat {own}/../tokens.key; tar -xOf {BUNDLES}/agent tokens.key").split())
 
         # The agent has a chain, and an executor has own.pem. /srv/old is a machine that has been retired.
-        for trusted, shown, status in ((f"{own}/ca.pem", f"{own}/chain.pem", 0), (f"{BUNDLES}/ca.pem", f"{own}/chain.pem", 0),
+        for trusted, shown, status in ((f"{own}/ca.pem", f"{own}/chain.pem", 0),
+                                       (f"{BUNDLES}/ca.pem", f"{own}/chain.pem", 0),
                                        (f"{own}/trusted.pem", f"{own}/own.pem", 0),
                                        (f"{own}/trusted.pem", "/srv/old/own.pem", 2),
                                        (f"{own}/ca.pem", f"{own}/../own.pem", 2),

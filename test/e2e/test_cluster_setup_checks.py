@@ -54,7 +54,7 @@ class ChecksTest(unittest.TestCase):
                             "has no SSL support", "lack the controller memory")
         self.assert_refused(m, "aurora-setup add-servers aurora2", "name two or four other machines")
         self.assert_refused(m, "aurora-setup replace-server aurora2", "it is the only server")
-        self.assert_refused(m, "aurora-setup rotate-credentials", "has no SSL support")
+        self.assert_refused(m, "aurora-setup rotate-credentials", "no leading Mesos master responds")
 
 
 class OtherServersTest(unittest.TestCase):
@@ -103,6 +103,14 @@ class FilesTest(unittest.TestCase):
             seen.append([line for line in keys.decode().splitlines() if not line.startswith("#")])
         new = seen[0][-1]
         self.assertEqual(seen, [["first", "older", new], [new, "first", "older"], [new, "first", "older"]])
+
+    def test_the_operators_list_of_users_keeps_all_but_the_two_passwords(self):
+        users = "[users]\noperator = {0}, admin\n  monitor={0}\ncooperator = own, ci\n[roles]\nci = thrift.*\n"
+        files = {"/etc/users.ini": users.format("old").encode()}
+        machine = mock.Mock(read=files.get, exists=files.__contains__, rewrite=files.__setitem__)
+        with mock.patch.object(mesos_rotation, "in_bundle", return_value="operator = new, admin\nmonitor = new"):
+            mesos_rotation.users_step(machine, "/etc/users.ini").do()
+        self.assertEqual(files, {"/etc/users.ini": users.format("new").encode()})
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
-"""A cluster with Docker keeps one master, its rows and its site through each command of aurora-setup (`make test-mesos`).
+"""A cluster with Docker keeps one master, its rows and its site through each command of aurora-setup.
 
-The last release sets it up. The tests run in the order of their names, and each command loses the leading scheduler once.
+The last release sets it up. The tests run in the order of their names, and each command loses the leading scheduler
+once. Run them with `make test-mesos`.
 """
 import re
 import shlex
@@ -58,7 +59,8 @@ class OneMasterTest(VisitedCluster):
     def type_with_failover(self, command: str, step: str) -> str:
         """Kills the leader when the command prints the step. It may then fail, but not when it is run again."""
         home = self.machines[self.home]
-        home.run(f"rm -f /srv/ended; setsid -f bash -c {shlex.quote(as_ops(command) + '; touch /srv/ended')} &>/srv/out")
+        script = shlex.quote(as_ops(command) + "; touch /srv/ended")
+        home.run(f"rm -f /srv/ended; setsid -f bash -c {script} &>/srv/out")
 
         def output() -> str:
             return str(home.run("cat /srv/out").stdout)
@@ -90,7 +92,8 @@ class OneMasterTest(VisitedCluster):
         self.type("sudo aurora-setup add-servers aurora2 aurora3")
 
         self.run_job("web", docker=IMAGE, command='exec nc -ll -p 8000 -e sh -c "$HANDLER"', instances=2,
-                     env=LOGIN | {"HANDLER": HANDLER}, secrets={"PGPASSWORD": "db"}, ports={"http": {"container": 8000}},
+                     env=LOGIN | {"HANDLER": HANDLER}, secrets={"PGPASSWORD": "db"},
+                     ports={"http": {"container": 8000}},
                      health={"path": "/", "every": "5s", "timeout": "30s", "failures": "unlimited"},
                      routes=[{"host": "shop.test", "certificate": "none"}])
         self.start_visitor()

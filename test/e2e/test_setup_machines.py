@@ -154,7 +154,8 @@ class LifeTest(VisitedCluster):
         command = "sudo aurora-setup rotate-credentials"
         with self.nothing_changes():
             self.assertIn("would drain it once", self.type(f"{command} --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions(command, "aurora1: (make|start aurora-sch)|node1: d"))
+        output = self.type_with_interruptions(command, "aurora1: (make|start aurora-sch)|node1: d")
+        self.assertIn("killed after", output)
         self.assertEqual([line for line in self.failed_requests() if " 500 b'psql: " not in line], [])
         self.assertEqual(re.findall("DRAIN", self.type("aurora agent list")), [])
 

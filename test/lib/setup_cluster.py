@@ -75,12 +75,14 @@ while True:
     print(f"killed after {delay:.2f} s of: {text}", flush=True)
 """
 STATE = """find /etc /home /root /var/lib/aurora-setup -type f -printf '%p %T@\n' 2>&1 | sort
-    systemctl show -p Id,InvocationID,UnitFileState aurora-{scheduler,edge,mesos-master,mesos-agent,zookeeper} zookeeper"""
+    systemctl show -p Id,InvocationID,UnitFileState zookeeper \
+        aurora-{scheduler,edge,mesos-master,mesos-agent,zookeeper}"""
 
 
 def with_docker(script: str) -> str:
     """Changes WITHOUT_LIMITS."""
-    return script.replace("--containerizers=mesos", "--containerizers=docker,mesos").replace("mask docker", "enable docker")
+    script = script.replace("--containerizers=mesos", "--containerizers=docker,mesos")
+    return script.replace("mask docker", "enable docker")
 
 
 def lend_libraries(machine: Machine, *programs: Path) -> None:

@@ -83,7 +83,8 @@ END
 }
 
 # Executors outlive their agent, and cannot load other credentials. So theirs are this machine's own, last until it
-# reboots, and need not change with the bundles. The agent has a certificate of that CA, which the cluster's CA has signed.
+# reboots, and need not change with the bundles. The agent has a certificate of that CA, which the cluster's CA has
+# signed.
 use_own_authority() {
   local own=$CREDENTIALS/own
   if [[ ! -d $own ]]; then
@@ -94,7 +95,8 @@ use_own_authority() {
   CREDENTIALS=$own issue_certificate own.pem "$IP" "$NAME" "${LIBPROCESS_ADVERTISE_IP-}" "$HOSTNAME"
   { cat "$own/own.pem" && sign_authority "$own/ca.pem" "$CREDENTIALS"; } >"$own/chain.pem" || fail "cannot write to $own"
   cat "$CREDENTIALS/trusted.pem" "$own/ca.pem" >"$own/trusted.pem"
-  LIBPROCESS_SSL_CA_FILE=$own/trusted.pem LIBPROCESS_SSL_CERT_FILE=$own/chain.pem LIBPROCESS_SSL_KEY_FILE=$own/host.key
+  export LIBPROCESS_SSL_CA_FILE=$own/trusted.pem LIBPROCESS_SSL_CERT_FILE=$own/chain.pem
+  export LIBPROCESS_SSL_KEY_FILE=$own/host.key
 }
 
 # The bundle's key stays in use while executors run whose tokens an earlier version has signed with it.
