@@ -32,7 +32,8 @@ def sent_trees(protos, path):
     with open(path, encoding="ascii") as f:
         calls = [protos.decode("mesos.scheduler.Call", base64.b64decode(line.split()[1])) for line in f if line.startswith("mesos.scheduler.Call ")]
     for call in calls:
-        if call["type"] == "SUBSCRIBE":
+        # A driver repeats its SUBSCRIBE after a random time, which may be shorter than the master's response takes.
+        if call["type"] == "SUBSCRIBE" and out != [tree(call["subscribe"]["framework_info"])]:
             out.append(tree(call["subscribe"]["framework_info"]))
         if call["type"] == "ACCEPT":
             out += [tree(op) for op in call["accept"]["operations"]]
