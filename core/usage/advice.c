@@ -95,7 +95,8 @@ struct ram_advice advise_ram(const struct memory_history *h, const struct memory
 
     /* Samples miss a quick rise, so a kill counts as a peak at the limit of that time. */
     double needed_mb = fmax(f.peak_mb, (double)f.killed_at_mb);
-    if (f.killed_at_mb && f.killed_at_mb >= limit_mb) return advise_more(plan, needed_mb, "killed for memory", a);
+    if (f.killed_at_mb && f.killed_at_mb >= limit_mb)
+        return advise_more(plan, needed_mb, "killed for memory; it may need more", a);
     if (f.peak_mb > NEARLY_FULL * (double)limit_mb) return advise_more(plan, needed_mb, "peak above 90%", a);
 
     if (!f.has_quiet_week || !has_led_all_week(cluster, now_ms)) return (struct ram_advice){ 0 };

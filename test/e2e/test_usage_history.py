@@ -20,6 +20,7 @@ from usage_files import INTERVAL_S, PER_DAY, SLOTS, Row, present_interval
 
 TIER = "ci"
 
+KILLED = "killed for memory; it may need more"
 INTERVAL_MS = INTERVAL_S * 1000
 HOLDING = "exec /usr/bin/python3 -c 'import os, time; kept = os.urandom(60 << 20); time.sleep(999)'"
 # Four processes share 60 MB, as those of a database do.
@@ -205,11 +206,11 @@ class Files(Case):
             "unwatched": ({"ram": 512}, dict(list(steady(100, 512).items())[::4 * PER_DAY]), None),
             "database": ({"ram": 512, "data": {"size": 16}}, steady(100, 512), None),
             "full": ({"ram": 128}, steady(120, 128, days=1), "raise ram to 192MB (peak above 90%)"),
-            "killed": ({"ram": 128}, steady(20, 128) | killed(128, 2), "raise ram to 192MB (killed for memory)"),
+            "killed": ({"ram": 128}, steady(20, 128) | killed(128, 2), f"raise ram to 192MB ({KILLED})"),
             "raised": ({"ram": 512}, steady(20, 512) | killed(128, 2), None),
             "recovered": ({"ram": 512}, steady(20, 512) | killed(128, 8), "lower ram to 192MB (a week without a kill)"),
             "bursting": (limited, steady(200, 256), None),
-            "limited": (limited, killed(256, 1), "raise limits.ram to 384MB (killed for memory)"),
+            "limited": (limited, killed(256, 1), f"raise limits.ram to 384MB ({KILLED})"),
         }
         self.start({name: rows for name, (_, rows, _) in cases.items()} | {"gone": steady(100, 512)},
                    flags=["-mesos_role=aurora"])

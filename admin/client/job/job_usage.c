@@ -183,7 +183,8 @@ static enum status run(void)
     else if (h->n_jobs)
         print_jobs(c, h);
     else
-        say("Nothing is recorded of such a job since %s.", minute_text(h->since_ms));
+        say("Nothing is recorded of such a job since %s. For the jobs of an application, give ROLE/ENV.",
+            minute_text(h->since_ms));
 
     (void)fflush(stdout);
     if (h->n_rows) say_extremes(h);

@@ -116,7 +116,7 @@ static const struct option export_options[] = {
 
 const struct verb volume_export = {
     .name = "export",
-    .summary = "Copy the volume of an instance to a tar archive",
+    .summary = "Copy the volume of an instance to a tar archive, or download a dump",
     .description = "A volume in use needs --stop or --live. After --stop the instance starts again, also if this "
                    "command is killed. An existing file is replaced only by a whole archive. An off-site dump "
                    "may be edited between its first and last line, and then imported.",
@@ -167,7 +167,7 @@ static const struct option import_options[] = {
 
 const struct verb volume_import = {
     .name = "import",
-    .summary = "Give an instance a new volume with the files of a tar archive",
+    .summary = "Give an instance a new volume from a tar archive or a dump",
     .description = "The present volume stays as a spare; if it is in use, --stop is required. A truncated or oversized "
                    "archive changes nothing.",
     .options = import_options,

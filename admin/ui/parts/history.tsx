@@ -1,5 +1,5 @@
 // What happened last night? The history of a job, an application, a machine or the cluster.
-import { useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { call } from "../lib/api.js";
 import type { JobKey } from "../lib/deploy";
 import { clock, count, megabytes, moment, number } from "../lib/format.js";
@@ -29,13 +29,19 @@ const mostTellingFirst = (a: JobUsage, b: JobUsage) =>
     troubleOf(b) - troubleOf(a) || (b.total.cpus ?? 0) - (a.total.cpus ?? 0);
 
 /** All jobs that the cluster ran in a period, since a neighbor may be the cause. Each leads to its output. */
-function Moment({ period, own }: { period: Period; own?: JobKey[] }) {
+function Moment({ period, own, scrolls }: { period: Period; own?: JobKey[]; scrolls: boolean }) {
     const read = useRead(() => call("getJobUsageHistory", { job: {}, ...period }), [period], 0);
     const jobs = [...((read.data as History | null)?.jobs ?? [])].sort(mostTellingFirst);
     const isOwn = ({ job }: JobUsage) => own?.some((key) => sameJob(key, job));
     const shown = jobs.filter((usage, i) => i < LISTED_JOBS || isOwn(usage));
+
+    // The graphs may fill the window, and a click would then seem to do nothing.
+    const section = useRef<HTMLElement>(null);
+    useEffect(() => {
+        if (scrolls) section.current?.scrollIntoView({ block: "nearest" });
+    }, [scrolls, read.data]);
     return (
-        <section className="moment" aria-label="The chosen moment" aria-live="polite">
+        <section ref={section} className="moment" aria-label="The chosen moment" aria-live="polite">
             <h3>
                 {moment(period.sinceMs)} to {clock(period.untilMs)}
             </h3>
@@ -117,7 +123,7 @@ export function HistoryPanel({ jobs, host, choice }: Props) {
             {history && history.untilMs > history.sinceMs && (
                 <div className="pb">
                     <HistoryChart history={history} isOfJob={jobs?.length === 1} chosen={chosen} onChoose={onChoose} />
-                    {chosen && <Moment period={chosen} own={jobs} />}
+                    {chosen && <Moment period={chosen} own={jobs} scrolls={!choice} />}
                     <Remarks history={history} />
                 </div>
             )}
