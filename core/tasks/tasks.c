@@ -389,6 +389,7 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
         actions = TASK_SAVE;
     }
     if (change == TASK_NOOP) return TASK_RESULT_NOOP;
+    assert(t || (change != TASK_CHANGED && (actions == 0 || actions == TASK_KILL)));
 
     /* However a task exits after its time limit, it has failed, and is retried only as often as any failed task. */
     struct task_order failure;
