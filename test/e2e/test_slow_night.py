@@ -131,6 +131,11 @@ class SlowNight(Case):
         b.js("arguments[0].scrollIntoView({block: 'center'})", element)
         ActionChains(b.driver).move_to_element(element).move_by_offset(0, -60).click().perform()
 
+    def show_two_weeks(self, b):
+        """The day's graphs stay until these have loaded, and have no gap."""
+        b.press("2 weeks")
+        b.wait("There is no history for the shaded")
+
     def find_with_clicks(self):
         """Four, from the first page."""
         b = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
@@ -138,7 +143,7 @@ class SlowNight(Case):
         b.open("/scheduler", "Mean response time, in ms")
         b.press("www/prod/shop")
         b.wait("Advice for worker: raise ram")
-        b.press("2 weeks")
+        self.show_two_weeks(b)
         self.click_on(b, "[data-mark='Kill for memory'] use")
         b.wait("1 kill for memory")
         rows = b.js("return [...document.querySelectorAll('.moment li')].map(e => e.innerText)")
@@ -157,20 +162,21 @@ class SlowNight(Case):
         self.look(b, "job")
 
         # On a job's page, another moment replaces the output. The keyboard can choose it too.
-        b.press("2 weeks")
-        b.find("[data-mark=Release]")
+        self.show_two_weeks(b)
         b.find(".moments").send_keys(Keys.ARROW_LEFT)
         b.wait_gone("loading all 9000 orders\n")
         b.wait("0 v1: waiting for work")
         host = self.c.tasks(jobName="web")[0]["assignedTask"]["slaveHost"]
         for name, path in ("server", "/scheduler"), ("machine", f"/scheduler?view=agents&host={host}"):
             b.open(path, "CPU, in cores")
-            b.press("2 weeks")
+            self.show_two_weeks(b)
+            if name == "server":
+                b.find("[data-mark=Release]")
             self.click_on(b, "[data-mark='Kill for memory'] use")
             b.wait("1 kill for memory")
             self.look(b, name)
         b.press("1 h")
-        wait_until(lambda: not b.js("return document.querySelector('[data-mark=Release]')"))
+        b.wait_gone("There is no history for the shaded")
         self.assertEqual(b.errors(), [])
 
     def test_its_cause_is_found_within_five_commands_and_five_clicks(self):
