@@ -163,6 +163,7 @@ class SlowNight(Case):
 
         # On a job's page, another moment replaces the output. The keyboard can choose it too.
         self.show_two_weeks(b)
+        b.find("[data-mark=Release]")
         b.find(".moments").send_keys(Keys.ARROW_LEFT)
         b.wait_gone("loading all 9000 orders\n")
         b.wait("0 v1: waiting for work")
