@@ -12,6 +12,7 @@
  *
  * It ends with its standard input. LIBPROCESS_SSL_ENABLED and the other variables of docs/security.md turn TLS on. */
 #include "admin/server/cluster/peers.h"
+#include "admin/server/process/memory.h"
 #include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/base/rng.h"
@@ -282,6 +283,7 @@ int main(int argc, char **argv)
     if (argc != 3) return 2;
     b.folder = argv[1];
     b.quorum = (unsigned)atoi(argv[2]);
+    memory_setup();
     uv_loop_init(&b.loop);
     make_op(&b);
     open_member(&b);

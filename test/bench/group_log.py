@@ -12,7 +12,7 @@ from tool import Tool
 
 MEMBERS, CALLERS = (1, 3, 5), (1, 64)
 TURN_S = 0.7
-AIM_ETCD_MANY = 10
+AIM_ETCD_MANY = 12
 
 
 class Log:
