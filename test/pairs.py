@@ -3,18 +3,20 @@
     PAIRS='dump,release *,reboot'   patterns of first,second (default: all). A pair takes about three minutes.
     SAMPLE=20                       only so many of those, chosen by the seed
     SEED=7                          also decides when the second operation begins
+    AT_ONCE=4                       servers side by side (default: two for each core)
     RELEASE=394f7f58                the programs of that commit, instead of those in $BUILD
 
 The rules are those of test/sim/lib/pairs.h. After a pair that breaks one, the next gets a new server.
 """
 import json
+import multiprocessing
 import os
 import random
 import re
 import subprocess
 import sys
 import time
-import unittest
+import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -22,7 +24,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
-from debian_image import BUILD  # noqa: E402
+from debian_image import BUILD, staged  # noqa: E402
 from pairs_server import APPLICATION, DB, WORKER, WORKERS, ShopServer, Visit  # noqa: E402
 from releases import build_release  # noqa: E402
 from tree import ROOT  # noqa: E402
@@ -39,6 +41,7 @@ OF_WHOLE_SERVER = {"drain", "agent_loss", "docker_restart", "reboot"}
 TABLE["drain"].add("STOPS_ALL")
 
 Result = subprocess.CompletedProcess[str]
+Pair = tuple[str, str]
 
 
 @dataclass
@@ -186,12 +189,15 @@ class Judge(Operations):
         self.seconds: dict[str, float] = {}  # that an operation has last taken alone
         self.rewound: list[tuple[float, float]] = []  # the times whose rows a restore has taken back
         self.dumped_at = 0.0
+        self.label = "a new server"
+        # A machine ends with the thread that has started it, so this one outlasts each reboot.
+        self.background = ThreadPoolExecutor(1)
 
     def perform(self, a: Action, function: Callable[[], Result]) -> None:
         a.began = time.time()
         result = function()
         a.ended, a.status, a.output = time.time(), result.returncode, result.stdout
-        print(f"  {a.name}: status {a.status} after {a.ended - a.began:.0f} s", flush=True)
+        print(f"  {self.label}: {a.name}: status {a.status} after {a.ended - a.began:.0f} s", flush=True)
         if a.release and a.code:
             self.codes[a.release] = a.code
 
@@ -258,17 +264,19 @@ class Judge(Operations):
             if a.status == 0 and a.name == "scaling" and "DEPLOYS" not in other.effects:
                 self.assertEqual(len(workers), WORKERS + 1, "success: after the scaling")
 
-    def play(self, names: tuple[str, str], rng: random.Random) -> None:
+    def play(self, names: Pair, rng: random.Random) -> None:
+        self.label = ",".join(names)
         actions = [Action(name) for name in names]
         neighbor, (code_before,) = self.running("shop/staging"), {i.code for i in self.instances()}
         functions = [getattr(self, a.name)(a) for a in actions]
-        with ThreadPoolExecutor() as pool:
-            first = pool.submit(self.perform, actions[0], functions[0])
-            deadline = time.time() + rng.uniform(0.5, 0.9 * self.seconds.get(names[0], 15))
-            while time.time() < deadline and not first.done():
-                time.sleep(0.1)
-            self.perform(actions[1], functions[1])
-            first.result()
+        first = self.background.submit(self.perform, actions[0], functions[0])
+        deadline = time.time() + rng.uniform(0.5, 0.9 * self.seconds.get(names[0], 15))
+
+        # Nobody can type on a machine that is off, so an operation meets a reboot while the services start.
+        while (time.time() < deadline or names[0] == "reboot") and not first.done():
+            time.sleep(0.1)
+        self.perform(actions[1], functions[1])
+        first.result()
 
         time.sleep(SETTLE_S)
         self.judge_waits(actions)
@@ -282,37 +290,56 @@ class Judge(Operations):
         self.judge_rows(actions)
 
 
-class PairsTest(unittest.TestCase):
-    def new_server(self) -> Judge:
-        judge = Judge()
-        self.addCleanup(judge.doCleanups)
-        judge.set_up_server(Path(build_release(os.environ["RELEASE"])) if os.environ.get("RELEASE") else BUILD)
-        judge.open_shop()
-        judge.start_visitors()
-        return judge
+def choose_pairs() -> list[Pair]:
+    patterns = (os.environ.get("PAIRS") or "*").split()
+    pairs = [(first, second) for first in TABLE for second in TABLE
+             if any(fnmatch(f"{first},{second}", pattern) for pattern in patterns)]
+    if not pairs:
+        sys.exit(f"PAIRS matches no pair of {', '.join(TABLE)}")
+    random.Random(SEED).shuffle(pairs)
+    return pairs[:int(os.environ.get("SAMPLE") or len(pairs))]
 
-    def test_any_two_operations_may_meet(self) -> None:
-        patterns = (os.environ.get("PAIRS") or "*").split()
-        pairs = [(first, second) for first in TABLE for second in TABLE
-                 if any(fnmatch(f"{first},{second}", pattern) for pattern in patterns)]
-        self.assertTrue(pairs, f"PAIRS matches no pair of {', '.join(TABLE)}")
-        random.Random(SEED).shuffle(pairs)
-        pairs = pairs[:int(os.environ.get("SAMPLE") or len(pairs))]
 
-        judge, passed = None, 0
-        for pair in pairs:
-            judge, server = None, judge or self.new_server()
-            print(f"SEED={SEED} PAIRS={','.join(pair)}", flush=True)
-            with self.subTest(",".join(pair)):
-                try:
-                    server.play(pair, random.Random(f"{SEED} {pair}"))
-                except AssertionError as e:
-                    print(f"{server.journal()}FAILED {','.join(pair)}: {e}", flush=True)
-                    server.doCleanups()
-                    raise
-                judge, passed = server, passed + 1
-        print(f"{passed} of {len(pairs)} pairs have passed; the table has {len(TABLE) ** 2}", flush=True)
+def play_in_turn(build: Path, pairs: list[Pair]) -> list[Pair]:
+    """Returns those that have failed."""
+    judge, failed = None, []
+    for pair in pairs:
+        name = f"SEED={SEED} PAIRS={','.join(pair)}"
+        try:
+            if not judge:
+                judge = Judge()
+                judge.set_up_server(build)
+                judge.open_shop()
+                judge.start_visitors()
+            judge.play(pair, random.Random(f"{SEED} {pair}"))
+            judge.assertEqual(judge.server.crashes(), "")
+            print(f"PASSED {name}", flush=True)
+        except (AssertionError, OSError, subprocess.SubprocessError):
+            journal = judge.journal() if hasattr(judge, "server") else ""
+            print(f"{journal}{traceback.format_exc()}FAILED {name}", flush=True)
+            failed.append(pair)
+            judge.doCleanups()
+            judge = None
+    if judge:
+        judge.doCleanups()
+    return failed
+
+
+def main() -> None:
+    if os.geteuid() != 0:
+        sys.exit("only root can start the machines of `make pairs`")
+    pairs = choose_pairs()
+    build = Path(build_release(os.environ["RELEASE"])) if os.environ.get("RELEASE") else BUILD
+    staged(build)  # once for all servers
+
+    n = min(int(os.environ.get("AT_ONCE") or 2 * len(os.sched_getaffinity(0))), len(pairs))
+    with multiprocessing.get_context("fork").Pool(n) as pool:
+        shares = pool.starmap(play_in_turn, [(build, pairs[i::n]) for i in range(n)], chunksize=1)
+    failed = [",".join(pair) for share in shares for pair in share]
+    print(f"{len(pairs) - len(failed)} of {len(pairs)} pairs have passed; the table has {len(TABLE) ** 2}")
+    if failed:
+        sys.exit(f"repeat with: SEED={SEED} PAIRS='{' '.join(failed)}'")
 
 
 if __name__ == "__main__":
-    unittest.main(defaultTest="PairsTest")
+    main()
