@@ -84,6 +84,7 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
         set_variable(e, TRANSFER_SCRIPT, t->dump.script, a);
         set_variable(e, TRANSFER_TASK, t->dump.task_id, a);
         set_variable(e, TRANSFER_LAUNCH, str_c(t->dump.launch), a);
+        if (t->side == SIDE_SENDER) set_variable(e, TRANSFER_HEARTBEAT, STR("1"), a);
     }
     return info;
 }

@@ -1,13 +1,15 @@
 """data.backup.dump: databases are copied while they serve, and loaded where no client can reach them."""
 import json
 import os
+import signal
 import socket
+import subprocess
 import unittest
 from pathlib import Path
 from typing import Any
 
 from container_agents import container_agents
-from engines import Engine
+from engines import BUSYBOX, Engine
 from numbered_rows import PASSWORD
 from offsite import FORMAT_1, Repository
 from schedules import NOT_DUE
@@ -196,6 +198,33 @@ class CommandsTest(DumpCase):
         args = json.dumps({"job": job["key"], "copyId": "0" * 8, "description": job})
         for user, expected in ("deployer", b"rpc=applyJob"), ("owner", b'"OK"'):
             self.assertIn(expected, self.c.scheduler.request("POST", "/api/v1/restoreVolume", args, login(user))[2])
+
+
+class DockerTest(DumpCase):
+    needs_docker = True
+
+    def test_a_dump_outlasts_a_long_silence_but_not_the_loss_of_docker(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", service("exec sleep 9999", docker={"image": BUSYBOX},
+                                           data=backup({"save": ". /srv/save", "load": "cat"}, mount="/srv")))
+        save = self.files("db") / "save"
+        save.write_text("sleep 25; echo rows")
+        self.aurora("volume backup @db/0")
+
+        def is_dumping() -> bool:
+            return subprocess.run(["pgrep", "-xf", "sleep 8765"], capture_output=True, check=False).returncode == 0
+
+        # As during its restart, the command's streams stay open.
+        save.write_text("sleep 8765; echo rows")
+        client = self.spawn("volume backup @db/0")
+        self.wait(is_dumping, "the dump")
+        self.engine.daemon.send_signal(signal.SIGSTOP)
+        try:
+            self.wait(lambda: not is_dumping(), "the command is killed")
+        finally:
+            self.engine.daemon.send_signal(signal.SIGCONT)
+        self.assertEqual(client.wait(DEADLINE_S), 4)
+        self.assertEqual(len(self.repository.copies(ITEM)), 1)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,12 @@ find_runtime_dir() {
     done <"/proc/$own/environ"
 }
 
+# Prints a line each second, until the input ends. It gives up standard error, whose end aurora-volume awaits.
+send_heartbeats() {
+    exec 2>/dev/null
+    until read -r -t 1 _; (($? <= 128)); do echo; done
+}
+
 if [[ ! $pid$container ]]; then
     work_dir=${MESOS_SANDBOX%/slaves/*}
     find_run "$work_dir"
@@ -20,7 +26,11 @@ if [[ ! $pid$container ]]; then
     owner=$(stat -c %u:%g "$work_dir/slaves/${run##*/meta/slaves/}")
     if [[ $launch == docker ]]; then container=mesos-${run##*/}; else find_process; fi
 fi
-[[ ! $container ]] || exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "$container" /bin/sh -c "$script"
+if [[ $container ]]; then
+    [[ ! ${AURORA_TRANSFER_HEARTBEAT-} ]] || exec < <(send_heartbeats)
+    exec "${AURORA_TRANSFER_ENGINE:-docker}" exec --interactive "--env=AURORA_DUMP_HEARTBEAT=${AURORA_TRANSFER_HEARTBEAT-}" \
+        "$container" /bin/sh -c "$script"
+fi
 
 [[ $owner ]] || fail "the task's process is not running"
 
