@@ -83,6 +83,10 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
     if (status->failing) {
         if (tolerates_failures(s, j, status)) return true;
 
+        /* Its status still counts crashes from before the release, but it has been available for the whole check. */
+        bool has_stayed_available = !crash && status->available == status->active && status->steady_ms >= PATIENCE_MS;
+        if (is_late && has_stayed_available) return true;
+
         /* Fail only if the service crashes again during this check. Until now it may have lacked a later job of the
          * file. */
         bool has_crashed_again = crash && crash->timestamp_ms > s->wall_ms - waited_ms;

@@ -559,6 +559,29 @@ static int count_running(const char *job)
     return job_named(job) ? (int)job_named(job)->n_in[API_SCHEDULE_STATUS_RUNNING] : 0;
 }
 
+static void crash(const char *name)
+{
+    const struct task *t = store_job_instance(job_named(name), 0);
+    rig_status(&m->rig, TEXT("%s", t->id.p), RIG_FAILED);
+}
+
+CASE(a_revert_judges_an_unchanged_service_by_what_it_does_meanwhile)
+{
+    run("db=1 web=1");
+    run("db=1 web=2");
+    for (int i = 0; i < 2; i++) {
+        small_run(m, 10 * MINUTE);
+        crash("db");
+    }
+    small_run(m, 2 * MINUTE);
+    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+
+    result_of(call("revertApplication", ",'number':2"));
+    small_run(m, MINUTE);
+    crash("db");
+    EXPECT_IN(finish()->summary.p, "at job db. It has not stayed available.");
+}
+
 CASE(a_job_that_will_stop_gives_its_room_early_and_only_if_that_helps)
 {
     run("other=1x76 web=1x3");
@@ -994,6 +1017,7 @@ int main(void)
         TEST(a_revert_is_concurrent_and_never_returns_to_what_it_undid),
         TEST(a_revert_goes_ahead_of_other_releases),
         TEST(a_scaling_outlasts_a_revert_and_keep_instances),
+        TEST(a_revert_judges_an_unchanged_service_by_what_it_does_meanwhile),
         TEST(a_job_that_will_stop_gives_its_room_early_and_only_if_that_helps),
         TEST(the_way_back_gets_the_quota_of_the_jobs_that_it_stops),
         TEST(no_command_chooses_a_version_of_a_failed_release),
