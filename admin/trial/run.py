@@ -40,7 +40,6 @@ def shared_flags(program: str) -> list[str]:
 T = TypeVar("T")
 HELLO = Path(__file__).with_name("hello.json").resolve()
 JOB = json.loads(HELLO.read_bytes())["description"]["key"]
-TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
 UNFINISHED = {"STAGING", "STARTING", "RUNNING", "KILLING"}
 WAIT_S, PROGRESS_S = 120, 5
 FIXED_PORTS = "1024-9999"
