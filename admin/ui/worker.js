@@ -11,7 +11,7 @@ let source = null; // the AbortController of the stream
 let headers = {}; // with the login
 let retry = null;
 let lastId = "";
-let heard = 0; // when the server last showed a sign of life; 0: it sends none
+let heard = 0; // when the server last showed a sign of life; it sends a ping when it has no other event
 let retryMs = 500;
 let state = { live: false, since: Date.now(), hello: null, gap: 0 };
 let batch = [];
@@ -45,7 +45,7 @@ function onEvent({ event: kind, data, id }) {
     }
     if (kind === "leader") setState({ hello: JSON.parse(data) });
     if (kind === "reset") setState({ gap: state.gap + 1 });
-    if (kind === "ping" || heard) heard = Date.now();
+    heard = Date.now();
     if (id) lastId = id;
     if (!KINDS.includes(kind)) return;
 
@@ -72,7 +72,7 @@ function rest() {
 
 async function connect() {
     if (source || !tabs.size) return;
-    heard = 0;
+    heard = Date.now();
     const own = (source = new AbortController());
     const path = "/api/v1/events" + (lastId ? `?lastEventId=${encodeURIComponent(lastId)}` : "");
     const options = { headers: { ...headers, Accept: "text/event-stream" }, cache: "no-store", signal: own.signal };
@@ -101,7 +101,7 @@ function attach(port) {
 }
 
 setInterval(() => {
-    if (source && heard && Date.now() - heard > SILENCE_MS) reconnect();
+    if (source && Date.now() - heard > SILENCE_MS) reconnect();
 }, 5000);
 
 self.onconnect = (e) => attach(e.ports[0]);

@@ -1,5 +1,7 @@
 """A page stays useful while its scheduler is away, and follows the leadership to another one."""
 import http.client
+import os
+import signal
 import ssl
 import unittest
 
@@ -30,11 +32,14 @@ class FailOver(unittest.TestCase):
         description = {"key": key(JOB), "owner": {"user": "ads"}, "instanceCount": 1, "taskConfig": config(key(JOB), "sleep 1000")}
         self.assertEqual("OK", self.c.rpc("createJob", description=description)["responseCode"])
 
-    def lose_scheduler(self, address):
+    def open_page(self, address):
         self.address = address
         self.browser = Browser(address(self.old), ["--ignore-certificate-errors"])
         self.addCleanup(self.browser.close)
         self.browser.open(PAGE, "Its instance runs")
+
+    def lose_scheduler(self, address):
+        self.open_page(address)
         self.old.kill9()
         self.browser.wait("Reconnecting, as of")
         self.assertIn("Its instance runs", self.browser.text())
@@ -56,6 +61,17 @@ class FailOver(unittest.TestCase):
     def test_scheduler_is_gone_for_good(self):
         self.lose_scheduler(lambda s: f"http://127.0.0.1:{s.http_port}")
         self.goes_on_at(self.c.leader())
+
+    @extended
+    def test_scheduler_falls_silent(self):
+        """As after a power loss, no connection is closed."""
+        self.open_page(lambda s: f"http://127.0.0.1:{s.http_port}")
+        self.browser.wait("Live")
+        os.kill(self.old.pid, signal.SIGSTOP)
+        try:
+            self.browser.wait("Reconnecting, as of")
+        finally:
+            self.old.kill9()
 
     @extended
     def test_over_tls(self):
