@@ -11,6 +11,7 @@ import zipfile
 from pathlib import Path
 
 from cluster import Process, free_port
+from releases import RELEASES, build_release
 from tiers import extended, in_ci
 from tree import ROOT, make
 
@@ -137,6 +138,16 @@ class PackageTest(unittest.TestCase):
                 self.assertIn(says, f.read().replace("\\-", "-"))
             p = subprocess.run(["mandoc", "-Tlint", "-Wwarning", path], capture_output=True, text=True, check=False)
             self.assertEqual((p.returncode, p.stdout + p.stderr), (0, ""))
+
+    @in_ci
+    def test_each_file_of_the_last_release_is_still_installed(self):
+        """Operators' scripts name them. Pages of the manual may move."""
+        def installed(name, tree):
+            make("-o", "all", "install", f"DESTDIR={self.dir}/{name}", "PREFIX=/usr", cwd=tree)
+            return {str(path.relative_to(f"{self.dir}/{name}")) for path in Path(self.dir, name).rglob("*")}
+
+        gone = installed("old", Path(build_release(RELEASES[-1])).parent) - installed("new", ROOT)
+        self.assertEqual([path for path in gone if not path.startswith("usr/share/doc/")], [])
 
     @unittest.skipIf(os.geteuid(), "it needs root")
     def test_root_writes_nothing_outside_another_prefix(self):
