@@ -85,7 +85,7 @@ def shop_file(tag: int) -> dict[str, object]:
           "ports": {"sql": {"host": 5432, "container": 5432}}, "secrets": {"POSTGRES_PASSWORD": "db"},
           "data": {"size": "200 MB", "mount": "/var/lib/postgresql/data",
                    "backup": {"cron": "0 3 29 2 *", "dump": "postgres"}},
-          "health": {"command": "pg_isready -q -t 0 -U postgres -h 127.0.0.1", "every": "5s", "timeout": "1m",
+          "health": {"command": "pg_isready -q -t 0 -U postgres -h 127.0.0.1", "every": "2s", "timeout": "1m",
                      "grace": "5m", "failures": "unlimited"},
           "stop_signal": "SIGINT", "update": {"watch": "5s"}}
     return {"application": APPLICATION, "jobs": [
