@@ -220,6 +220,8 @@ class FirstClusterTest(OnRealMesos):
         self.run_job("db", command="echo start >>data/log; xargs <data/log; sleep 9999", data={"size": "10 MB"})
         self.wait_for_output(self.first, "aurora task logs www-data/prod/db/0", "start")
 
+        # The page gives addresses, which need no DNS. Settings from before 0.9 have names.
+        self.node.run("echo MASTER=zk://aurora1:12181,aurora2:12181,aurora3:12181/mesos >>/etc/default/aurora-mesos")
         self.node.run("sed -i /aurora/d /etc/hosts")
         self.first.run("systemctl stop site-resolver")
         self.node.reboot()
