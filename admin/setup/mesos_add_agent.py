@@ -137,9 +137,10 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
     if agent.name != agent.ip:
         values["NAME"] = agent.name
     flags = settings.flags(cluster.here)
-    for flag, default in ("dns_port", str(DNS_PORT)), ("dns_domain", "aurora"):
-        if flags.get(flag, default) != default:
-            values[flag.upper()] = flags[flag]
+    for name in "DNS_PORT", "DNS_DOMAIN":
+        default = settings.MESOS_DEFAULTS[name]
+        if flags.get(name.lower(), default) != default:
+            values[name] = flags[name.lower()]
     values |= mesos_roster.own_list(agent.machine, cluster.server_names())
 
     yield from cluster.remember_steps(agent.name, agent.machine)

@@ -14,13 +14,15 @@ from dataclasses import dataclass
 from . import assignments
 from .assignments import COMPUTED, value_in
 from .machine import SEARCH_PATH, Failure, Machine
-from .paths import EDGE_SETTINGS, LOCAL_SETTINGS, OWN_FLAGS, OWN_SETTINGS, SCHEDULER_SETTINGS
+from .paths import DNS_PORT, EDGE_SETTINGS, LOCAL_SETTINGS, MESOS_SETTINGS, OWN_FLAGS, OWN_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, difference
 
 HEADER = "# Written by aurora-setup. Make your own changes in /etc/default.\n"
 READ_BY_SYSTEMD = EDGE_SETTINGS, LOCAL_SETTINGS
 # An entry always replaces these values of aurora-scheduler.default, which return after `apt purge`.
 PACKAGED = {"CLUSTER_NAME": "example", "MESOS_MASTER": "localhost:5050", "QUORUM_SIZE": "1"}
+# The start script for Mesos assigns these before it reads the operator's file, so an entry must name them to apply.
+MESOS_DEFAULTS = {"QUORUM": "2", "DNS_PORT": str(DNS_PORT), "DNS_DOMAIN": "aurora"}
 ENTRY = re.compile(r'case "\$\{(\w+)\[\*]-}" in (.*) \) unset \1; \1=(.*) ;; esac')
 ANY = "*"
 FLAG = re.compile(r"^[ \t]*--?(\w+)(?:(?:=|\s+(?![-\s#]))(.*))?", re.M)
@@ -151,8 +153,11 @@ def operators_values(machine: Machine, path: str) -> dict[str, str]:
         return "" if included == own_path(path) else load_if_present(machine, included)
 
     environment = {"PATH": SEARCH_PATH, "HOSTNAME": machine.run("uname", "-n") if "HOSTNAME" in text else COMPUTED}
+    script = assignments.Script(environment, load_included)
+    if path == MESOS_SETTINGS:
+        script.values |= MESOS_DEFAULTS
     try:
-        return assignments.Script(environment, load_included).read(text)
+        return script.read(text)
     except ValueError as e:
         raise Failure(f"cannot read {path} on {machine.name}: {e}") from None
 

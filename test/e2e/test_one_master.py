@@ -139,6 +139,8 @@ class OneMasterTest(VisitedCluster):
             self.assertIn("name two new machines", self.type(command.removesuffix(" aurora5"), status=1))
             self.assertIn("+ QUORUM=3", self.type(f"{command} --dry-run"))
         self.assertIn("5 voters; quorum 3", self.type_with_failover(command, "aurora4: add its scheduler"))
+        for name in self.servers():
+            self.assertIn("--quorum=3", self.machines[name].run("pgrep -ax mesos-master").stdout, name)
         self.assert_undisturbed(tasks)
 
         # The one with the leading master, and another old one.

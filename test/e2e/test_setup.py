@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import sys
 import tempfile
 import unittest
@@ -373,6 +374,33 @@ class FilesTest(unittest.TestCase):
         self.assertEqual(self.started_with(), ["-cluster_name=mine", "-zk_endpoints=z", "-a=4", "-no_b"])
         self.assertEqual(settings.read(self.machine, str(self.path))["CLUSTER_NAME"], "mine")
         self.assertEqual(settings.flags(self.machine), {"a": "4", "no_b": "true"})
+
+    def test_an_option_replaces_a_default_of_the_start_script_for_mesos(self) -> None:
+        self.enterContext(mock.patch.object(settings, "MESOS_SETTINGS", str(self.path)))
+        scripts = shutil.copytree(f"{ROOT}/admin/packaging/mesos", self.path.with_name("scripts"))
+        start, master = scripts / "start", scripts / "mesos-master"
+        entries = self.own / self.path.name
+        start.write_text(start.read_text().replace("/etc/aurora-setup/aurora-mesos", str(entries)))
+        master.touch(0o755)
+        self.path.write_text(f"MESOS_BIN={scripts} MASTER=zk://10.0.0.1:12181/mesos IP=10.0.0.1")
+
+        def assert_flags(quorum: str, port: str, domain: str) -> None:
+            self.assertIn(f"--quorum={quorum}", self.machine.run(str(start), "--print", "master", str(self.path)))
+            self.assertIn(f"--server=/{domain}/10.0.0.1#{port}",
+                          self.machine.run(str(start), "--print", "dns", str(self.path)))
+            values = settings.read(self.machine, str(self.path))
+            self.assertEqual((values["QUORUM"], values["DNS_PORT"], values["DNS_DOMAIN"]), (quorum, port, domain))
+
+        # The entry that 0.8.0 wrote has no effect.
+        self.own.mkdir()
+        entries.write_text("""case "${QUORUM[*]-}" in '' ) unset QUORUM; QUORUM=3 ;; esac""")
+        assert_flags("2", "8600", "aurora")
+        step = settings.step(self.machine, str(self.path), {"QUORUM": "3"})
+        self.assertFalse(step.is_done())
+
+        settings.update(self.machine, str(self.path), {"QUORUM": "3", "DNS_PORT": "53", "DNS_DOMAIN": "jobs"})
+        assert_flags("3", "53", "jobs")
+        self.assertTrue(step.is_done())
 
     def test_variables_are_read_as_bash_reads_them(self) -> None:
         self.own.write_text("B=included\n")
