@@ -12,6 +12,7 @@ import numbered_rows
 import test_docs
 from numbered_rows import PASSWORD
 from official_images import add_mariadb, add_postgres
+from real_mesos import has_container_exec
 from schedules import NOT_DUE
 from test_dumps import RESTORE, DumpCase, Job, backup
 from transfers import DEADLINE_S
@@ -319,6 +320,8 @@ class RehearsedImagesTest(ImagesCase):
         self.assertEqual(self.mariadb("select * from total"), "1000\n")
 
 
+@unittest.skipIf("TEST_MESOS_BIN" in os.environ and not has_container_exec(),
+                 "this Mesos runs no command in a Docker container")
 class PointInTimeTest(ImagesCase):
     def test_the_page(self) -> None:
         add_postgres(self.engine, "localhost/database:1")
