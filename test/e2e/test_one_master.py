@@ -21,9 +21,11 @@ UNREPAIRED_S = 600
 IMAGE = {"image": "localhost/postgres"}
 LOGIN = {"PGHOST": "db", "PGUSER": "postgres"}
 # POST /N stores a row, and GET returns all rows. Each request looks the database up, and connects to it.
+# The health check does not, so that the edges keep their instances while the database moves.
 HANDLER = r"""
 read -r method path _
 while read -r line && [ ${#line} -gt 1 ]; do :; done
+[ $path != /alive ] || { printf 'HTTP/1.0 200 -\r\nContent-Length: 0\r\n\r\n'; exit; }
 sql='select n from orders'
 [ $method = GET ] || sql="insert into orders values (${path#/})"
 if rows=$(psql -Atc "$sql" 2>&1); then status=200; else status=500; fi
@@ -94,7 +96,7 @@ class OneMasterTest(VisitedCluster):
         self.run_job("web", docker=IMAGE, command='exec nc -ll -p 8000 -e sh -c "$HANDLER"', instances=2,
                      env=LOGIN | {"HANDLER": HANDLER}, secrets={"PGPASSWORD": "db"},
                      ports={"http": {"container": 8000}},
-                     health={"path": "/", "every": "5s", "timeout": "30s", "failures": "unlimited"},
+                     health={"path": "/alive", "every": "5s", "timeout": "30s", "failures": "unlimited"},
                      routes=[{"host": "shop.test", "certificate": "none"}])
         self.start_visitor()
 
