@@ -189,8 +189,10 @@ class RunnerTest(unittest.TestCase):
         self.assertFalse(without & set(COVERED_BY.values()))
 
     def test_the_listed_programs_exist(self):
-        on_mesos = [name.split(".")[0] for name in tiers.ON_MESOS + tiers.ON_CGROUPS_V2 + tiers.WITH_GUEST]
-        self.assertEqual(len(on_mesos), len(set(on_mesos)), "a module runs twice on a real Mesos")
+        selections = tiers.ON_MESOS + tiers.ON_CGROUPS_V2 + tiers.WITH_GUEST
+        for one, other in itertools.permutations(selections, 2):
+            self.assertFalse(f"{one}.".startswith(f"{other}."), f"{one} runs twice on a real Mesos")
+        on_mesos = [name.split(".")[0] for name in selections]
         for case in tiers.DECISIONS:
             self.assertTrue(callable(pkgutil.resolve_name(case)), case)
 
