@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from . import addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, services, settings
 from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
-from .paths import BUNDLES, DNS_PORT, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .paths import BUNDLES, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, perform, say
 
 BUNDLE = f"{BUNDLES}/agent"
@@ -82,7 +82,7 @@ def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
     yield from mesos_checks.knows(cluster.here, agent.name, agent.ip)
     yield from mesos_checks.reaches(cluster.here, agent.ip, [AGENT_PORT])
 
-    ports = [MASTER_PORT, LIBPROCESS_PORT, HTTPS_PORT, DNS_PORT]
+    ports = [MASTER_PORT, LIBPROCESS_PORT, HTTPS_PORT, cluster.dns_port()]
     if cluster.setting("ZK_ENDPOINTS"):
         ports.append(mesos_roster.present_port(cluster))
     yield from mesos_checks.reaches(agent.machine, cluster.ip, ports)
@@ -130,17 +130,20 @@ def activation_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
                    lambda: client.aurora(cluster.here, "agent", "activate", "--detach", agent.name))
 
 
+def resolver_values(server: Machine, agent: Machine) -> dict[str, str]:
+    """A default is set only to replace an earlier entry, so that it does not replace the operator's own value."""
+    entries = settings.own_entries(agent, MESOS_SETTINGS)
+    return {name: value for name, value in settings.dns_values(server).items()
+            if name in entries or value != settings.MESOS_DEFAULTS[name]}
+
+
 def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
     values = {"MASTER": mesos_roster.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
     if agent.machine in cluster.servers():
         del values["MASTER"]
     if agent.name != agent.ip:
         values["NAME"] = agent.name
-    flags = settings.flags(cluster.here)
-    for name in "DNS_PORT", "DNS_DOMAIN":
-        default = settings.MESOS_DEFAULTS[name]
-        if flags.get(name.lower(), default) != default:
-            values[name] = flags[name.lower()]
+    values |= resolver_values(cluster.here, agent.machine)
     values |= mesos_roster.own_list(agent.machine, cluster.server_names())
 
     yield from cluster.remember_steps(agent.name, agent.machine)

@@ -98,7 +98,7 @@ def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str]
 
     ports = [paths.HTTPS_PORT]
     if is_agent:
-        ports = [*SERVER_PORTS, paths.DNS_PORT, mesos_roster.present_port(cluster)]
+        ports = [*SERVER_PORTS, cluster.dns_port(), mesos_roster.present_port(cluster)]
     if is_server:
         ports = sorted({*ports, *SERVER_PORTS, mesos_roster.present_port(cluster), QUORUM_PORT, ELECTION_PORT})
 

@@ -96,6 +96,9 @@ class Cluster:
     def mesos_setting(self, name: str) -> str:
         return settings.read(self.here, MESOS_SETTINGS).get(name, "")
 
+    def dns_port(self) -> int:
+        return int(settings.dns_values(self.here)["DNS_PORT"])
+
     def machine(self, host: str) -> Machine:
         """host: [USER@]HOST. Each host has one object, so a user that was given once applies to all its parts."""
         if host in self.machines:

@@ -131,6 +131,10 @@ def entries_in(path: str, own_text: str) -> dict[str, Entry]:
     return entries
 
 
+def own_entries(machine: Machine, path: str) -> dict[str, Entry]:
+    return entries_in(path, load_if_present(machine, own_path(path)))
+
+
 def entry_line(path: str, name: str, entry: Entry) -> str:
     if path in READ_BY_SYSTEMD:
         return f"{name}={shlex.quote(entry.value)}"
@@ -164,13 +168,13 @@ def operators_values(machine: Machine, path: str) -> dict[str, str]:
 
 def read(machine: Machine, path: str) -> Values:
     """The variables as the service gets them. An array has a line for each element."""
-    entries = entries_in(path, load_if_present(machine, own_path(path)))
+    entries = own_entries(machine, path)
     return Values(overlay(operators_values(machine, path), entries), f"{path} on {machine.name}")
 
 
 def update(machine: Machine, path: str, values: Mapping[str, str]) -> None:
     operators = operators_values(machine, path)
-    entries = entries_in(path, load_if_present(machine, own_path(path)))
+    entries = own_entries(machine, path)
     for name, value in values.items():
         old = value_in(operators, name)
         is_literal = COMPUTED not in old and "\n" not in old
@@ -214,6 +218,12 @@ def own_flag_lines(machine: Machine) -> list[str]:
 def flags(machine: Machine) -> Values:
     """The scheduler's additional flags, also those in an @FILE, by their names without the dash."""
     return Values(flags_with(machine, own_flag_lines(machine)), f"{SCHEDULER_SETTINGS} on {machine.name}")
+
+
+def dns_values(server: Machine) -> dict[str, str]:
+    """The scheduler's -dns_port and -dns_domain, by the names that a resolver has for them."""
+    present = flags(server)
+    return {name: present.get(name.lower(), MESOS_DEFAULTS[name]) for name in ("DNS_PORT", "DNS_DOMAIN")}
 
 
 def updated_flag_lines(machine: Machine, values: Mapping[str, str]) -> list[str]:

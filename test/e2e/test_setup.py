@@ -20,7 +20,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import assignments, credentials, machine, receivers, settings  # noqa: E402
+from setup import assignments, credentials, machine, mesos_add_agent, receivers, settings  # noqa: E402
 
 TIER = "ci"
 
@@ -401,6 +401,22 @@ class FilesTest(unittest.TestCase):
         settings.update(self.machine, str(self.path), {"QUORUM": "3", "DNS_PORT": "53", "DNS_DOMAIN": "jobs"})
         assert_flags("3", "53", "jobs")
         self.assertTrue(step.is_done())
+
+    def test_a_resolver_follows_the_scheduler_back_to_the_defaults(self) -> None:
+        agent = self.path.with_name("aurora-mesos")
+        for module in settings, mesos_add_agent:
+            self.enterContext(mock.patch.object(module, "MESOS_SETTINGS", str(agent)))
+
+        def add_agent(flags: str, operators: str = "") -> tuple[str, str]:
+            self.path.write_text(f'EXTRA_SCHEDULER_ARGS="{flags}"')
+            agent.write_text(operators)
+            settings.update(self.machine, str(agent), mesos_add_agent.resolver_values(self.machine, self.machine))
+            values = settings.read(self.machine, str(agent))
+            return values["DNS_PORT"], values["DNS_DOMAIN"]
+
+        self.assertEqual(add_agent("", "DNS_PORT=5353"), ("5353", "aurora"))
+        self.assertEqual(add_agent("-dns_port=53 -dns_domain=jobs"), ("53", "jobs"))
+        self.assertEqual(add_agent("-dns_port=8600"), ("8600", "aurora"))
 
     def test_variables_are_read_as_bash_reads_them(self) -> None:
         self.own.write_text("B=included\n")
