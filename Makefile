@@ -528,6 +528,7 @@ test-package: deb ## install, run, upgrade and remove the package in a new Debia
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
 .PHONY: pairs
 pairs: all deps-test ## let two operations meet on a real server; needs root: make pairs [PAIRS='dump,* *,reboot'] [SAMPLE=N] [SEED=N]
+	@$(call install_missing,mmdebstrap)
 	@BUILD=$(abspath $(B)) $(PYTHON) test/pairs.py
 include admin/packaging/downloads.mk
 version: ## print the version of what is built here
