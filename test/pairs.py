@@ -24,6 +24,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 sys.path[1:1] = [str(Path(__file__).resolve().with_name(name)) for name in ("lib", "e2e")]
+from cluster import wait_until  # noqa: E402
 from debian_image import BUILD, staged  # noqa: E402
 from pairs_server import APPLICATION, DB, WORKER, WORKERS, ShopServer, Visit  # noqa: E402
 from releases import build_release  # noqa: E402
@@ -31,7 +32,7 @@ from tree import ROOT  # noqa: E402
 
 SEED = int(os.environ.get("SEED") or random.randrange(10**6))
 PATIENCE_S, RETURN_S, SETTLE_S, SLOW_S = 900, 120, 60, 10
-TIMED_OUT = 124
+TIMED_OUT, KILLED = 124, -9
 
 TABLE = {name: set(re.findall("[A-Z_]+", effects)) for name, effects in re.findall(
     r"(?m)^OPERATION\((\w+), \w+, \d+, (.*)\)", Path(ROOT, "test/sim/lib/pairs.def").read_text(encoding="utf-8"))}
@@ -214,6 +215,17 @@ class Judge(Operations):
         self.perform_alone("release")
         self.dumped_at = self.perform_alone("dump").began
 
+    def take_over(self, a: Action) -> None:
+        """Does what is left to the user after a reboot has ended the client. The operation itself goes on."""
+        def releases_have_ended() -> bool:
+            p = self.command(f"aurora app history --json {APPLICATION}", PATIENCE_S)
+            return p.returncode == 0 and all(r.get("finishedMs") for r in json.loads(p.stdout)["releases"])
+
+        if a.name == "drain":
+            self.until("the agent is active", lambda: self.aurora("agent activate 127.0.0.1")().returncode == 0)
+        if "DEPLOYS" in a.effects:
+            wait_until(releases_have_ended, PATIENCE_S, pause=2, what="ends: the release")
+
     def judge_rows(self, actions: list[Action]) -> None:
         for a in actions:
             if "REWINDS" in a.effects and (a.status == 0 or any(b.name in OF_WHOLE_SERVER for b in actions)):
@@ -246,6 +258,7 @@ class Judge(Operations):
         destructions = [a for a in actions if a.name == "destruction" and a.status == 0]
         if any(not last.release or last.began < a.ended for a in destructions):
             self.assertEqual(instances, [], "success: they have outlasted the destruction")
+            self.assertEqual(self.server.run("docker ps -qf publish=5432").stdout, "", "success: so has the database")
             return
 
         workers = [i for i in instances if i.job == "worker"]
@@ -277,6 +290,8 @@ class Judge(Operations):
             time.sleep(0.1)
         self.perform(actions[1], functions[1])
         first.result()
+        if actions[0].status == KILLED:
+            self.take_over(actions[0])
 
         time.sleep(SETTLE_S)
         self.judge_waits(actions)
@@ -285,9 +300,10 @@ class Judge(Operations):
             self.assertEqual(self.running("shop/staging"), neighbor, "rows: the neighbor has been restarted")
 
         # Nothing is left in the way of the next release, and that finds all rows.
-        if self.perform_alone("release").release == 1:
-            self.open_shop()
+        number = self.perform_alone("release").release
         self.judge_rows(actions)
+        if number == 1:
+            self.open_shop()
 
 
 def choose_pairs() -> list[Pair]:
