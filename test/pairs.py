@@ -255,10 +255,14 @@ class Judge(Operations):
     def judge_success(self, actions: list[Action], code_before: int) -> None:
         instances = self.instances()
         last = max(actions, key=lambda a: a.release)
-        destructions = [a for a in actions if a.name == "destruction" and a.status == 0]
-        if any(not last.release or last.began < a.ended for a in destructions):
+
+        # A release has the number 1 if it has come after the destruction, whenever its client began.
+        if last.release != 1 and any(a.name == "destruction" and a.status == 0 for a in actions):
             self.assertEqual(instances, [], "success: they have outlasted the destruction")
             self.assertEqual(self.server.run("docker ps -qf publish=5432").stdout, "", "success: so has the database")
+            return
+        if last.release == 1 and last.must_fail:
+            self.assertEqual(instances, [], "success: they have outlasted the rollback of a first release")
             return
 
         workers = [i for i in instances if i.job == "worker"]
@@ -302,7 +306,9 @@ class Judge(Operations):
         # Nothing is left in the way of the next release, and that finds all rows.
         number = self.perform_alone("release").release
         self.judge_rows(actions)
-        if number == 1:
+
+        # Only a destruction leads back to the numbers of open_shop().
+        if number <= 2:
             self.open_shop()
 
 
