@@ -252,12 +252,18 @@ class Judge(Operations):
             self.codes[a.release] = self.codes[target]
         return self.codes[a.release]
 
+    def has_destroyed(self, a: Action) -> bool:
+        # A client that a reboot has ended cannot tell whether the scheduler had accepted its call.
+        if a.name == "destruction" and a.status == KILLED:
+            return APPLICATION not in self.type("aurora app list")
+        return a.name == "destruction" and a.status == 0
+
     def judge_success(self, actions: list[Action], code_before: int) -> None:
         instances = self.instances()
         last = max(actions, key=lambda a: a.release)
 
         # A release has the number 1 if it has come after the destruction, whenever its client began.
-        if last.release != 1 and any(a.name == "destruction" and a.status == 0 for a in actions):
+        if last.release != 1 and any(map(self.has_destroyed, actions)):
             self.assertEqual(instances, [], "success: they have outlasted the destruction")
             self.assertEqual(self.server.run("docker ps -qf publish=5432").stdout, "", "success: so has the database")
             return
