@@ -1,4 +1,5 @@
 """Runs the clients on a scheduler's machine, as `operator`."""
+import re
 import subprocess
 from collections.abc import Iterator
 
@@ -65,7 +66,9 @@ def probe_step(machine: Machine, *options: str) -> Step:
     """A warning is shown and is no failure, since it may be about a job or another machine."""
     def probe() -> None:
         p = attempt(machine, "aurora_admin", "check", "--probe", *options)
-        say(text_of(p.stdout + p.stderr))
+
+        # The note on ~/.netrc would be about the temporary home of AS_OPERATOR, which no other program reads.
+        say(re.sub(r"(?m)^NOTE .*~/\.netrc.*\n?", "", text_of(p.stdout + p.stderr)))
         if p.returncode not in (0, CHECK_WARNING):
             raise Failure("the check has failed. Correct what it names, and run this command again.")
 

@@ -94,6 +94,7 @@ class InitTest(ServerTest):
         self.assertIn("without -dlog_config_references", self.type("aurora_admin check --rollback-to=0.6.0", 1))
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertRegex(output, "Warning: .*--notify.\nWarning: .*--heartbeat")
+        self.assertNotIn(".netrc", output)
         self.assertEqual(self.type(f"stat -c '%a %U' .aurora {PASSWORDS}; test ! -e .netrc"), "700 ops\n600 ops\n")
         get = f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081"
         for flag in "cluster_name local", f"web_url https://{SERVER}:8443":
