@@ -144,6 +144,8 @@ class LifeTest(ProductionTest):
             self.until(f"orders after {after}", lambda: len(results()) > n + 25)
             self.assertEqual(set(results()), {"0"}, after)
 
+        # The reboot or a kill may have interrupted the backup that follows the guide's restore.
+        self.until("the backup is repeated", lambda: "volume_backup_failing" not in problems())
         before, usual = (self.server.run(CONTAINERS).stdout, self.running("shop")), problems()
         put(self.outside, "/srv/buyer",
             f"until [ -e /srv/enough ]; do {ORDER} >/dev/null; echo $? >>/srv/results; sleep 0.2; done")
