@@ -69,6 +69,15 @@ def ask_master(machine: Machine, ip: str, path: str, *options: str) -> Any:
     return parse(text_of(p.stdout), "the master")
 
 
+def master_quorum(machine: Machine) -> int:
+    """That of the running process, whatever its settings say."""
+    pid = machine.run("systemctl", "show", "--value", "-p", "MainPID", MASTER)
+    flag = re.search(rb"\0--quorum=([0-9]+)\0", machine.read(f"/proc/{pid}/cmdline") or b"")
+    if not flag:
+        raise Failure(f"no master with --quorum runs on {machine.name}. See `journalctl -u {MASTER}` there.")
+    return int(flag[1])
+
+
 def master_role(machine: Machine) -> Role:
     ip = settings.read(machine, MESOS_SETTINGS).get("IP", "")
     metrics = ask_master(machine, ip, "/metrics/snapshot")

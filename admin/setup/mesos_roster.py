@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from . import mesos_checks, services, settings
-from .machine import Machine
-from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULERS, Cluster
+from .machine import Failure, Machine
+from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULERS, Cluster, master_quorum
 from .mesos_zookeeper import CLIENT_PORT, DEBIAN_PORT, ENSEMBLE
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step
@@ -74,10 +74,21 @@ class Roster:
     def scheduler_step(self, machine: Machine) -> Step:
         return settings.step(machine, SCHEDULER_SETTINGS, self.scheduler_values() | {"QUORUM_SIZE": self.quorum})
 
+    def quorum_step(self, machine: Machine) -> Step:
+        def check() -> None:
+            running = master_quorum(machine)
+            if running < int(self.quorum):
+                raise Failure(f"the master of {machine.name} runs with a quorum of {running}, but {len(self.names)} "
+                              f"servers need {self.quorum}. Remove what overrides QUORUM there, and run this "
+                              "command again.")
+
+        return Step(machine, "check the quorum of its master", check)
+
     def master_steps(self, servers: Sequence[Machine]) -> Iterator[Step]:
         """A new master fetches the registry from the others, which restart only when it has that."""
         yield from map(self.mesos_step, servers)
         yield from replace(MASTERS, reads=[MESOS_SETTINGS]).restart_steps(servers)
+        yield from map(self.quorum_step, servers)
 
     def agent_steps(self, agents: Mapping[str, Machine]) -> Iterator[Step]:
         yield from (self.cluster.connected_step(name) for name in agents if services.is_active(agents[name], AGENT))
