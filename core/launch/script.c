@@ -353,6 +353,11 @@ struct str script_with_mark(struct str script, const char *mark, struct arena *a
     return arena_strf(a, "export AURORA_SESSION=\"${AURORA_SESSION}[%s]\"; %.*s", mark, STR_ARG(script));
 }
 
+const char *script_mark_variable(const char *mark, struct arena *a)
+{
+    return arena_strf(a, "AURORA_SESSION=[%s]", mark).p;
+}
+
 struct str script_of_reaper(const char *mark, struct arena *a)
 {
     return arena_strf(a, "%saurora_reap %s", SCRIPT_REAPER, mark);

@@ -42,6 +42,8 @@ struct str script_with_terminal_size(struct str script, uint16_t rows, uint16_t 
 /* The script with a mark that its programs inherit. It keeps the marks that it has inherited itself, since mesos-local
  * marks a session, too. A mark consists of letters, digits and dashes. */
 struct str script_with_mark(struct str script, const char *mark, struct arena *a);
+/* The same mark as NAME=value, with which the first shell has it, too. */
+const char *script_mark_variable(const char *mark, struct arena *a);
 /* Suspends the processes with that mark at the line REAPER_SUSPEND, lets them continue at REAPER_RESUME, and kills them
  * when its input ends. It prints one line when it has started. */
 #define REAPER_SUSPEND "suspend\n"

@@ -192,6 +192,13 @@ static void on_end(int status, void *nested)
     n->output = n->wait = NULL;
 }
 
+static bool has_docker_failed_since(uint64_t since_ms, void *nested)
+{
+    struct runner *runner = ((struct nested *)nested)->api->runner;
+    const struct docker_daemon *daemon = runner ? runner_engine(runner)->daemon : NULL;
+    return daemon && docker_daemon_has_failed_since(daemon, since_ms);
+}
+
 static void launch_session(struct agent_api *api, struct http_request *r, const struct node *arguments)
 {
     const struct node *id = node_member(arguments, "container_id");
@@ -217,6 +224,7 @@ static void launch_session(struct agent_api *api, struct http_request *r, const 
                                                          .on_output = on_output,
                                                          .on_written = on_written,
                                                          .on_end = on_end,
+                                                         .has_docker_failed_since = has_docker_failed_since,
                                                          .arg = n },
                                &err);
     if (!n->session) {

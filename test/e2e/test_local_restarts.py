@@ -141,6 +141,21 @@ class Detached(Supervised):
         self.assert_counts_on(counter)
         self.assertEqual(self.running("count"), {counter})
 
+    def test_a_restart_of_docker_ends_the_commands_of_task_exec(self):
+        tasks = {"in-docker": self.start("in-docker", docker=DOCKER), "in-image": self.start("in-image", image=BUSYBOX)}
+        clients = {}
+        for name, terminal in itertools.product(tasks, ("--no-tty", "--tty")):
+            mark = unique_sleep()
+            clients[mark] = self.spawn("task", "exec", terminal, f"{self.ROLE}/prod/{name}/0", "sh", "-c",
+                                       f"sleep {mark} & echo up; wait")
+            self.assertEqual(clients[mark].stdout.readline().strip(), b"up")
+
+        with docker_down():
+            for mark, client in clients.items():
+                self.assertNotEqual(client.wait(DEADLINE_S), 0)
+                self.assertEqual(processes_with(mark), [])
+        self.assertEqual({name: self.running(name) for name in tasks}, {name: {task} for name, task in tasks.items()})
+
     def test_on_a_full_disk_output_is_dropped(self):
         chatter = "while :; do head -c 700 /dev/zero | tr '\\0' x; echo $((n += 1)); "
         chatter += "[ ! -e go ] || echo again; sleep 0.02; done"

@@ -9,16 +9,21 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { STREAMS = 3, READ_BYTES = 64 << 10 };
+/* The exit status of `docker exec` if it cannot ask Docker for that of the command. */
+enum { STATUS_NO_DAEMON = 255 };
 
 struct session {
     struct session_config c;
     uv_process_t process, reaper;
-    struct words reaper_argv;   /* empty: no process needs a reaper */
+    struct words reaper_argv; /* empty: no process needs a reaper */
+    char mark[24];            /* of its processes in a container; otherwise empty */
+    uint64_t begun_ms;
     uv_pipe_t streams[STREAMS]; /* by the command's descriptor */
     bool is_open[STREAMS];
     uv_write_t write;
@@ -125,6 +130,24 @@ static void start_reaper(struct session *s)
     if (uv_spawn(s->c.loop, &s->reaper, &o)) uv_close((uv_handle_t *)&s->reaper, on_closed);
 }
 
+/* Docker forgets a command when it restarts, and neither ends it nor closes its input. The host sees its processes. */
+static void reap_from_host(struct session *s)
+{
+    struct arena a = { 0 };
+    words_release(&s->reaper_argv);
+    WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", script_of_reaper(s->mark, &a).p);
+    arena_release(&a);
+}
+
+static bool may_have_lost_docker(const struct session *s, int64_t exit_status)
+{
+    if (!*s->mark) return false;
+
+    /* While Docker shuts down, its client notices that before the stream of events ends. */
+    if (exit_status == STATUS_NO_DAEMON) return true;
+    return s->c.has_docker_failed_since(s->begun_ms, s->c.arg);
+}
+
 static void on_exit_of(uv_process_t *process, int64_t exit_status, int term_signal)
 {
     struct session *s = process->data;
@@ -133,6 +156,7 @@ static void on_exit_of(uv_process_t *process, int64_t exit_status, int term_sign
     session_signal(process->pid, SIGKILL);
     guard_remove(s->c.guard, process->pid);
     close_stream(s, STDIN_FILENO);
+    if (may_have_lost_docker(s, exit_status)) reap_from_host(s);
     if (s->reaper_argv.n) start_reaper(s);
     uv_close((uv_handle_t *)process, on_closed);
 }
@@ -180,16 +204,16 @@ static void add_command(struct session *s, struct words *argv)
 {
     const struct run *run = s->c.run;
     struct arena a = { 0 };
-    struct str script = str_c(s->c.script);
     bool is_docker = run->info->container && run->info->container->type == MESOS__CONTAINER_INFO__TYPE__DOCKER;
-    if (run->container) container_exec_words(run->container, true, s->c.terminal.ws_row > 0, NULL, argv);
-    if (run->container && !is_docker) {
-        const char *mark = arena_strf(&a, "%020llu", (unsigned long long)uv_hrtime()).p;
-        script = script_with_mark(script, mark, &a);
-        container_exec_words(run->container, false, false, NULL, &s->reaper_argv);
-        WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", script_of_reaper(mark, &a).p);
+    if (run->container) {
+        (void)snprintf(s->mark, sizeof(s->mark), "%020llu", (unsigned long long)uv_hrtime());
+        container_exec_words(run->container, true, s->c.terminal.ws_row > 0, script_mark_variable(s->mark, &a), argv);
     }
-    WORDS_ADD(argv, "/bin/sh", "-c", script.p);
+    if (run->container && !is_docker) {
+        container_exec_words(run->container, false, false, NULL, &s->reaper_argv);
+        WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", script_of_reaper(s->mark, &a).p);
+    }
+    WORDS_ADD(argv, "/bin/sh", "-c", s->c.script);
     arena_release(&a);
 }
 
@@ -237,6 +261,7 @@ struct session *session_start(const struct session_config *c, int *ret_err)
     struct session *s = xcalloc(1, sizeof(*s));
     struct descriptors d = { .ours = { -1, -1, -1 }, .theirs = { -1, -1, -1 } };
     s->c = *c;
+    s->begun_ms = uv_now(c->loop);
     bool opened = c->terminal.ws_row ? open_terminal(&d, c->terminal) : open_pipes(&d);
     *ret_err = opened ? spawn(s, &d) : uv_translate_sys_error(errno);
     s->has_started = s->is_running = opened && !*ret_err;

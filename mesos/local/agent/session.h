@@ -20,6 +20,8 @@ struct session_config {
     void (*on_written)(bool ok, void *arg);
     /* The last call: all output has been passed on, and the session is freed. The status is that of waitpid(2). */
     void (*on_end)(int status, void *arg);
+    /* The time is one of uv_now(). */
+    bool (*has_docker_failed_since)(uint64_t since_ms, void *arg);
     void *arg;
 };
 
