@@ -22,7 +22,8 @@ WARN := -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wmissing-prototypes -Wst
 include admin/packaging/libraries.mk
 override CPPFLAGS += -I. -I$(GEN) $(LIBRARY_CPPFLAGS) -D_GNU_SOURCE
 CFLAGS ?= -O2 -g
-override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
+# On arm64, a fused multiply-add would round differently than other machines and Aurora do.
+override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer -ffp-contract=off
 
 # Debian's hardening. The C library checks sizes only in optimized code, and a packager may have chosen another level.
 ifeq ($(MODE),release)
