@@ -300,7 +300,7 @@ asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 test: deps-quick ## run the unit tests and the quick end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
-.PHONY: test-ci test-all test-older test-previous releases last-release slow-checks
+.PHONY: test-ci test-all test-older test-previous releases last-release slow-checks machine-image
 releases: deps-test ## build the earlier releases that tests run, in build/releases
 	@$(PYTHON) -B test/lib/releases.py
 last-release: deps-test
@@ -312,8 +312,13 @@ test-ci: last-release build/syslog-ng/installed ## run the tests that CI adds to
 test-all: last-release build/syslog-ng/installed build/pg-cron/installed ## run everything that needs no real Mesos; with TEST_OPTIONS, only the tests
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
+	+@[ "$$(id -u)" != 0 ] || $(SUBMAKE) machine-image
 	+@$(if $(TEST_OPTIONS),,$(SUBMAKE) slow-checks)
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
+# The tests that start machines need root, and have no network with which to build their Debian.
+machine-image: all
+	@$(call install_missing,mmdebstrap)
+	@BUILD=$(abspath $(B)) $(PYTHON) -B test/lib/debian_image.py
 # One after the other, because some have timeouts.
 slow-checks:
 	+@$(SUBMAKE) check-layers tidy lint CHANGED=1

@@ -122,3 +122,7 @@ def install_build(machine: Machine, build: Path = BUILD) -> None:
         find usr lib ! -type d | tar -c -T - | tar -C / -x
         tar -c etc | tar -C / -x --skip-old-files
         systemd-sysusers && systemd-tmpfiles --create aurora-scheduler.conf && systemctl enable aurora-scheduler""")
+
+
+if __name__ == "__main__":
+    debian()
