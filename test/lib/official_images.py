@@ -1,6 +1,7 @@
 """Stand-ins for the official images of MariaDB, nginx, PostgreSQL, Python and Redis, made of Debian's packages.
 
-Like the originals, each server starts as root, gives its data to a user of its own, and becomes that user.
+Each has the VOLUME and STOPSIGNAL of its original. None of those has a USER: a server starts as root, gives its data to
+a user of its own, and becomes that user. At its first start, a database runs a temporary server without a TCP port.
 """
 
 import io
@@ -19,6 +20,9 @@ postgres:x:999:999::/var/lib/postgresql:/bin/sh
 """
 GROUPS = "root:x:0:\nnginx:x:101:\nmysql:x:997:\nredis:x:998:\npostgres:x:999:\n"
 SETPRIV = "/usr/bin/setpriv"
+# The owner and mode of each directory that is a VOLUME or holds one.
+DATA_DIRECTORIES = {"/var": (0, 0o755), "/var/lib": (0, 0o755), "/var/lib/postgresql": (999, 0o1777),
+                    "/var/lib/postgresql/data": (999, 0o1777), "/var/lib/mysql": (997, 0o755), "/data": (998, 0o755)}
 
 POSTGRES_ENTRYPOINT = f"""set -e
 case $1 in -*) set -- postgres "$@" ;; esac
@@ -30,15 +34,21 @@ if [ "$(id -u)" = 0 ]; then
     exec {SETPRIV} --reuid=postgres --regid=postgres --clear-groups /bin/sh "$0" "$@"
 fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
+    if [ "$PGDATA" = "/var/lib/postgresql/$PG_MAJOR/docker" ] && {{
+        grep ' /var/lib/postgresql/data ' /proc/mounts || find /var/lib/postgresql -maxdepth 3 -name PG_VERSION | grep .
+    }}; then
+        echo "Error: from version 18 on, mount /var/lib/postgresql, without the files of another version." >&2
+        exit 1
+    fi
     printf '%s\\n' "${{POSTGRES_PASSWORD:-$(cat "${{POSTGRES_PASSWORD_FILE:?}}")}}" >/tmp/password
     initdb --no-sync --auth-host=scram-sha-256 --pwfile=/tmp/password -U "${{POSTGRES_USER:=postgres}}" \\
         $POSTGRES_INITDB_ARGS
-    if [ "${{POSTGRES_DB:=$POSTGRES_USER}}" != postgres ]; then
-        pg_ctl -o "-c listen_addresses=''" start
-        {{ echo "create database \\"$POSTGRES_DB\\"; \\c $POSTGRES_DB"; cat /docker-entrypoint-initdb.d/*.sql; }} |
-            PGPASSWORD=$(cat /tmp/password) psql -v ON_ERROR_STOP=1 -U "$POSTGRES_USER" postgres
-        pg_ctl stop
-    fi
+    pg_ctl -o "-c listen_addresses=''" start
+    {{
+        [ "${{POSTGRES_DB:=$POSTGRES_USER}}" = postgres ] || echo "create database \\"$POSTGRES_DB\\"; \\c $POSTGRES_DB"
+        cat /docker-entrypoint-initdb.d/*.sql 2>/dev/null || :
+    }} | PGPASSWORD=$(cat /tmp/password) psql -v ON_ERROR_STOP=1 -U "$POSTGRES_USER" postgres
+    pg_ctl stop
     rm /tmp/password
     echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
     echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
@@ -116,6 +126,7 @@ def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str
               package: Path | None = None) -> None:
     """Busybox, the given files of this machine with their libraries, and the entrypoint /etc/entrypoint.
 
+    settings: lines of a Dockerfile.
     package: the directory of an unpacked Debian package, which is added too."""
     paths = [*paths, Path(SETPRIV)]
     binaries = [str(path) for path in paths if path.suffix == ".so" or "bin" in path.parent.name]
@@ -131,13 +142,25 @@ def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str
         for path in package.glob("usr/**/*") if package else ():
             if path.is_file():
                 tar.add(path, path.relative_to(str(package)))
+        for directory, (user, mode) in DATA_DIRECTORIES.items():
+            if any(f"{line}/".startswith(f"VOLUME {directory}/") for line in settings):
+                entry = tarfile.TarInfo(directory[1:])
+                entry.type, entry.uid, entry.gid, entry.mode = tarfile.DIRTYPE, user, user, mode
+                tar.addfile(entry)
 
     changes = ['ENTRYPOINT ["/bin/sh", "/etc/entrypoint"]', "ENV PATH=/bin:/usr/bin:/usr/sbin", *settings]
-    engine.run("import", *(f"--change={line}" for line in changes), "-", name, data=data.getvalue())
+    options = [f"--change={line}" for line in changes if not line.startswith("STOPSIGNAL ")]
+    engine.run("import", *options, "-", name, data=data.getvalue())
+
+    # Docker 20.10 takes a stop signal only from a container, which is never started.
+    for signal in (line.split()[1] for line in changes if line.startswith("STOPSIGNAL ")):
+        engine.run("create", "--name=stand-in", f"--stop-signal={signal}", name, "sleep", "0", data=b"")
+        engine.run("commit", *options, "stand-in", name, data=b"")
+        engine.run("rm", "--force", "--volumes", "--", "stand-in", "stand-in.absent", data=b"")
 
 
 def add_postgres(engine: Engine, name: str, extension: Path | None = None) -> None:
-    """With psql and Perl, as the original has."""
+    """With psql and Perl, as the original has. The tag decides only where the data is, which has changed in 18."""
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
     programs = ("postgres", "initdb", "psql", "pg_ctl", "pg_isready", "pg_dump", "pg_dumpall", "vacuumdb",
                 "pg_basebackup")
@@ -147,7 +170,13 @@ def add_postgres(engine: Engine, name: str, extension: Path | None = None) -> No
     for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
         paths += [path for path in directory.rglob("*") if path.is_file() and "man" not in path.parts]
 
-    settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", "ENV PGDATA=/var/lib/postgresql/data", 'CMD ["postgres"]']
+    tag = re.search(r":(?:pg)?(\d+)[^/]*$", name)
+    major = int(tag[1]) if tag else 17
+    settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", f"ENV PG_MAJOR={major}", "STOPSIGNAL SIGINT", 'CMD ["postgres"]']
+    if major >= 18:
+        settings += [f"ENV PGDATA=/var/lib/postgresql/{major}/docker", "VOLUME /var/lib/postgresql"]
+    else:
+        settings += ["ENV PGDATA=/var/lib/postgresql/data", "VOLUME /var/lib/postgresql/data"]
     add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings, extension)
 
 
@@ -161,7 +190,7 @@ def add_mariadb(engine: Engine, name: str) -> None:
     files = {"etc/entrypoint": MARIADB_ENTRYPOINT, "etc/my.cnf": MARIADB_SETTINGS,
              "bin/mariadb-install-db": '#!/bin/sh\nexec sh /etc/install-db --basedir=/usr "$@"',
              "etc/install-db": Path("/usr/bin/mariadb-install-db").read_text(encoding="utf-8")}
-    add_image(engine, name, paths, files, ['CMD ["mariadbd"]'])
+    add_image(engine, name, paths, files, ["VOLUME /var/lib/mysql", 'CMD ["mariadbd"]'])
 
 
 def add_python(engine: Engine, name: str) -> None:
@@ -180,11 +209,13 @@ def add_python(engine: Engine, name: str) -> None:
 
 
 def add_redis(engine: Engine, name: str) -> None:
-    settings = ["WORKDIR /data", 'CMD ["redis-server"]']
-    add_image(engine, name, [Path("/usr/bin/redis-server")], {"etc/entrypoint": REDIS_ENTRYPOINT}, settings)
+    settings = ["VOLUME /data", "WORKDIR /data", 'CMD ["redis-server"]']
+    paths = [Path("/usr/bin/redis-server"), Path("/usr/bin/redis-cli")]
+    add_image(engine, name, paths, {"etc/entrypoint": REDIS_ENTRYPOINT}, settings)
 
 
 def add_nginx(engine: Engine, name: str) -> None:
     files = {"etc/entrypoint": NGINX_ENTRYPOINT, "etc/nginx/nginx.conf": NGINX_SETTINGS}
     files["etc/nginx/conf.d/default.conf"] = "server { listen 80; return 404; }\n"
-    add_image(engine, name, [Path("/usr/sbin/nginx")], files, ['CMD ["nginx", "-g", "daemon off;"]'])
+    settings = ["STOPSIGNAL SIGQUIT", 'CMD ["nginx", "-g", "daemon off;"]']
+    add_image(engine, name, [Path("/usr/sbin/nginx")], files, settings)
