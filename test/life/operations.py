@@ -1,0 +1,239 @@
+"""What a team does to one environment, and what happens to the server. None of it judges."""
+import enum
+import json
+import random
+import shlex
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from urllib.parse import quote
+
+import shop
+from outside import LOGIN, Dump, visit
+from production import Docker
+from readme_server import Server
+from shop import Shop
+
+TIMED_OUT = 124
+
+
+class Kind(enum.Enum):
+    RELEASE = enum.auto()
+    REVERT = enum.auto()
+    DUMP = enum.auto()
+    RESTORE = enum.auto()
+    RESTART = enum.auto()  # of the database
+    DESTRUCTION = enum.auto()
+    POWER_CUT = enum.auto()
+    OTHER = enum.auto()
+
+
+@dataclass
+class Run:
+    """One execution of an action's command."""
+
+    began: float
+    ended: float
+    status: int
+    output: str
+
+
+@dataclass
+class Action:
+    name: str
+    command: str | Callable[[], None]
+    kind: Kind = Kind.OTHER
+    # An action has at most one of these two. Each is a pattern for the cause that its failure must name.
+    always_fails: str = ""
+    first_fails: str = ""
+    before_retry: Callable[[], object] = lambda: None
+    code: int = 0  # of a release
+    tag: int = 0  # of a release, and the code of its wiki
+    broken_job: str = ""  # of a release
+    dump: Dump | None = None  # of a restore
+    with_data: bool = False  # of a destruction
+    word: int = 0  # of a new secret
+    instances: int = 0  # of a scaling
+    runs: list[Run] = field(default_factory=list)
+
+    @property
+    def last(self) -> Run:
+        return self.runs[-1]
+
+
+def say(text: str) -> None:
+    print(f"{time.strftime('%T')} {text}", flush=True)
+
+
+def perform(server: Server, where: str, a: Action) -> Action:
+    began = time.time()
+    if callable(a.command):
+        a.command()
+        status, output = 0, ""
+    else:
+        result = server.command(a.command)
+        status, output = result.returncode, result.stdout
+    a.runs.append(Run(began, time.time(), status, output))
+    last_lines = "".join(f"\n{'':12}{line}" for line in output.splitlines()[-6:] if status)
+    say(f"  {where}: {a.name}: status {status} after {a.last.ended - began:.0f} s{last_lines}")
+    return a
+
+
+def server_faults(server: Server) -> list[Action]:
+    def kill(unit: str) -> str:
+        return f"sudo systemctl kill -s KILL --kill-who=main {unit}"
+
+    return [Action("restart of Docker", "sudo systemctl restart docker"),
+            Action("crash of the scheduler", kill("aurora-scheduler")),
+            Action("crash of the agent", kill("aurora-local")),
+            Action("docker image prune", "sudo docker image prune -f"),
+            Action("power cut", server.cut_the_power, Kind.POWER_CUT)]
+
+
+class Team:
+    """Each method of OPERATIONS prepares an operation, and returns its action."""
+
+    OPERATIONS = ["release", "slow_release", "refused_release", "interrupted_migration", "broken_release",
+                  "broken_release", "forced_release", "broken_forced_release", "revert", "revert", "dump",
+                  "unloadable_dump", "restore", "restore", "restore_of_neighbor", "rehearsal", "restart", "scaling",
+                  "new_secret", "destruction", "destruction_with_data"]
+
+    def __init__(self, server: Server, own: Shop, neighbor: Shop, rng: random.Random) -> None:
+        self.server, self.shop, self.neighbor, self.rng = server, own, neighbor, rng
+        self.system_layer = shop.system_layer()
+        self.code = self.word = 0
+        self.good_tag = 0  # of the last file that has been released
+
+    def sql(self, statement: str) -> list[str] | None:
+        """Through the site. None: it has failed."""
+        lines = visit(self.shop.host("web"), f"/cgi-bin/sql?{quote(statement)}").text.splitlines()
+        return lines[:-1] if lines[-1:] == ["done"] else None
+
+    def provide_static_image(self) -> None:
+        """Staging's pipeline has no registry for it, and gives it to Docker directly."""
+        name, files = f"{self.shop.repository('static')}:1", shop.layer_without_shell()
+        if self.shop.environment == "prod":
+            self.server.registry.push(name, [files], shop.STATIC_SETTINGS)
+            return
+        changes = f"CMD {json.dumps(shop.STATIC_SETTINGS['Cmd'])}", f"USER {shop.STATIC_SETTINGS['User']}"
+        Docker(self.server.server).run("import", *(f"--change={line}" for line in changes), "-",
+                                       f"{shop.REGISTRY}/{name}", data=files)
+
+    def secrets(self) -> Action:
+        values = {"db": "barley", "site": LOGIN, "word": self.word}
+        return Action("secrets", " && ".join(f"aurora secret set {self.shop.key(name)} <<<{value}"
+                                             for name, value in values.items()))
+
+    def build(self, name: str, tag: int = 0, broken_job: str = "", slow_image: str = "") -> Action:
+        """Pushes a new build, and saves its file. tag: an existing one, which makes it a forced release."""
+        self.code += 1
+        # --force leaves a job with `data` running, so the wiki is not built again for it.
+        images = {"app": shop.APP_SETTINGS} | ({} if tag else {"wiki": shop.WIKI_SETTINGS})
+        options, tag = ("--force", tag) if tag else ("", self.code)
+        layers = [self.system_layer, shop.build_layer(self.code, broken_job)]
+        for image, settings in images.items():
+            self.server.registry.push(f"{self.shop.repository(image)}:{tag}", layers, settings, image == slow_image)
+
+        is_private = self.rng.random() < 0.5
+        file = f"{self.shop.environment}-{self.code}.json"
+        self.server.save(file, json.dumps(self.shop.file(tag, is_private)))
+        return Action(f"{name} of build {self.code} as tag {tag}, {'private' if is_private else 'public'}",
+                      f"aurora job run {options} --message={self.code} {file}", Kind.RELEASE, code=self.code,
+                      tag=tag, broken_job=broken_job, always_fails=f"at job {broken_job}" if broken_job else "")
+
+    def release(self) -> Action:
+        return self.build("release")
+
+    def slow_release(self) -> Action:
+        image = self.rng.choice(["app", "wiki"])
+        return self.build(f"release with a slow pull of {image}", slow_image=image)
+
+    def refused_release(self) -> Action:
+        repository = self.shop.repository(self.rng.choice(["app", "wiki"]))
+        a = self.build(f"release with a refused pull of {repository}")
+        self.server.registry.refused.add(repository)
+        a.first_fails, a.before_retry = "(?i)pull", lambda: self.server.registry.refused.discard(repository)
+        return a
+
+    def interrupted_migration(self) -> Action:
+        a = self.build("release with a migration that fails once")
+        failing = self.server.queue.failing_migrations
+        failing.add(self.shop.environment)
+        a.first_fails, a.before_retry = "status 1", lambda: failing.discard(self.shop.environment)
+        return a
+
+    def broken_release(self, tag: int = 0) -> Action:
+        job = self.rng.choice(["migrate", "web", "worker"] + ([] if tag else ["wiki"]))
+        return self.build(f"{'forced ' if tag else ''}release with a broken {job}", tag, job)
+
+    def forced_release(self) -> Action:
+        return self.build("forced release", self.good_tag)
+
+    def broken_forced_release(self) -> Action:
+        return self.broken_release(self.good_tag)
+
+    def revert(self) -> Action:
+        return Action("revert", f"aurora app revert {self.shop.key('store')}", Kind.REVERT)
+
+    def dump(self) -> Action:
+        return Action("dump", f"aurora volume backup {self.shop.key('db/0')}", Kind.DUMP)
+
+    def unloadable_dump(self) -> Action:
+        self.sql(shop.ADD_TRAP)
+        a = self.dump()
+        a.name = "dump that cannot load"
+        return a
+
+    def load(self, name: str, options: str, source: Shop, kind: Kind) -> Action:
+        """Takes one of the three newest dumps."""
+        dump = self.server.repository.dumps(source.key("db"))[-3:][::-1]
+        dump = dump[self.rng.randrange(3) % len(dump)]
+        command = f"aurora volume restore {options} --id {dump.id} --from {source.key('db/0')} {self.shop.key('db/0')}"
+        a = Action(f"{name} {dump.id[:8]}", command, kind, dump=dump)
+        if not dump.can_load:
+            a.always_fails = "kinds"
+        elif self.shop.database not in dump.databases:
+            a.always_fails = self.shop.database
+        return a
+
+    def restore(self) -> Action:
+        return self.load("restore", "--stop --yes", self.shop, Kind.RESTORE)
+
+    def restore_of_neighbor(self) -> Action:
+        return self.load("restore of the neighbor's dump", "--stop --yes", self.neighbor, Kind.RESTORE)
+
+    def rehearsal(self) -> Action:
+        return self.load("rehearsal", "--rehearse", self.shop, Kind.OTHER)
+
+    def restart(self, job: str = "db") -> Action:
+        return Action(f"restart of {job}", f"aurora job restart --fail-on-give-up {self.shop.key(job)}",
+                      Kind.RESTART if job == "db" else Kind.OTHER)
+
+    def scaling(self) -> Action:
+        return Action("scaling", f"aurora job scale {self.shop.key('web')} 2", instances=2)
+
+    def new_secret(self) -> Action:
+        self.word += 1
+        command = f"aurora secret set {self.shop.key('word')} <<<{self.word} && {self.restart('web').command}"
+        return Action("new secret", command, word=self.word)
+
+    def destruction(self, options: str = "") -> Action:
+        return Action(f"destruction {options}".strip(),
+                      f"aurora app destroy --yes --if-exists {options} {self.shop.key('store')}", Kind.DESTRUCTION,
+                      with_data=bool(options))
+
+    def destruction_with_data(self) -> Action:
+        return self.destruction("--with-data")
+
+    def way_back(self) -> Action:
+        """After --with-data. Production has its secrets and a last copy; staging has only its dumps."""
+        file, db = f"{self.shop.environment}-db.json", self.shop.key("db")
+        self.server.save(file, json.dumps(self.shop.db()))
+        restore = f"aurora volume restore --yes --job-file {file} {db}/0"
+        if self.shop.environment == "prod":
+            secrets = " && ".join(f"aurora secret restore {self.shop.key(name)}" for name in ("db", "site", "word"))
+            return Action("way back", f"{secrets} && {restore}")
+
+        dumps = [d for d in self.server.repository.dumps(db) if d.can_load and self.shop.database in d.databases]
+        return Action("way back", f"{self.secrets().command} && {restore} --id {shlex.quote(dumps[-1].id)}",
+                      Kind.RESTORE, dump=dumps[-1])
