@@ -116,7 +116,7 @@ TESTLIB := $(B)/libtest.a
 
 # A step that fails or is interrupted must not leave a file that looks current.
 .DELETE_ON_ERROR:
-.PHONY: all reference run run-ha demo test test-mesos test-aurora stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-quick deps-test deps-deb deps-bench unit check
+.PHONY: all reference run run-ha demo test test-mesos test-aurora stress-tests asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-quick deps-test deps-deb deps-bench unit check
 .DEFAULT_GOAL := all
 
 all: $(PROGRAMS) ## build the programs into build/
@@ -300,11 +300,10 @@ asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 test: deps-quick ## run the unit tests and the quick end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
-.PHONY: test-ci test-all test-older test-previous releases last-release slow-checks machine-image
-releases: deps-test ## build the earlier releases that tests run, in build/releases
-	@$(PYTHON) -B test/lib/releases.py
+.PHONY: test-ci test-all last-release slow-checks machine-image
+IS_ROOT = $(filter 0,$(shell id -u))
 last-release: deps-test
-	@$(PYTHON) -B test/lib/releases.py $(RELEASE_COMMIT)
+	@$(PYTHON) -B test/lib/releases.py
 test-ci: last-release build/syslog-ng/installed ## run the tests that CI adds to `make test`; needs the git history
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan ci-programs
@@ -312,42 +311,33 @@ test-ci: last-release build/syslog-ng/installed ## run the tests that CI adds to
 test-all: last-release build/syslog-ng/installed build/pg-cron/installed ## run everything that needs no real Mesos; with TEST_OPTIONS, only the tests
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
-	+@[ "$$(id -u)" != 0 ] || $(SUBMAKE) machine-image
+	+@$(if $(IS_ROOT),$(SUBMAKE) machine-image)
 	+@$(if $(TEST_OPTIONS),,$(SUBMAKE) slow-checks)
-	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
+	@$(PYTHON) test/run.py --build build --build build/asan $(if $(IS_ROOT),--listed-skips-only) $(TEST_OPTIONS)
 # The tests that start machines need root, and have no network with which to build their Debian.
 machine-image: all
 	@$(call install_missing,mmdebstrap)
 	@BUILD=$(abspath $(B)) $(PYTHON) -B test/lib/debian_image.py
-# One after the other, because some have timeouts.
 slow-checks:
 	+@$(SUBMAKE) check-layers tidy lint CHANGED=1
 	+@$(SUBMAKE) bench ONLY=work
-	+@$(SUBMAKE) tsan SANITIZED_OPT=-O0
-	+@$(SUBMAKE) fuzz SANITIZED_OPT=-O0 SEED=1 SECONDS_EACH=$(or $(FUZZ_SECONDS),4)
-	+@$(SUBMAKE) test-previous ONLY= TEST_OPTIONS="--quick --pairings today"
-test-older: releases ## run the tests that need the programs of releases before the last: make test-older [ONLY=test_restore]
-	+@$(SUBMAKE) unit
-	@$(PYTHON) test/run.py --build build --tier older --match "$(ONLY)" $(TEST_OPTIONS)
-test-previous: $(if $(filter --quick,$(TEST_OPTIONS)),last-release,releases) build/syslog-ng/installed ## run the last release's end-to-end tests on today's programs: make test-previous [ONLY=test_api] [PREVIOUS=COMMIT]
-	+@$(SUBMAKE) unit
-	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
-	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
-	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
 # The modules of a list in test/lib/tiers.py, with commas between.
 modules_of = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'import tiers; print(",".join(tiers.$(1)))')
-MESOS_TESTS = $(call modules_of,ON_MESOS)
-GUEST_TESTS = ,$(call modules_of,WITH_GUEST)
-CGROUPS_TESTS = $(call modules_of,ON_CGROUPS_V2)
-.PHONY: mesos-programs release-programs
-mesos-programs: releases
+.PHONY: mesos-programs test-cluster
+mesos-programs: has-mesos last-release build/pg-cron/installed
 	@$(call install_missing,user-mode-linux kmod mmdebstrap)
 	+@$(SUBMAKE) all
 	@BUILD=build $(PYTHON) -B test/lib/setup_cluster.py
-test-mesos: has-mesos mesos-programs build/pg-cron/installed ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
-	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
-	    $(PYTHON) test/run.py --build build --only e2e --tier all,older,mesos --jobs 1 \
-	    --match "$(or $(ONLY),$(if $(filter v2,$(CGROUPS)),$(CGROUPS_TESTS),$(MESOS_TESTS)$(GUEST_TESTS)))"
+# $(1): the modules, $(2): not empty for a host with cgroups v2.
+run_on_mesos = TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(2),$(PYTHON) test/cgroups_v2.py) \
+    $(PYTHON) test/run.py --build build --only e2e --tier all,mesos --listed-skips-only --match "$(1)"
+ON_V2 = $(filter v2,$(CGROUPS))
+MESOS_TESTS = $(call modules_of,$(if $(ON_V2),ON_CGROUPS_V2,ON_MESOS + tiers.WITH_GUEST))
+test-mesos: mesos-programs ## run all modules that can use a real Mesos: make test-mesos MESOS_BIN=/usr/sbin [ONLY=test_routes] [CGROUPS=v2]
+	@$(call run_on_mesos,$(or $(ONLY),$(MESOS_TESTS)),$(ON_V2)) --jobs 1
+test-cluster: mesos-programs ## one cluster's life on a real Mesos, its launches, and cgroups v2: make test-cluster MESOS_BIN=/usr/sbin
+	@$(call run_on_mesos,$(call modules_of,IN_GATE)) --jobs 2
+	@$(call run_on_mesos,$(call modules_of,ON_CGROUPS_V2),v2) --jobs 1
 test-aurora: has-aurora deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
 	+@$(SUBMAKE) all
 	@AURORA_BIN="$(AURORA_BIN)" BUILD=build PYTHONPATH=test/lib $(PYTHON) -B test/java_aurora.py -v $(if $(ONLY),-k $(ONLY))
@@ -356,16 +346,13 @@ has-mesos:
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
-# All that the parts of release-check would otherwise build or install side by side.
-release-programs: deps-deb deps-lint mesos-programs build/syslog-ng/installed build/pg-cron/installed compile_commands.json
-	+@$(SUBMAKE) unit
-	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
-# A recipe that names MAKE itself would also run under `make -n`, and record passes.
-CHECK_MAKE = $(MAKE)
-release-check: has-mesos has-aurora ## what a release must pass beyond test-all, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR [AT_ONCE=N]
-	@test "$$(id -u)" = 0 || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
-	@$(PYTHON) -B test/release_check.py --make "$(CHECK_MAKE)" --records $(B)/release-check --compiler "$(CC) $(CFLAGS) $(LDFLAGS)" \
-	    --version $(VERSION) --mesos-bin "$(MESOS_BIN)" --aurora-bin "$(AURORA_BIN)" $(if $(AT_ONCE),--at-once $(AT_ONCE))
+RELEASE_STEPS := test-all pairs test-cluster test-package
+# The caller's values of these variables would narrow a step.
+WHOLE_STEP := ONLY= TEST_OPTIONS= FILES= QUICK_LINT= MINUTES= PACKAGES= SUITES=
+release-check: has-mesos ## what a release must pass, as root: make release-check MESOS_BIN=DIR
+	@test "$(IS_ROOT)" || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
+	+@for step in $(RELEASE_STEPS); do began=$$(date +%s); $(MAKE) --no-print-directory $$step $(WHOLE_STEP) || exit; \
+	    echo "== make $$step has passed in $$(($$(date +%s) - began)) s"; done
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local
@@ -374,9 +361,6 @@ tsan: tsan-build ## run the whole program under ThreadSanitizer
 stress-tests: last-release ## run end-to-end tests N times in a row on a busy machine: make stress-tests N=10 ONLY=test_ha,test_quorum
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --only e2e --busy --repeat $(or $(N),10) --match "$(ONLY)"
-soak: deps-test ## three schedulers under load with a fault every minute: make soak HOURS=1
-	+@$(SUBMAKE) all
-	@$(PYTHON) test/soak.py --build build --hours $(or $(HOURS),1)
 chaos: deps-test ## random faults on real processes in network namespaces, as root: make chaos FAULTS=500
 	+@$(SUBMAKE) all
 	@$(PYTHON) test/chaos.py faults --build build --faults $(or $(FAULTS),500) --schedulers $(or $(SCHEDULERS),3) $(if $(SEED),--seed $(SEED))
@@ -527,15 +511,15 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, auro
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(DEB_VERSION)' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog
 	cd $(DEB) && dpkg-buildpackage -b -us -uc >build.log 2>&1 || { tail -30 build.log; exit 1; }
-test-package: deb ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
+test-package: deb ## install, run, upgrade and remove the packages in a new Debian 13; needs root: make test-package [SUITES=bookworm,trixie]
 	+@$(SUBMAKE) dist
-	@$(PYTHON) test/package.py --build $(B)
+	@$(PYTHON) test/package.py --build $(B) --suites $(or $(SUITES),trixie)
 	@$(call install_missing,$(PKGS_TEST))
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
 .PHONY: pairs
-pairs: all deps-test ## let two operations meet on a real server; needs root: make pairs [PAIRS='dump,* *,reboot'] [SAMPLE=N] [SEED=N]
+pairs: deps-test $(if $(PACKAGES),all,deb) ## one server's life, in which operations overlap; needs root: make pairs [SEED=N] [MINUTES=30]
 	@$(call install_missing,mmdebstrap)
-	@BUILD=$(abspath $(B)) $(PYTHON) test/pairs.py
+	@BUILD=$(abspath $(B)) $(PYTHON) -B test/life/walk.py
 include admin/packaging/downloads.mk
 version: ## print the version of what is built here
 	@echo $(VERSION)

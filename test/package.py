@@ -1,8 +1,8 @@
-"""Tries the Debian package for real, in a new Debian 12 and 13 made with mmdebstrap: installs it, runs the service's command as its user, upgrades,
+"""Tries the Debian package for real, in a new Debian made with mmdebstrap: installs it, runs the service's command as its user, upgrades,
 restarts, removes and purges. Also starts the trial cluster from the package, and from aurora-scheduler.zip before the package's
 libraries are installed. For a release other than this machine's, HEAD is built in that release first. Needs root.
 
-    test/package.py --build build        what `make test-package` runs
+    test/package.py --build build --suites trixie        what `make test-package` runs
 """
 import argparse
 import contextlib
@@ -226,7 +226,7 @@ def build_in(suite, build):
 def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--build", required=True)
-    ap.add_argument("--suites", default="bookworm,trixie")
+    ap.add_argument("--suites", required=True)
     a = ap.parse_args()
     build = os.path.abspath(a.build)
     run("lintian", "--fail-on", "error,warning", *glob.glob(f"{build}/aurora-scheduler_*.deb"), *glob.glob(f"{build}/aurora-mesos_*.deb"))

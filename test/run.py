@@ -31,6 +31,7 @@ import sys
 import tempfile
 import threading
 import time
+import tomllib
 
 LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib")
 sys.path.insert(0, LIB)
@@ -40,6 +41,7 @@ from tiers import CI, FULL, NO_CASE, QUICK, TIERS, file_tier, possible_tiers
 KINDS = ["unit", "e2e", "sim"]
 TIER_GROUPS = {"all": [QUICK, CI, FULL], "extended": [CI, FULL]}
 TIMEOUT_S = 3600 if "TEST_MESOS_BIN" in os.environ else 1200  # a real agent may run in a slow guest
+SKIPS = "test/data/skips.toml"
 SLOWEST = 10
 OUTPUT_LINES = 200  # of a program that failed
 LAST_LINES = 30  # of these, shown again at the end, where nobody has to search for them
@@ -173,6 +175,15 @@ def failed_cases(r):
     return sorted({f"{program}.{case}" for case in cases}) or [program]
 
 
+def unlisted_skips(r):
+    """The reasons for which the program has skipped cases, except those that SKIPS lists for this kind of run."""
+    with open(SKIPS, "rb") as f:
+        listed = tomllib.load(f)["mesos" if "TEST_MESOS_BIN" in os.environ else "local"]
+    reasons = [reason for _, reason in re.findall(r"""skipped (['"])(.*)\1$""", r.output, re.M)]
+    reasons += ["no reason was printed"] * (r.skipped - len(reasons))
+    return [reason for reason in reasons if reason not in listed]
+
+
 def report(r):
     if not (r.passed or r.failed or r.skipped):  # its cases are in other tiers
         return
@@ -295,6 +306,7 @@ def main():
     ap.add_argument("--repeat", type=int, default=1, help="runs of each program")
     ap.add_argument("--busy", action="store_true", help="keep all cores busy with other processes meanwhile")
     ap.add_argument("--tally", metavar="FILE", help="sums up several runs: the closing line includes those that used this file before")
+    ap.add_argument("--listed-skips-only", action="store_true", help=f"a skip counts as a failure, unless {SKIPS} has its reason")
     a = ap.parse_args()
     if not set(a.tier.split(",")) <= {*TIERS, *TIER_GROUPS}:
         ap.error(f"the tiers are {', '.join([*TIERS, *TIER_GROUPS])} (got {a.tier})")
@@ -319,7 +331,10 @@ def main():
             print(f"FAIL {r.name}")
             show_end(r, LAST_LINES)
             print(*(f"FAILED CASE {case}" for case in failed_cases(r)), sep="\n")
-    counts = passed, failed, sum(r.skipped for r in results)
+    unlisted = [f"{r.name}: {reason}" for r in results if a.listed_skips_only for reason in unlisted_skips(r)]
+    for skip in unlisted:
+        print(f"UNLISTED SKIP {skip}")
+    counts = passed, failed + len(unlisted), sum(r.skipped for r in results) - len(unlisted)
     total = add_to_tally(a.tally, counts) if a.tally else counts
     print("{} passed, {} failed, {} skipped".format(*total))
     sys.exit(1 if total[1] or not passed else 0)

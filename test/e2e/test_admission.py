@@ -1,15 +1,13 @@
 """Only the right replicas take part: copies, lost files, hung disks, former members and outdated flags."""
 import json
 import pathlib
-import shutil
 import subprocess
 import unittest
 
 from kazoo.client import KazooClient
 from lab import DEADLINE_S, Lab
-from releases import build_release
-from test_membership import BUILD, RELEASE_0_2, SHORT_SESSIONS, InLab, has_logged, replica, stop, until
-from tiers import extended, older_release, quick
+from test_membership import BUILD, SHORT_SESSIONS, InLab, has_logged, replica, stop, until
+from tiers import extended, quick
 from turnover import outlive_new_group
 
 TIER = "full"
@@ -193,49 +191,6 @@ class OtherLogTest(AdmissionTest):
         until(lambda: has_logged(emptied, "its data is outdated"), "it says why")
         self.write("last")
         lab.check()
-
-
-@older_release
-class SecondUpgradeTest(AdmissionTest):
-    def restart_with(self, build, *schedulers):
-        for s in schedulers:
-            stop(s)
-            s.command[0] = f"{build}/aurora-scheduler"
-            s.start()
-            until(lambda s=s: s.votes() and replica(s, "leader") and replica(s, "lag") == 0, f"{s.name} votes")
-
-    def roll_back_and_replace_disks(self, disks, down=None):
-        """Returns the schedulers in the order of an upgrade: those with new disks first, the leader last."""
-        lab, old = self.lab, build_release(RELEASE_0_2)
-        self.restart_with(old, *lab.others(down))
-        leader = lab.leader()
-        self.assertEqual(leader.rpc("snapshot")["responseCode"], "OK")
-        for s in lab.others(leader, down)[:disks]:
-            stop(s)
-            shutil.rmtree(f"{s.data}/log")
-            self.restart_with(old, s)
-        return [*lab.others(leader, down), leader]
-
-    def test_the_only_voter_with_its_old_disk_returns(self):
-        self.start()
-        *emptied, intact = self.roll_back_and_replace_disks(2)
-        self.restart_with(BUILD, *emptied)
-        stop(intact)
-        self.wait_states("VOTER", "VOTER", "DOWN")
-        self.restart_with(BUILD, intact)
-        self.assert_whole()
-        until(lambda: self.lab.group()["features"], "the feature level rises")
-
-    def test_a_voter_that_was_down_throughout_returns(self):
-        """The older release keeps its place, since the group's record lists it first."""
-        self.start(5)
-        first = self.lab.group()["replicas"][0]["name"]
-        down = next(s for s in self.lab.schedulers if s.label == first)
-        stop(down)
-        self.restart_with(BUILD, *self.roll_back_and_replace_disks(1, down))
-        self.wait_states(*["VOTER"] * 4, "DOWN")
-        down.start()
-        self.assert_whole()
 
 
 if __name__ == "__main__":

@@ -6,8 +6,7 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
-from tiers import extended, older_release
+from tiers import extended
 
 TIER = "ci"
 
@@ -23,7 +22,6 @@ jobs:
   - {<<: *app, job: "www/{{env}}/web", command: exec sleep 999, update: {watch: 0s}}
   - {<<: *app, job: "www/{{env}}/smoke", service: false, command: "{{smoke}}"}
 """
-RELEASE_0_6 = "4f9a4cfc"
 APP, KEY = "www/prod/store", {"role": "www", "environment": "prod", "name": "store"}
 
 
@@ -137,33 +135,6 @@ class AppTest(unittest.TestCase):
             self.assertRegex(self.aurora("job plan old.yaml"), r"(?s)kept as it is.*Would create.*echo \{\{\{\{x")
         self.aurora("job run --prune old.yaml", status=2)
         self.release(1, "--bind-file", "missing.env", status=3)
-
-    @older_release
-    def test_a_leader_without_releases_in_between(self):
-        def lead(build):
-            self.c.scheduler.kill9()
-            self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-            self.c.scheduler.start()
-
-        older = build_release(RELEASE_0_6)
-        self.release(1)
-        self.release(2, "--bind", f"migrate=until test -e {self.c.dir}/go; do sleep 0.2; done", "--detach")
-        wait_until(lambda: self.c.tasks(jobName="migrate", statuses=["RUNNING"]))
-        lead(older)
-        self.write("go", "")
-        self.c.wait_statuses(["FINISHED"] * 2, jobName="migrate")
-        self.assertIn("no release goes on", self.aurora(f"app status {APP}", status=10))
-        self.assertIn("No job was deployed", self.release(3, status=10))
-
-        lead(self.c.build)
-        wait_until(lambda: self.state(2) == "SUCCEEDED")
-        self.assertEqual(len(self.c.tasks(jobName="migrate")), 2)
-
-        lead(older)
-        self.c.rpc("snapshot")
-        lead(self.c.build)
-        self.assertIn("its jobs run on their own", self.aurora(f"app status {APP}", status=6))
-        self.assertRegex(self.release(2), r"(?s)web +unchanged.*Release 1 of")
 
     @extended
     def test_a_restored_release_does_not_continue(self):

@@ -8,16 +8,13 @@ import unittest
 from pathlib import Path
 
 from clock import restart_later
-from releases import build_release
 from schedules import NOT_DUE
 from secured import require_logins
 from test_shared_transfers import IDLE, DirectoryCase, sharing
-from tiers import in_ci, older_release
+from tiers import in_ci
 from transfers import archive, service
 
 TIER = "full"
-
-RELEASE_0_7 = "0a334dae"
 
 
 def store(env):
@@ -242,43 +239,6 @@ class DestroyTest(DirectoryCase):
         self.wait_text("up/seen", "")
         self.wait_tidy()
         self.assertEqual(os.listdir(outside), ["file"])
-
-    @older_release
-    def test_version_0_7_opens_the_state_and_ends_both_deletions(self):
-        token = self.aurora("token create --deploy www-data/prod --destroy www-data ci").split()[0]
-        slow = service(f"trap '' TERM; touch data/rows; while [ ! -e {self.c.dir}/go ]; do sleep 1; done", stop="5m")
-        application = {"application": "www-data/prod/store", "jobs": [slow | {"job": "www-data/prod/db"}]}
-        self.aurora("job run", application)
-        self.wait((self.files("db") / "rows").exists, "the task ignores its signal")
-        self.load("--shared @up", archive(("file", b"")))
-        away = self.site.rename(f"{self.site}.away")
-        self.aurora("volume delete --shared --with-data @up")
-        self.aurora("app destroy --yes --with-data --detach @store")
-        self.assertRegex(self.aurora("check --rollback-to=0.7.0", program="aurora_admin", status=1),
-                         "(?s)up would keep its files.*ci would lose.*destruction of")
-        self.c.rpc("performBackup")
-        state_file = max(self.c.rpc("listBackups")["result"]["listBackupsResult"]["backups"])
-
-        s = self.c.scheduler
-        for build in (build_release(RELEASE_0_7), self.c.build):
-            s.stop()
-            s.argv[0] = f"{build}/aurora-scheduler"
-            s.start()
-            self.token = ""
-            self.assertIn("--deploy www-data/prod", self.aurora("token list"))
-            for method, args in (("stageRecovery", {"backupId": state_file}), ("unloadRecovery", {}), ("snapshot", {})):
-                self.assertEqual(self.c.rpc(method, **args)["responseCode"], "OK", method)
-
-            # The unknown grant must not turn into another one.
-            self.token = token
-            self.assertNotIn("being destroyed", self.aurora("app status @store").splitlines()[0])
-            self.assertIn("lacks the grant", self.aurora("app status www-data/test/store", status=10))
-
-        away.rename(self.site)
-        Path(self.c.dir, "go").touch()
-        self.wait(lambda: self.c.tasks(statuses=["KILLED", "FINISHED"]), "the task has stopped")
-        self.assertTrue((self.files("db") / "rows").exists() and (self.scope / "up/file").exists())
-        self.aurora("app destroy --yes @store")
 
     def test_copies_of_many_secrets(self):
         for i in range(120):

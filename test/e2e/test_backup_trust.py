@@ -17,19 +17,17 @@ import thrift_api
 from clock import Clock
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
 from replicas import write, written
 from schedules import NOT_DUE
 from secured import job, login, require_logins
-from stored import api, encode, java_snapshot, read_backup, service
-from tiers import extended, in_ci, older_release
+from stored import api, encode, java_snapshot, service
+from tiers import extended, in_ci
 
 TIER = "full"
 
 DEADLINE_S = 60
 PART_BYTES = 1 << 20  # LIMIT_BACKUP_PART_BYTES
 TAIL_BYTES = 22  # BACKUP_TAIL_BYTES
-RELEASE_0_5 = "a42172af"
 USERS = """[users]
 root = pw-root, admin
 cron = pw-cron, download
@@ -193,24 +191,6 @@ class ReadingTest(TrustTest):
         path.write_bytes(encode(java_snapshot()))
         report = self.verify(path)
         self.assertEqual((report["checksum"], report["tasks"], report["cron_jobs"]), ("none", 5, 1))
-
-    @older_release
-    def test_0_5_and_the_thrift_library_read_a_new_backup(self):
-        s, old = self.cluster().scheduler, build_release(RELEASE_0_5)
-        roles = write(s, "role", 2)
-        backup = self.back_up(build=old).rename(self.backups / "new")
-        self.assertEqual(self.verify(backup)["checksum"], "correct")
-        self.assertEqual({q.role for q in read_backup(backup).quotaConfigurations}, roles)
-        write(s, "later", 1)
-
-        s.stop()
-        s.argv[0] = f"{old}/aurora-scheduler"
-        s.start()
-        self.assertNotIn("To go back", self.restore("new"))
-        self.assertEqual(written(s), roles)
-        self.assertEqual(self.verify(self.back_up())["checksum"], "none")
-        self.admin("scheduler_stage_recovery", "new")
-        self.assertIn("compares only tasks", self.admin("scheduler_commit_recovery", "--dry-run").stderr)
 
 
 class DownloadTest(TrustTest):

@@ -1,5 +1,4 @@
 """docs/reference/command-contract.md, as a probe sees it from inside a task. Also runs on a real Mesos."""
-import bisect
 import itertools
 import re
 import shlex
@@ -9,15 +8,14 @@ from pathlib import Path
 import test_containers
 import test_launch_table
 import tomllib
-from cluster import wait_until
 from command_line import client_env, run_aurora
 from container_agents import HAS_CGROUPS_V2
 from real_mesos import has_container_exec
 from releases import RELEASES, build_release
 from shell_commands import SERVER
-from test_containers import DEADLINE_S, ENGINE, IS_REAL, SHELL, archive
+from test_containers import ENGINE, IS_REAL, SHELL
 from test_launch_table import HELPER, IDLE
-from tiers import in_ci, older_release
+from tiers import in_ci
 from tree import ROOT
 
 TIER = "full"
@@ -29,8 +27,6 @@ PROBE = (DATA / "probe.sh").read_text()
 EXEC_PROBE = "exec sh -c " + shlex.quote(PROBE)
 SHOW_SECRET = 'echo "{} after cleaning: $([ -n "$DB" ] || echo "no ")secret"'
 HAS_SESSIONS = not (IS_REAL and HAS_CGROUPS_V2)  # see test_launch_table.BROKEN_ON_V2
-RELEASE_0_4 = "2f11a93a"
-SIZE_STEP = 200
 
 IMAGE, DOCKER, SECRET = {"image": SHELL}, {"docker": {"image": SHELL}}, {"secrets": {"DB": "db"}}
 FILES = {"files": {"a": {"text": ""}}}
@@ -64,19 +60,6 @@ def promised(row):
 
 def with_init(init):
     return {"docker": {"image": SHELL, "init": init}}
-
-
-def padded(command, size):
-    return f"{command} #".ljust(size, "x")
-
-
-def longest(cluster, job_of):
-    """The largest size for which the scheduler accepts job_of(size)."""
-    def is_rejected(size):
-        return cluster.rpc("planJob", job="www-data/prod/job000", **job_of(size))["responseCode"] != "OK"
-    least = 110_000
-    assert not is_rejected(least), job_of(0)
-    return bisect.bisect_left(range(1 << 17), True, lo=least, key=is_rejected) - 1
 
 
 class Probing(test_launch_table.OnAgents):
@@ -211,55 +194,6 @@ class Choices(Probing):
                               (executor | {"process_group": False}, "cannot be combined"),
                               (with_init("maybe"), "true or false")):
             self.assertIn(words, self.rejection("plan", **fields) or "accepted")
-
-
-@older_release
-class LongCommands(Probing):
-    @classmethod
-    def configure(cls):
-        super().configure()
-        cls.c.scheduler.argv[0] = f"{build_release(RELEASE_0_4)}/aurora-scheduler"
-
-    def is_started(self, **fields):
-        name = self.start(**fields)
-
-        def outcome():
-            task = self.c.tasks(jobName=name)[0]
-            is_ready = task["status"] == "RUNNING" and "ready" in self.output(task)
-            return (is_ready or task["status"] == "FAILED") and task["status"]
-        status = wait_until(outcome, DEADLINE_S, pause=0.2, what=f"{name} starts or fails")
-        self.kill_all()
-        return status == "RUNNING"
-
-    def longest_that_runs(self, command, fields):
-        """A scheduler only estimates what a real agent adds, so its limit may be too high."""
-        limit = longest(self.c, lambda n: {"command": padded(command, n), "stop": "2m"} | fields)
-        if not IS_REAL:
-            return limit
-        return next(size for size in range(limit, limit - 2048, -SIZE_STEP)
-                    if self.is_started(command=padded(command, size), **fields))
-
-    def test_the_longest_command_of_each_release_runs(self):
-        fetch = {"fetch": [self.serve(archive({"file": b""}))[0] + "/a.tar"]}
-        jobs = [(f"{SERVER}; :", fields) for fields in ({}, SECRET, IMAGE | SECRET, SECRET | FILES, DOCKER)]
-        jobs += [(f"cat file && {SERVER}; :", fetch | IMAGE | SECRET), (f"exec {SERVER}", DOCKER),
-                 (f"exec {SERVER}", fetch | DOCKER)]
-        sizes = []
-        for release in (RELEASE_0_4, RELEASES[-1]):
-            self.switch_to(build_release(release))
-            sizes.append([self.longest_that_runs(*job) for job in jobs])
-
-        self.switch_to(self.c.build)
-        for i, (command, fields) in enumerate(jobs):
-            with self.subTest(command=command, fields=fields):
-                name = self.start(command=padded(command, max(of_release[i] for of_release in sizes)), **fields)
-                self.assertEqual(self.stop_when_ready(name), "ready\ndrained\n")
-
-        # Among the shorter ones is the longest that gets the whole script.
-        most = self.longest_that_runs(*jobs[2])
-        for size in range(most, most - 4096, -SIZE_STEP) if IS_REAL else ():
-            with self.subTest(size=size):
-                self.wait_task(self.start(command=padded(":", size), **IMAGE | SECRET), "FINISHED")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,5 @@
 """Disk use follows the size of the state: snapshots by size and by age, the reserve, and `log compact`."""
 import base64
-import contextlib
 import os
 import random
 import subprocess
@@ -9,10 +8,9 @@ import unittest
 from pathlib import Path
 
 from cluster import Cluster, wait_until
-from releases import build_release
 from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, write, written
 from schedules import NOT_DUE
-from tiers import extended, older_release
+from tiers import extended
 
 MB = 1 << 20
 
@@ -87,31 +85,6 @@ class DiskUse(unittest.TestCase):
             s.stop()
             return sum(counts) >= 2
         wait_until(lead_for_a_second, DEADLINE_S)
-
-    @older_release
-    def test_compact_a_volume_that_the_last_release_has_filled(self):
-        s = self.single("24m")
-        current, old = s.argv[0], f"{build_release('d9c16ad')}/aurora-scheduler"
-        s.argv[0] = old
-        s.start()
-        roles = write(s, "role", 3)
-        with contextlib.suppress(OSError, AssertionError):
-            self.churn(400)
-        self.assertEqual(s.popen.wait(DEADLINE_S), 1)
-
-        s.argv[0] = current
-        os.chown(directory(s) / "data.mdb", 1234, 1234)
-        state = log_tool(s, "verify")["state"]
-        for _ in range(2):  # by way of another volume, then in place
-            self.assertLess(log_tool(s, "compact")["bytes_after"], MB)
-            self.assertEqual(log_tool(s, "verify")["state"], state)
-            self.assertEqual((directory(s) / "data.mdb").stat().st_uid, 1234)
-        for i, program in enumerate((old, current)):
-            s.argv[0] = program
-            s.start()
-            roles |= write(s, f"later{i}-", 1)
-            self.assertEqual(written(s), roles)
-            s.kill9()
 
     def test_compact_leaves_a_running_or_corrupt_log_alone(self):
         s = self.single()

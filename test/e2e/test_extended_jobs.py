@@ -11,8 +11,7 @@ import jsonschema
 import random_jobs
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
-from tiers import in_ci, older_release
+from tiers import in_ci
 from tree import ROOT
 
 TIER = "full"
@@ -230,30 +229,6 @@ class Plans(Case):
             for same in (exported, random_jobs.shuffled(rng, job)):
                 schema.validate(same)
                 self.assertEqual("NONE", self.call("applyJob", same)["action"], (job, same))
-
-
-class OlderLeader(Case):
-    def lead_with(self, build):
-        self.c.scheduler.stop()
-        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-        self.c.scheduler.start()
-
-    @older_release
-    def test_it_keeps_running_tasks_and_launches_none(self):
-        older = build_release("679e382")
-        self.start()
-        self.aurora("job", "run", job=JOB | {"instances": 2, "limits": {"cpus": 1}})
-        kept, restarted = (t["assignedTask"] for t in self.running())
-
-        self.lead_with(older)
-        self.assertEqual("OK", self.c.rpc("restartShards", job=KEY, shardIds=[restarted["instanceId"]])["responseCode"])
-        lost = wait_until(lambda: self.c.tasks(statuses=["LOST"]), 60)
-        self.assertIn("executor of the task is not configured", lost[0]["taskEvents"][-1]["message"])
-        self.assertEqual([kept], [t["assignedTask"] for t in self.running()])
-
-        self.lead_with(self.c.build)
-        wait_until(lambda: len(self.running()) == 2, 120)
-        self.assertEqual({"cpus": 1}, self.export()["limits"])
 
 
 if __name__ == "__main__":

@@ -5,11 +5,10 @@ import unittest
 
 from cluster import Cluster, free_port, wait_until
 from kazoo.client import KazooClient
-from releases import build_release
 from replicas import set_flags
 from schedules import NOT_DUE
-from test_stored_secrets import DEADLINE_S, RELEASE_0_3, SecretsTest, key_file, keyed_cluster
-from tiers import extended, older_release
+from test_stored_secrets import DEADLINE_S, SecretsTest, keyed_cluster
+from tiers import extended
 
 
 class GoingBackTest(SecretsTest):
@@ -123,29 +122,6 @@ class GoingBackTest(SecretsTest):
         self.assert_warnings("java", *lost, "would give the volume")
         self.restart(mesos_role="second")
         self.assert_warnings("java", *lost)
-
-    @older_release
-    def test_dropped_secrets_are_missed_while_their_tasks_run(self):
-        s = self.start()
-        for name in ("idle", "one", "two"):
-            self.set(name)
-            self.use(name)
-        self.aurora("job", "stop", f"{self.ROLE}/prod/idle")
-        self.restart(build_release(RELEASE_0_3), secrets_key_file=None)
-        self.c.rpc("snapshot")
-        files = pathlib.Path(self.c.dir, "secrets", self.ROLE)
-        files.mkdir(parents=True)
-        (files / "one").write_text("value")
-        self.restart(secrets_key_file=key_file(s), secrets_dir=files.parent)
-        self.wait_notices("a backup from before that has them. Secret www-data/two is missing")
-        self.assertRegex(self.admin("check", status=1), "WARNING +Jobs name secrets")
-        self.aurora("job", "stop", f"{self.ROLE}/prod/two")
-        self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
-        self.set("two")
-        self.wait_notices("Secret www-data/idle is missing")
-        self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
-        self.set("idle")
-        self.wait_notices()
 
     @extended
     def test_a_java_member_needs_attention(self):

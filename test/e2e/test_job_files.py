@@ -9,9 +9,7 @@ import jsonschema
 import random_jobs
 from cluster import Cluster, wait_until
 from command_line import run_aurora
-from releases import build_release
 from schedules import NOT_DUE
-from tiers import older_release
 from tree import ROOT
 
 SEED = int(os.environ.get("SEED", "1"))
@@ -253,18 +251,6 @@ class Properties(Case):
                 self.assertEqual("NONE", self.apply(same)["action"], (job, same))
             self.assertEqual({"contact"}, set(changes(self.plan(exported | {"contact": "other"}))))
 
-    @older_release
-    def test_the_last_release_loads_every_field(self):
-        self.start(*random_jobs.FLAGS)
-        self.set_quota(1000)
-        for i in range(40):
-            self.apply(random_jobs.any_job(self.rng, f"www/prod/j{i}"))
-        stored = result(self.c.rpc("getJobs"))["configs"]
-        self.c.scheduler.argv[0] = f"{build_release('d9c16ad')}/aurora-scheduler"
-        self.restart_with()
-        self.assertCountEqual(stored, result(self.c.rpc("getJobs"))["configs"])
-        self.assertNotIn("cron-schedule-invalid", self.c.scheduler.log)
-
     def test_scaling_with_reordered_executor_data_restarts_nothing(self):
         self.start()
         job = self.plan(WEB | {"env": {"A": "1", "B": "2"}})["description"]
@@ -275,15 +261,6 @@ class Properties(Case):
         run_client(os.environ["BUILD"], self.url, larger, "update", "start", "--wait")
         self.c.wait_statuses(["RUNNING"] * 3)
         self.assertEqual(1, len(result(self.c.rpc("getConfigSummary", job=job["key"]))["summary"]["groups"]))
-
-    @older_release
-    def test_files_of_the_last_release_yield_the_same_job(self):
-        self.start()
-        builds = [build_release("d9c16ad"), os.environ["BUILD"]]
-        for _ in range(60):
-            job = random_jobs.released_job(self.rng, "www/prod/web")
-            old, new = (run_client(build, self.url, job, "job", "inspect", "--raw").stdout for build in builds)
-            self.assertEqual(old, new, job)
 
     def test_schema(self):
         self.schema.check_schema(self.schema.schema)

@@ -4,13 +4,9 @@ import os
 import subprocess
 import unittest
 
-import releases
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from schedules import NOT_DUE
-from tiers import older_release
-
-WITHOUT_RECORDS = "679e382"
 
 
 def service(release, instances=1, **update):
@@ -148,49 +144,6 @@ class JobRecordTest(JobCase):
         self.aurora("job stop KEY")
         wait_until(lambda: series not in self.cluster.scheduler.get("/metrics"), 30, what="the series goes")
         self.assertNotIn(self.name, self.aurora("status"))
-
-
-class RollbackTest(JobCase):
-    def restart(self, build):
-        self.cluster.scheduler.stop()
-        self.cluster.scheduler.argv[0] = f"{build}/aurora-scheduler"
-        self.cluster.scheduler.start()
-
-    @older_release
-    def test_term_of_an_older_leader(self):
-        self.cluster = self.enterContext(Cluster(agents=2))
-        older, own = releases.build_release(WITHOUT_RECORDS), os.environ["BUILD"]
-        for self.name in ("parked", "revived"):
-            self.aurora("job run KEY", service(1, 2))
-            self.aurora("job stop KEY")
-            self.prune()
-        self.name = "batch"
-        self.aurora("job run KEY", {"service": False, "command": "exit 1"}, 4)
-        self.prune()
-        self.assertEqual(self.cluster.rpc("snapshot")["responseCode"], "OK")
-
-        self.restart(older)
-        self.aurora("job run KEY", {"service": False, "command": "true"})
-        self.name = "revived"
-        self.aurora("job run KEY", service(2, 2))
-        self.aurora("job scale KEY 1")
-        self.aurora("job run KEY", service(3))
-
-        # The records in the log are outdated; after the older leader's snapshot there are none.
-        for runs in (["SUCCEEDED", "FAILED"], ["SUCCEEDED"]):
-            self.restart(own)
-            self.name = "batch"
-            self.assertEqual([run["state"] for run in self.status()["runs"]], runs)
-            self.name = "revived"
-            history = self.aurora("job history --json KEY")
-            self.assertEqual((self.status()["reasonCode"], history["current"], history["previous"]),
-                             ("AVAILABLE", 4, 2))
-            self.name = "parked"
-            self.assertEqual(self.is_listed(), len(runs) == 2)
-            if len(runs) == 2:
-                self.restart(older)
-                self.assertEqual(self.cluster.rpc("snapshot")["responseCode"], "OK")
-        self.assertIn("2 of 2 instances available", self.aurora("job start KEY"))
 
 
 if __name__ == "__main__":

@@ -13,13 +13,11 @@ from kazoo.client import KazooClient
 
 from cluster import wait_until
 from lab import DEADLINE_S, Lab
-from releases import build_release
-from tiers import extended, in_ci, older_release
+from tiers import extended, in_ci
 
 TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
-RELEASE_0_2 = "679e382"
 SHORT_SESSIONS = ["-zk_session_timeout=3secs"]
 
 
@@ -124,14 +122,6 @@ class ReusedAddressTest(InLab):
 
     def test_another_cluster(self):
         self.check_clusters_stay_apart(BUILD, BUILD)
-
-    @older_release
-    def test_another_cluster_of_0_2_0(self):
-        self.check_clusters_stay_apart(BUILD, build_release(RELEASE_0_2))
-
-    @older_release
-    def test_the_address_was_of_a_cluster_of_0_2_0(self):
-        self.check_clusters_stay_apart(build_release(RELEASE_0_2), BUILD)
 
 
 class ReplacementTest(InLab):

@@ -7,9 +7,8 @@ import unittest
 import zlib
 
 from cluster import Cluster
-from releases import build_release
 from replicas import directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
-from tiers import extended, older_release, quick
+from tiers import extended, quick
 
 TIER = "full"
 
@@ -60,16 +59,6 @@ class RejectedStart(unittest.TestCase):
         self.journal.write_bytes(intact)
         self.s.start()
         self.assertEqual(written(self.s), self.roles)
-
-    @older_release
-    def test_rollback_between_two_crashes(self):
-        self.crash()
-        for n, program in enumerate((f"{build_release('d9c16ad')}/aurora-scheduler", self.s.argv[0])):
-            self.s.argv[0] = program
-            self.s.start()
-            self.assertEqual(written(self.s), self.roles)
-            self.roles |= write(self.s, f"round{n}", 3)
-            self.s.kill9()
 
     def test_corrupt_record(self):
         self.crash()

@@ -3,19 +3,24 @@ import functools
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
+import tempfile
+import time
 import unittest
 from pathlib import Path
 
+import stored_expiring
 from checker import SEED, World, check, start_load
+from clock import shift_clock
 from cluster import Cluster, wait_until
 from interface import observe
 from releases import RELEASES, build_release
 from schedules import NOT_DUE
-from stored_files import ENDS, all_tasks, archive_of, call, write_files
+from stored_files import ENDS, all_tasks, archive_of, call
 from test_ha import FLAGS
-from tiers import older_release
+from tiers import extended
 from tree import ROOT
 
 TIER = "ci"
@@ -126,6 +131,25 @@ class InterfaceTest(unittest.TestCase):
                 gone = recorded - today(*self.FLAGS.get(commit, []))
                 self.assertFalse(gone, "\n" + "\n".join(sorted(gone)))
 
+    def check_pairing(self, *programs):
+        """These programs are the last release's, and the others today's. Its commands have their recorded results."""
+        build = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "aurora", "aurora_admin", "aurora-scheduler", "mesos-local":
+            (build / name).symlink_to(Path(build_release(RELEASES[-1]) if name in programs else os.environ["BUILD"], name).resolve())
+
+        recorded = Path(ROOT, f"test/data/releases/{RELEASES[-1]}.txt").read_text(encoding="utf-8").splitlines()
+        of_clients = {fact for fact in recorded if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
+        self.assertGreater(len(of_clients), 100)
+        self.assertEqual(of_clients - observe(build), set())
+
+    @extended
+    def test_the_last_client_works_with_this_scheduler(self):
+        self.check_pairing("aurora", "aurora_admin")
+
+    @extended
+    def test_this_client_works_with_the_last_scheduler(self):
+        self.check_pairing("aurora-scheduler")
+
 
 class StoredDataTest(unittest.TestCase):
     # The tasks of stored files are old, and unknown to the master.
@@ -161,13 +185,19 @@ class StoredDataTest(unittest.TestCase):
                     c.master.start()
                     self.check_files(c)
 
-    @older_release
-    def test_every_release_is_upgraded_while_its_tasks_run(self):
-        for commit in RELEASES:
-            for end in ENDS:
-                with self.subTest(commit=commit, end=end), Cluster(agents=3, simulate=True, start=False) as c:
-                    write_files(c, commit, end)
-                    self.check_files(c)
+    def test_the_history_of_usage_and_a_deleted_secret_open_until_they_expire(self):
+        for commit in RELEASES[RELEASES.index("2a6c8ca1"):]:
+            with self.subTest(commit), stored_expiring.new_cluster() as c:
+                subprocess.run(["tar", "-xf", stored_expiring.archive_of(commit), "-C", c.dir, "--no-same-owner"], check=True)
+                expected = json.loads(Path(c.dir, "expected.json").read_text())
+                shift_clock(c.scheduler, expected["time"] + 600 - time.time())
+                c.start()
+
+                for row, stored in zip(stored_expiring.measured_rows(c), expected["rows"], strict=True):
+                    self.assertEqual(row, row | stored)
+                stored_expiring.aurora(c, f"secret restore {stored_expiring.SECRET}")
+                stored_expiring.aurora(c, "job run -", job={"job": "www/prod/reader", "service": False, "secrets": {"WORD": "word"},
+                                                            "command": f'test "$WORD" = "{stored_expiring.VALUE}"'})
 
 
 if __name__ == "__main__":

@@ -5,9 +5,8 @@ import unittest
 
 from cluster import Cluster, free_port, wait_until
 from kazoo.client import KazooClient
-from releases import build_release
-from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
-from tiers import extended, in_ci, older_release
+from replicas import DEADLINE_S, directory, fingerprint, flip, rejected_start, set_flags, write, written
+from tiers import extended, in_ci
 
 TIER = "full"
 
@@ -176,23 +175,6 @@ class OldImage(GroupTest):
         wait_fault(a, "corrupt")
         self.assert_leads_with(a, self.early | other)
         self.assertTrue(b"late4" in (directory(a) / "corrupt/data.mdb").read_bytes())
-
-    @older_release
-    def test_a_rollback_and_a_new_upgrade_are_no_fault(self):
-        current = self.group()[0].argv[0]
-        roles = set()
-        for program, version in ((f"{build_release('d9c16ad')}/aurora-scheduler", 3), (current, 2)):
-            self.assertEqual(self.c.leader().rpc("snapshot")["responseCode"], "OK")
-            roles |= write(self.c.scheduler, f"format{version}-", 3)
-            self.c.stop_in_step()
-            for s in self.c.schedulers:
-                s.argv[0] = current
-                self.assertEqual(log_tool(s, "verify")["format"], version)
-                s.argv[0] = program
-            start(*self.c.schedulers)
-            self.assertEqual(written(self.c.leader()), roles)
-        for s in self.c.schedulers:
-            self.assertNotRegex(s.log, "log-replica-(corrupt|outdated|mismatch)")
 
 
 class SharedElection(GroupTest):

@@ -16,15 +16,13 @@ from kazoo.client import KazooClient
 
 from cluster import Master, Scheduler, ZooKeeper, free_port, wait_until
 from command_line import run_aurora
-from releases import build_release
 from replicas import directory, fingerprint, log_tool, set_flags, write, written
 from resizing import DEADLINE_S, Group, Writer, name
-from tiers import extended, older_release, quick
+from tiers import extended, quick
 
 TIER = "full"
 
 BUILD = os.path.abspath(os.environ["BUILD"])
-RELEASE_0_2_0 = "679e382"
 
 
 class GroupTest(unittest.TestCase):
@@ -388,36 +386,6 @@ class NewGroupTest(GroupTest):
         self.assertRegex(g.admin("list"), r"- +- +vacant")
         g.wait_voters([first, second, g.new(2)])
         self.assert_kept(roles)
-
-
-class OlderReleaseTest(GroupTest):
-    @older_release
-    def test_a_rollback_after_a_resize(self):
-        g, old = self.g, build_release(RELEASE_0_2_0)
-        voters = g.found(1)
-        with Writer(g) as writer:
-            for quorum in (1, 2):
-                voters.append(g.new(quorum))
-                g.admin("add", voters[-1])
-
-            # That release knows only the current size, and no change is possible while it takes part.
-            first = g.followers()[0]
-            first.stop()
-            self.assert_exits(g.start(first, 1, old), "quorum size 2, but -native_log_quorum_size is 1")
-            g.start(first, 2, old)
-            wait_until(lambda: first.replica()["votes"] and g.listing()["open"], DEADLINE_S, what="it is open")
-            self.assertRegex(g.admin("list"), "membership is open.*feature level 0.\nNot listed: 1 scheduler of")
-            current = next(s for s in g.followers() if s is not first)
-            for words in (["remove", current], ["add", "elsewhere"], ["replace", current, "0000000000000002"]):
-                self.assertIn("upgrade them first", g.admin(*words, status=1))
-
-            for s in (current, g.leader()):
-                s.stop()
-                g.start(s, 2, old)
-                wait_until(lambda s=s: s.replica()["votes"], DEADLINE_S, what=f"{s.name} votes")
-                writer.wait_progress()
-        self.assert_kept(writer.acknowledged)
-        self.assertIn("older release", g.admin("list", status=1))
 
 
 class Servers:

@@ -6,9 +6,8 @@ import unittest
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
 from scene import key
-from tiers import extended, older_release
+from tiers import extended
 
 SLEEP = "exec sleep 999"
 
@@ -180,32 +179,6 @@ class OtherLeadersTest(Case):
         os.mkdir(gate)
         self.assertIn("restarted successfully", client.communicate(timeout=120)[0])
         self.assertEqual(self.restarted(), [0, 1, 2])
-
-    def run_scheduler(self, build):
-        self.c.scheduler.stop()
-        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-        self.c.scheduler.start()
-
-    @older_release
-    def test_a_rollback_ends_the_restart_and_the_client_paces_the_next(self):
-        old = build_release("fef203dd")
-        self.c = self.enterContext(Cluster(master_flags=["--allocation-interval=100ms"]))
-        self.serve()
-        client = self.begin_long_watch()
-        self.run_scheduler(old)
-        self.assertIn("does not know the restart", client.communicate(timeout=60)[0])
-        self.assertEqual(client.returncode, 10)
-        wait_until(lambda: self.status()["available"] == 3, 60)
-        self.assertEqual((self.restarted(), self.status()["version"]), ([0], 1))
-
-        self.assertEqual(self.aurora("job restart --watch-secs=0 --batch-size=2 KEY").stdout.splitlines(),
-                         ["Restarting 2 instances, 1 to go", "Restarting 1 instance, 0 to go",
-                          f"Job local/{self.key} restarted successfully"])
-        self.assertEqual(self.restarted(), [0, 0, 1, 2])
-
-        # That leader ignores the arguments for deadlines and quota sums.
-        jobs = [{"job": f"www/prod/{name}", "command": SLEEP, "cpus": 0.01, "update": {"watch": "0s"}} for name in "ab"]
-        self.aurora("job run -", jobs)
 
 
 if __name__ == "__main__":

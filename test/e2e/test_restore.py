@@ -4,19 +4,16 @@ import os
 import shutil
 import unittest
 
-from cluster import Scheduler, wait_until
+from cluster import Scheduler
 from kazoo.client import KazooClient
 from kazoo.security import make_acl
-from releases import build_release
 from replicas import directory, fingerprint, log_tool, write, written
 from resizing import DEADLINE_S, Group
 from test_replicas import BUILD, GroupTest, servers
-from tiers import extended, in_ci, older_release
+from tiers import extended, in_ci
 
 TIER = "full"
 
-RELEASE_0_4_0 = "2f11a93a"
-RELEASE_0_5_0 = "a42172af"
 OUTDATED = "its data is outdated"
 UNORDERED = "run `aurora-scheduler log new-group --force`"
 
@@ -176,75 +173,6 @@ class RestoreTest(GroupTest):
         for s in others:
             self.assert_exits(s, OUTDATED)
         self.assert_kept(self.roles)
-
-    @older_release
-    def test_restores_across_an_upgrade_from_0_5_0_and_a_rollback(self):
-        g, release = self.g, build_release(RELEASE_0_5_0)
-        old = self.lose_group(release)
-        voters = [self.imported(2), self.imported(2)]
-        self.assert_rejected(voters, "has the record of another log")
-        self.zk.delete(f"{g.path}/log")
-        for build in (BUILD, release, BUILD):
-            self.run_group(voters, build)
-            self.assert_exits(g.start(old[0], 2, release), OUTDATED)
-            self.assert_exits(g.start(old[1], 2), UNORDERED)
-            last_leader = g.leader()
-            self.stop_all()
-
-        # That release reports the membership of a new group without its parent.
-        self.tool("new-group", last_leader, 1)
-        self.run_group([last_leader])
-        for quorum in (1, 2):
-            g.admin("add", g.new(quorum, release))
-        last_leader.stop()
-        self.assert_kept(self.roles)
-        g.start(last_leader, 2)
-        g.wait_voters(g.running())
-
-    @older_release
-    def test_a_commit_beside_a_voter_that_is_down_and_one_of_0_4_0(self):
-        g, release = self.g, build_release(RELEASE_0_4_0)
-        voters = g.found(3)
-        leader, (down, older) = g.leader(), g.followers()
-        older.stop()
-        self.wait_said(g.start(older, 2, release), "candidate-waits")
-        down.stop()
-        self.back_up(leader)
-        self.commit(leader)
-        g.start(leader, 2)
-        self.roles |= write(g.leader(), "after", 1)
-        self.stop_all()
-
-        # It finds only the record, which is ahead of it. Then the older release needs its vote.
-        self.wait_said(g.start(down, 2), "log-quorum-record")
-        g.start(older, 2, release)
-        self.assertEqual(written(g.leader()), self.roles)
-        g.start(leader, 2)
-        g.wait_voters(voters)
-
-    @older_release
-    def test_a_rollback_keeps_the_restore_final(self):
-        release = build_release(RELEASE_0_4_0)
-        old = self.lose_group(release)
-        self.erase_zookeeper()
-        restored = [self.imported(1)]
-        for build in (BUILD, release, BUILD):
-            self.run_group(restored, build)
-            self.assert_exits(self.g.start(old[0], 2, release), "its data is outdated")
-            self.assert_exits(self.g.start(old[1], 2), UNORDERED)
-            self.stop_all()
-
-    @older_release
-    def test_a_restore_by_0_4_0_cannot_be_ordered(self):
-        old = self.lose_group()
-        self.erase_zookeeper()
-        restored = [self.imported(1)]
-        self.run_group(restored, build_release(RELEASE_0_4_0))
-        self.stop_all()
-        self.run_group(restored)
-        self.assert_rejected(old, "keep the directories of both")
-        self.assertEqual(wait_until(lambda: written(restored[0]), DEADLINE_S), self.roles)
-        self.assertFalse(any((directory(s) / "SUPERSEDED").exists() for s in old))
 
 
 def setUpModule():

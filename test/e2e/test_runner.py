@@ -16,7 +16,6 @@ from unittest import mock
 
 import tiers
 from cluster import free_port
-from releases import RELEASES, build_release
 
 TIER = "ci"
 
@@ -27,9 +26,9 @@ spec.loader.exec_module(runner)
 
 CMOCKA = "[==========] Running 2 test(s).\n[       OK ] one\n{}[==========] 2 test(s) run.\n"
 UNITTEST = "Ran {} tests in 0.1s\n\n{}\n"
-MODULE = ("import unittest\nfrom tiers import extended, in_ci, older_release\n"
+MODULE = ("import unittest\nfrom tiers import extended, in_ci\n"
           "class A(unittest.TestCase):\n def test_a(self): pass\n @extended\n def test_a_long(self): pass\n"
-          "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\n @older_release\n def test_old(self): pass\n"
+          "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\n"
           "if __name__ == '__main__': unittest.main()\n")
 # The modules that are too long for CI, each with one that tests the same feature there.
 COVERED_BY = {"test_slow_night": "test_usage_history",
@@ -149,18 +148,18 @@ class RunnerTest(unittest.TestCase):
         with tree({"e2e/test_new.py": MODULE, "e2e/test_later.py": later, "e2e/test_ci.py": 'TIER = "ci"\n' + MODULE,
                    "e2e/test_real.py": 'TIER = "mesos"\n' + re.sub(r" ?@\w+\n", "", MODULE), "sim/new.c": "",
                    "unit/core/new.c": "", "unit/core/later.c": '/* TIER = "ci" */'}):
-            parts, whole = [contents(tier) for tier in tiers.TIERS], contents("all,older,mesos")
+            parts, whole = [contents(tier) for tier in tiers.TIERS], contents("all,mesos")
         self.assertEqual(sorted(sum(parts, [])), sorted(whole))
-        self.assertEqual(len(whole), 4 * 4 + 2 * 2 + 200)
+        self.assertEqual(len(whole), 4 * 3 + 2 * 2 + 200)
 
         def by_tier(name):
             return [[test for program, test in part if program == name] for part in parts]
 
-        self.assertEqual(by_tier("test_new [build]"), [["test_a"], [], ["test_a_long", "test_b"], ["test_old"], []])
-        self.assertEqual(by_tier("test_later [build]"), [[], ["test_a_long"], ["test_a", "test_b"], ["test_old"], []])
-        self.assertEqual(by_tier("core_later [build]"), [[], [""], [], [], []])
-        self.assertEqual([len(seeds) for seeds in by_tier("sim_new [build]")], [10, 40, 50, 0, 0])
-        self.assertEqual(by_tier("core_new [build/asan]"), [[], [""], [], [], []])
+        self.assertEqual(by_tier("test_new [build]"), [["test_a"], [], ["test_a_long", "test_b"], []])
+        self.assertEqual(by_tier("test_later [build]"), [[], ["test_a_long"], ["test_a", "test_b"], []])
+        self.assertEqual(by_tier("core_later [build]"), [[], [""], [], []])
+        self.assertEqual([len(seeds) for seeds in by_tier("sim_new [build]")], [10, 40, 50, 0])
+        self.assertEqual(by_tier("core_new [build/asan]"), [[], [""], [], []])
 
     def test_a_failed_case_is_named_and_can_be_run_alone(self):
         def failures(match):
@@ -193,6 +192,7 @@ class RunnerTest(unittest.TestCase):
         for one, other in itertools.permutations(selections, 2):
             self.assertFalse(f"{one}.".startswith(f"{other}."), f"{one} runs twice on a real Mesos")
         on_mesos = [name.split(".")[0] for name in selections]
+        self.assertLessEqual(set(tiers.IN_GATE), set(selections))
         for case in tiers.DECISIONS:
             self.assertTrue(callable(pkgutil.resolve_name(case)), case)
 
@@ -202,9 +202,18 @@ class RunnerTest(unittest.TestCase):
             jobs = runner.find_jobs(["build/asan"], ["unit", "e2e"], "", None, ",".join(tiers.TIERS))
         self.assertEqual(listed - {job.name for job in jobs}, set())
 
-    def test_an_unmarked_test_cannot_run_an_older_release(self):
-        with mock.patch.dict(os.environ, TEST_TIER="quick,ci,full"), self.assertRaisesRegex(AssertionError, "@older_release"):
-            build_release(RELEASES[-2])
+    def test_a_skip_that_is_not_listed_fails_the_gate(self):
+        def last_lines(*options, **variables):
+            p = subprocess.run([sys.executable, PATH, "--build", "build", *options], capture_output=True, text=True,
+                               env=os.environ | variables)
+            return p.returncode, re.findall(r"^UNLISTED SKIP (.*)", p.stdout, re.M)
+
+        module = MODULE.replace("test_a(self): pass", "test_a(self): self.skipTest('listed')\n def test_c(self): pass").replace(
+            " def test_b", " @classmethod\n def setUpClass(cls): raise unittest.SkipTest(\"it's lazy\")\n def test_b")
+        with tree({"e2e/test_a.py": module, "data/skips.toml": 'local = ["listed"]\nmesos = ["listed", "it\'s lazy"]'}):
+            self.assertEqual(last_lines(), (0, []))
+            self.assertEqual(last_lines("--listed-skips-only"), (1, ["test_a: it's lazy"]))
+            self.assertEqual(last_lines("--listed-skips-only", TEST_MESOS_BIN="/mesos"), (0, []))
 
     def test_the_last_line_sums_up_the_runs_of_a_tally(self):
         with tempfile.TemporaryDirectory() as d:

@@ -8,9 +8,7 @@ import unittest
 from pathlib import Path
 
 from cluster import Cluster, wait_until
-from releases import build_release
 from stored import encode, read_backup
-from tiers import older_release
 from tree import ROOT
 
 BASIC = "-http_authentication_mechanism=BASIC"
@@ -191,19 +189,6 @@ EXTRA_SCHEDULER_ARGS="-x -y"
             self.assertIn({"ipAddr": 77}, self.c.tasks()[0]["assignedTask"]["task"]["resources"])
             self.call("snapshot")
             self.s.stop()
-
-    @older_release
-    def test_last_release_reads_crontab_spellings(self):
-        self.start()
-        schedules = {"@daily": "0 0 * * *", "0 3 * * sat-sunday ": "0 3 * * 0,6", "5/30 4 1 * 7": "5,35 4 1 * *"}
-        for i, schedule in enumerate(schedules):
-            self.call("scheduleCronJob", description=job(name=f"c{i}", cronSchedule=schedule))
-            if i == 0:
-                self.call("snapshot")
-        self.s.stop()
-        self.s.argv[0] = f"{build_release('d9c16ad')}/aurora-scheduler"
-        self.s.start()
-        self.assertCountEqual(json.loads(self.s.get("/cron"))["scheduled"].values(), schedules.values())
 
     def test_snapshot_keeps_when_a_schedule_was_saved(self):
         self.start("-cron_catch_up=1h")

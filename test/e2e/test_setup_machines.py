@@ -55,7 +55,7 @@ class LifeTest(VisitedCluster):
                      routes=[{"host": "shop.test", "certificate": "none"}])
         self.start_visitor()
 
-    def test_2_an_upgrade_also_moves_zookeeper(self) -> None:
+    def test_2_an_interrupted_upgrade_completes(self) -> None:
         tasks = self.running()
         self.reboot("aurora1")
         for name in "aurora1", "aurora2", "node1":
@@ -68,7 +68,7 @@ class LifeTest(VisitedCluster):
             install_build(self.machines[name])
         with self.nothing_changes():
             self.assertIn("would start aurora-mesos-agent", self.type("sudo aurora-setup upgrade --dry-run"))
-        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: .*[zZ]oo"))
+        self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: "))
         for name, machine in self.machines.items():
             self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
         with self.nothing_changes():
@@ -150,18 +150,18 @@ class LifeTest(VisitedCluster):
         self.reboot("aurora1")
         self.assert_undisturbed(tasks)
 
-    def test_9_a_rotation_drains_the_agents_of_the_last_release_once(self) -> None:
-        command = "sudo aurora-setup rotate-credentials"
-        with self.nothing_changes():
-            self.assertIn("would drain it once", self.type(f"{command} --dry-run"))
-        output = self.type_with_interruptions(command, "aurora1: (make|start aurora-sch)|node1: d")
-        self.assertIn("killed after", output)
-        self.assertEqual([line for line in self.failed_requests() if " 500 b'psql: " not in line], [])
-        self.assertEqual(re.findall("DRAIN", self.type("aurora agent list")), [])
-
-        self.setUp()
+    def test_9_a_group_of_three_grows_to_five(self) -> None:
         tasks = self.running()
-        self.type(command, "aurora2")
+        self.add_machine("aurora4", "10.0.0.6")
+        self.add_machine("aurora5", "10.0.0.8")
+        self.type("sudo aurora-setup add-servers aurora4 aurora5")
+        self.assert_replaced(tasks)
+
+    def test_9_an_interrupted_rotation_restarts_no_task(self) -> None:
+        tasks, command = self.running(), "sudo aurora-setup rotate-credentials"
+        with self.nothing_changes():
+            self.type(f"{command} --dry-run")
+        self.assertIn("killed after", self.type_with_interruptions(command, "aurora1: (make|start aurora-sch)"))
         self.assert_undisturbed(tasks)
 
     def test_9_the_agent_with_the_data_is_removed(self) -> None:

@@ -34,6 +34,15 @@ class Case(unittest.TestCase):
         return run_aurora("job", *args, "-", env=env, job=jobs, status=status, build=self.c.build, **options)
 
 
+class FailingBatchJob(Case):
+    @in_ci
+    def test_its_other_instances_are_awaited(self):
+        marker = os.path.join(self.c.dir, "ended")
+        command = f"[ $AURORA_INSTANCE = 1 ] && sleep 2 && touch {marker}"
+        done = self.aurora(4, {"job": "www/prod/half", "service": False, "instances": 2, "command": command}, "run")
+        self.assertTrue(os.path.exists(marker), done.stderr)
+
+
 class SeveralJobs(Case):
     def names(self):
         return sorted({t["assignedTask"]["task"]["job"]["name"] for t in self.c.tasks(role="www")})

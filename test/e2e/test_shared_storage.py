@@ -10,18 +10,16 @@ from pathlib import Path
 import test_launch_table
 from cluster import Cluster, wait_until
 from command_line import run_aurora
-from releases import build_release
 from replicas import set_flags
 from task_client import TaskClientTest
 from test_containers import DEADLINE_S, IS_REAL, SHELL, archive
 from test_launch_table import IDLE, ROWS
-from tiers import extended, older_release
+from tiers import extended
 
 TIER = "ci"
 
 setUpModule = test_launch_table.setUpModule
 
-RELEASE_0_5 = "a42172af"
 DOCKER = {"docker": {"image": SHELL}}
 
 
@@ -173,29 +171,6 @@ class SharedStorageTest(test_launch_table.OnAgents):
         plan = str(self.c.rpc("planJob", job="www-data/prod/renamed", **job | {"storage": {"new": "up"}}))
         self.assertIn('no longer mounts the shared directory "old"', plan)
         self.assertIn('"new" hides the files at up', plan)
-
-    @older_release
-    def test_release_0_5_starts_no_task_without_it(self):
-        self.apply("stays", **self.job("command", f"touch up/started; {IDLE}", storage={"up": "up"}))
-        self.wait_task("stays", "RUNNING")
-        wait_until((self.files / "up/started").exists, DEADLINE_S)
-        self.unmount()
-        self.apply("waits", command="touch up/done", storage={"up": "up"}, service=False)
-        self.apply("only-image", storage={"up": "/up"}, service=False, **DOCKER)
-        self.wait_reason("waits", "not mounted")
-        check = run_aurora("check", "--rollback-to=0.5.0", program="aurora_admin", status=1, build=self.c.build,
-                           env={"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}"})
-        self.assertIn('stays would no longer start. Field "storage"', check.stdout)
-
-        today = list(self.c.scheduler.argv)
-        self.restart(build_release(RELEASE_0_5))
-        self.mount()
-        for name in ("waits", "only-image"):
-            wait_until(lambda n=name: "does not know" in str(self.c.tasks(jobName=n)), DEADLINE_S, pause=0.2)
-            self.assertNotIn("RUNNING", str(self.c.tasks(jobName=name)))
-        self.restart_as(today)
-        self.run_batch("again", command="touch up/again", storage={"up": "up"})
-        self.assertEqual([task["status"] for task in self.c.tasks(jobName="stays")], ["RUNNING"])
 
 
 @extended

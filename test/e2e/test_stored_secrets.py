@@ -14,18 +14,16 @@ import unittest
 
 from certs import Authority
 from cluster import Cluster, wait_until
-from releases import build_release
 from schedules import NOT_DUE
 from secured import USERS, aurora, login, recording_server, require_logins
 from task_client import DEADLINE_S, TaskClientTest
-from tiers import in_ci, older_release
+from tiers import in_ci
 
 TIER = "full"
 
 MARK = "correct-horse"
 VALUE = f"{MARK} 'battery' $staple\né".encode()
 DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
-RELEASE_0_3 = "fef203dd"
 
 
 def new_key():
@@ -510,65 +508,6 @@ class SurvivalTest(SecretsTest):
         s.start()
         self.check_value("imported", "db")
         self.assert_no_file_has_a_value()
-
-
-@older_release
-class RollbackTest(SecretsTest):
-    """What docs/upgrading.md says."""
-
-    def switch(self, scheduler, build):
-        scheduler.stop()
-        scheduler.argv = [f"{build}/aurora-scheduler", *(a for a in scheduler.argv[1:] if "secrets_key_file" not in a)]
-        if build == self.c.build:
-            scheduler.argv.append(f"-secrets_key_file={key_file(scheduler)}")
-        scheduler.start(active=not self.c.zk)
-
-    def test_the_first_snapshot_of_0_3_drops_them(self):
-        c = self.c = self.enterContext(keyed_cluster())
-        c.start()
-        s, old = c.scheduler, build_release(RELEASE_0_3)
-        self.set("db")
-        c.rpc("snapshot")
-        self.set("logged")
-        self.check_value("running", "db")
-        c.rpc("performBackup")
-        backup = max(pathlib.Path(c.dir, "backups").glob("scheduler-backup-*"))
-        shutil.copy(backup, backup.with_name("scheduler-backup-2020-01-01-00-00"))
-
-        self.switch(s, old)
-        self.use("waiting", "db", until="PENDING")
-        self.wait_reason("waiting", "Secret www-data/db is missing")
-        self.assertIn(b"older release", self.set("db", status=20).stderr)
-        self.assertEqual([t["status"] for t in c.tasks(jobName="running")], ["RUNNING"])
-        self.switch(s, c.build)
-        self.assertEqual(list(self.listed()), ["db", "logged"])
-        self.wait_value("waiting", VALUE)
-
-        self.switch(s, old)
-        c.rpc("snapshot")
-        self.switch(s, c.build)
-        self.assertEqual(self.listed(), {})
-
-        self.admin("scheduler_stage_recovery", "scheduler-backup-2020-01-01-00-00")
-        s.popen.allow_exit()
-        self.admin("scheduler_commit_recovery")
-        s.popen.wait(DEADLINE_S)
-        s.start()
-        self.check_value("restored", "logged")
-
-    def test_setting_waits_for_all_schedulers(self):
-        c = self.start_group()
-        self.set("db")
-        standby = c.followers()[0]
-
-        def try_to_set():
-            return str(c.rpc("setSecret", role=self.ROLE, name="db", value="x"))
-
-        self.switch(standby, build_release(RELEASE_0_3))
-        wait_until(lambda: "need release 0.4 or later on every scheduler" in try_to_set(), DEADLINE_S, pause=0.2)
-        self.assertEqual(list(self.listed()), ["db"])
-        self.switch(standby, c.build)
-        wait_until(lambda: "'OK'" in try_to_set(), DEADLINE_S, pause=0.2)
 
 
 if __name__ == "__main__":

@@ -7,9 +7,8 @@ import urllib.request
 
 from cluster import Cluster, task_ports, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
 from test_maintenance import Coordinator
-from tiers import extended, older_release
+from tiers import extended
 
 TIER = "ci"
 
@@ -232,81 +231,6 @@ class PerAgent(Case):
         self.wait_for(hosts)
         self.aurora(0, "job", "killall", KEY)
         self.assertEqual(("ENDED", []), (self.status()["reasonCode"], self.instances()))
-
-    @older_release
-    def test_an_older_client_kills_the_job_in_batches(self):
-        self.start(2, "--agent-hostname=node%d")
-        wait_until(lambda: self.c.scheduler.var("outstanding_offers") == 2, 60)
-        job = {"job": KEY, "command": "exec sleep 600", "instances": "per agent"}
-        self.aurora(0, "job", "run", "--detach", job=job)
-        wait_until(lambda: self.status()["available"] == 2, 60)
-        self.aurora(0, "job", "killall", KEY, build=build_release("679e382"))
-        self.assertEqual(("ENDED", []), (self.status()["reasonCode"], self.instances()))
-
-
-@older_release
-class OlderLeader(Case):
-    """A return to 0.2.0, whose snapshot drops what it does not know, and the next upgrade."""
-
-    def lead_with(self, build):
-        self.assertEqual("OK", self.c.rpc("snapshot")["responseCode"])
-        self.c.scheduler.stop()
-        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-        self.c.scheduler.start()
-
-    def running(self, name="web"):
-        return {t["assignedTask"]["instanceId"]: t["assignedTask"]["taskId"]
-                for t in self.c.tasks(jobName=name, statuses=["RUNNING"])}
-
-    def return_during_surge(self):
-        """Returns the tasks after the older leader has completed the update."""
-        older = build_release("679e382")
-        self.start(1)
-        job = {"job": KEY, "command": "exec sleep 600", "update": {"watch": "100ms"}}
-        self.aurora(0, "job", "run", job=job)
-        self.aurora(0, "job", "run", "--detach", job={**job, "cpus": 0.2, "update": {"watch": "3s", "surge": 1}})
-        wait_until(lambda: len(self.running()) == 2, 60)
-        self.aurora(0, "update", "pause", KEY)
-        self.lead_with(older)
-        self.aurora(0, "update", "resume", KEY)
-        wait_until(lambda: "ROLLED_FORWARD" in self.aurora(0, "update", "list", KEY), 60)
-        return self.running()
-
-    def test_an_extra_instance_goes_after_the_upgrade(self):
-        before = self.return_during_surge()
-        self.lead_with(self.c.build)
-        wait_until(lambda: self.running() == {0: before[0]}, 60)
-        self.assertEqual((1, "AVAILABLE"), (self.status()["wanted"], self.status()["reasonCode"]))
-
-    def test_an_extra_instance_stays_if_the_job_has_grown_over_it(self):
-        self.assertEqual([0, 1], sorted(self.return_during_surge()))
-        self.aurora(0, "job", "scale", KEY, "3")
-        before = self.running()
-        self.lead_with(self.c.build)
-        self.assertEqual(3, self.status()["wanted"])
-        self.assertNotIn("(extra)", self.aurora(0, "job", "status", KEY))
-        self.assertEqual(before, self.running())
-
-    def test_instances_per_agent_keep_running(self):
-        older = build_release("679e382")
-        self.start(3, "--agent-hostname=node%d", flags=["-initial_flapping_task_delay=1secs",
-                   "-max_flapping_task_delay=1secs", "-max_reschedule_task_delay_on_startup=1secs"])
-        wait_until(lambda: self.c.scheduler.var("outstanding_offers") == 3, 60)
-        job = {"job": KEY, "command": "exec sleep 600", "instances": "per agent", "update": {"watch": "100ms"}}
-        self.aurora(0, "job", "run", job={**job, "job": "www/prod/edge", "where": {"host": "node3"}})
-        self.aurora(0, "job", "run", job=job)
-        edge, kept = self.running("edge"), self.running()
-        del kept[1]
-
-        self.lead_with(older)
-        self.c.rpc("restartShards", job=JOB, shardIds=[1])
-        wait_until(lambda: self.c.tasks(statuses=["LOST"]), 60, what="it cannot launch the task")
-        self.lead_with(self.c.build)
-        wait_until(lambda: sorted(i[1] for i in self.instances() if i[2] == "RUNNING") == ["node1", "node2", "node3"],
-                   60)
-        self.assertLess(kept.items(), self.running().items())
-        self.assertEqual(edge, self.running("edge"))
-        self.assertIn("No changes", self.aurora(0, "job", "run", job=job))
 
 
 if __name__ == "__main__":

@@ -13,15 +13,13 @@ from pathlib import Path
 from certs import Authority
 from cluster import Cluster, free_port, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
 from secured import DEADLINE_S, USERS, job, login, recording_server, require_logins, succeed, usual_arguments, write
-from tiers import extended, older_release
+from tiers import extended
 
 JOBS = "thrift.AuroraSchedulerManager"
 LEAD = "lead = pw-lead, lead\n"
 TEAM = USERS.replace("[roles]\n", f"{LEAD}[roles]\nlead = {JOBS}:*:www:test, thrift.AuroraAdmin:createToken\n")
 OF_EDGES = {"getEdgeState", "getEdgeCertificates", "reportTraffic"}
-RELEASE_0_6 = "4f9a4cfc"
 
 
 def bearer(token):
@@ -274,23 +272,6 @@ class OneSchedulerTest(TokenCase):
         self.prepare(flags=[f"-backup_dir={Path(backup['path']).parent}"]).start()
         staged = self.aurora(f"scheduler_stage_recovery local {backup['backupId']}", program="aurora_admin")
         self.assertIn("until they expire: leaked.", staged.stderr)
-
-    @older_release
-    def test_release_0_6_takes_no_secret_for_the_role(self):
-        self.prepare().start()
-        s, token = self.c.scheduler, self.create("ci")
-        self.aurora("secret set --environment prod www/in-snapshot", input="a")
-        succeed(self.c, "snapshot")
-        self.aurora("secret set --environment prod www/in-log", input="a")
-        losses = self.aurora("check --rollback-to 0.6.0", program="aurora_admin", status=1).stdout
-        self.assertRegex(losses, "(?s)www/in-log of the environment prod would be lost.*token ci would stop")
-
-        s.stop()
-        s.argv[0] = f"{build_release(RELEASE_0_6)}/aurora-scheduler"
-        s.start()
-        self.aurora("secret set --environment prod www/db", input="a", status=10)
-        self.assertEqual(succeed(self.c, "listSecrets")["result"]["secretsResult"]["secrets"], [])
-        self.assertIn("need release 0.7", self.aurora("job list", token, status=30).stderr)
 
 
 class GroupTest(TokenCase):

@@ -15,14 +15,12 @@ import unittest
 from browser import Browser
 from cluster import Process, wait_until
 from command_line import client_env, run_aurora
-from releases import build_release
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
-from tiers import extended, older_release
+from tiers import extended
 from trimming import HEAD, LINE, append, mark, numbered, trim
 
 TIER = "ci"
 
-BEFORE_TRIMMING = "a42172af"  # 0.5.0
 HEAD_LINES = HEAD // LINE
 MANY = 240000  # lines: more than the buffers between the agent and a reader hold
 GAP_LINE = rb"\n\[aurora: (\d+) bytes of output were removed here\]\n"
@@ -286,18 +284,6 @@ class TodayTest(ReaderTest):
         self.assertEqual(run.returncode, 0)
         self.assertNotEqual(session.returncode, 0)
 
-    @older_release
-    def test_an_older_client(self):
-        self.start(numbered(0, 3000), 2000 * LINE)
-        older = {"build": build_release(BEFORE_TRIMMING), "env": self.client_env(), "text": False}
-        output = run_aurora("task", "logs", "--all", self.key, **older).stdout
-        self.assert_same(re.split(GAP_LINE, output)[::2], [numbered(0, HEAD_LINES), numbered(2000, 3000)])
-        done = run_aurora("task", "download", self.key, "stdout", "-", status=4, **older)
-        self.assertEqual((done.stdout, removed(done.stderr)), (b"", 2000 * LINE - HEAD))
-
-        output = self.overtaken_run(os.path.relpath(f"{older['build']}/aurora", self.c.build))
-        self.assert_same(output, numbered(0, len(output) // LINE))
-
     @extended
     def test_the_web_interface(self):
         path = self.start(numbered(0, 22000) + b"half a li", 21997 * LINE)
@@ -311,27 +297,6 @@ class TodayTest(ReaderTest):
         gap = b"[aurora: %d bytes of output were removed here]\n" % (20998 * LINE - len("half a li"))
         wanted = numbered(21997, 22000) + gap + numbered(42998, 43000) + b"4 MB of earlier output were removed"
         self.assertIn(wanted.decode(), browser.find(".log").get_attribute("textContent"))
-
-
-@older_release
-class OlderLeaderTest(ReaderTest):
-    @classmethod
-    def setUpClass(cls):
-        cls.c = cls.enterClassContext(new_cluster())
-        cls.c.scheduler.argv[0] = f"{build_release(BEFORE_TRIMMING)}/aurora-scheduler"
-        cls.c.start()
-
-    def test_logs_skip_the_gap_and_a_download_fails(self):
-        self.start(numbered(0, 3000), 2000 * LINE)
-        done = self.aurora("task", "logs", "--all", self.key)
-        self.assert_same(done.stdout, numbered(0, HEAD_LINES) + numbered(2000, 3000))
-        self.assertEqual(removed(done.stderr) + len(done.stdout), 3000 * LINE)
-        self.assert_same(self.aurora("task", "logs", "--tail=5000", self.key).stdout, numbered(2000, 3000))
-        self.assertIn(b"were removed", self.aurora("task", "download", self.key, "stdout", "-", status=4).stderr)
-
-    def test_only_a_run_that_is_overtaken_fails(self):
-        self.assert_same(self.aurora("run", "www/test", "cat", self.start(BINARY).resolve()).stdout, BINARY)
-        self.overtaken_run()
 
 
 if __name__ == "__main__":

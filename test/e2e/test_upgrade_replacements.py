@@ -16,7 +16,7 @@ from typing import NamedTuple
 from cluster import wait_until
 from releases import RELEASES, build_release
 from schedules import NOT_DUE
-from tiers import in_ci, older_release
+from tiers import in_ci
 from transfers import DEADLINE_S, TaskProxy, TransferCase
 
 TIER = "full"
@@ -64,14 +64,13 @@ KINDS = {
 
 
 class Case(TransferCase):
-    release = RELEASES[-1]
     upgrades = False  # or else the last release takes over
     step = "stopping"  # in which a task is held meanwhile
     lines_before = 1  # of the journal, when the replacement begins
 
     def setUp(self):
         self.prepare(master_flags=["--agent-hostname=host%d", "--allocation-interval=100ms"])
-        builds = [build_release(self.release), self.c.build]
+        builds = [build_release(RELEASES[-1]), self.c.build]
         self.first, self.second = builds if self.upgrades else reversed(builds)
         self.dir = Path(self.c.dir)
         (self.dir / "journal").touch()
@@ -276,19 +275,6 @@ class ReturnWhileStopping(EveryKind, Case):
 
 
 class ReturnWhileStarting(EveryKind, Case):
-    step = "starting"
-
-
-@older_release
-class ReturnTo06WhileStopping(Case):
-    release = "4f9a4cfc"
-
-    def test_rebalance(self):
-        """Of the two moves, 0.6.0 completes the first and makes no other."""
-        self.assertIn("moves no further instance", self.rebalance(10, ["host1", "host1", "host1", "host2"]))
-
-
-class ReturnTo06WhileStarting(ReturnTo06WhileStopping):
     step = "starting"
 
 

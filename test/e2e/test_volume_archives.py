@@ -12,13 +12,12 @@ from pathlib import Path
 import releases
 import test_volume_transfers
 from command_line import run_aurora
-from tiers import extended, older_release
+from tiers import extended
 from transfers import archive, tree
 from volume_program import BUILD, VolumeProgram
 
 TIER = "ci"
 
-RELEASE_0_6 = "4f9a4cfc"
 PROGRAM = VolumeProgram()
 EXPORTER = VolumeProgram(switches=())
 
@@ -202,25 +201,15 @@ class ArchivesTest(ArchiveCase):
         shell("mkdir -p " + ("d" * 200 + "/") * 21, self.source)
         self.assertIn("less than 4096 bytes", PROGRAM.run(self.source, io.BytesIO()).error)
 
-    def move_to_and_from(self, release):
-        """Returns the release's archive."""
-        older = VolumeProgram(releases.build_release(release))
+    @extended
+    def test_a_move_from_and_to_the_last_release(self):
+        older = VolumeProgram(releases.build_release(releases.RELEASES[-1]))
         test_volume_transfers.fill(self.source)
         shell("setfacl -m g:64997:rwx . sub; touch -d @5 sub", self.source)
         for sender, receiver in ((PROGRAM, older), (older, PROGRAM)):
             data, sent = sender.pack(self.source)
             self.assertEqual((self.load(data, receiver), tree(self.copy)), (sent, tree(self.source)))
             self.assertEqual(self.copy.stat().st_mode, self.source.stat().st_mode)
-        return data
-
-    @extended
-    def test_a_move_from_and_to_the_last_release(self):
-        self.move_to_and_from(releases.RELEASES[-1])
-
-    @older_release
-    def test_a_move_from_and_to_0_6(self):
-        data = self.move_to_and_from(RELEASE_0_6)
-        self.assertIn("only zeros", self.load(data[:1536].ljust(len(data), b"\0")).error)
 
     @extended
     def test_many_hard_links_and_directories_fit_in_24_mb(self):

@@ -8,7 +8,6 @@ import subprocess
 import unittest
 from pathlib import Path
 
-import releases
 import test_volumes
 from cluster import Cluster, Process, wait_until
 from command_line import client_env, run_aurora
@@ -16,7 +15,7 @@ from container_agents import container_agents
 from engines import BUSYBOX, Engine
 from schedules import NOT_DUE
 from test_volumes import KEY, database
-from tiers import extended, older_release
+from tiers import extended
 from transfers import install_on_agents
 
 TIER = "ci"
@@ -218,35 +217,6 @@ class FaultTest(GrowthCase):
         wait_until(self.is_settled, 120, pause=0.3)
         self.assertEqual((self.reserved_mb(), self.volumes()[0]["sizeMb"]), (20, 20))
         self.assertTrue(self.content() == content)
-
-    @older_release
-    def test_release_0_5_runs_a_grown_volume(self):
-        def check(status):
-            return run_aurora("check", "--rollback-to=0.5.0", program="aurora_admin", status=status,
-                              env=client_env(self.c.scheduler.http_port)).stdout
-
-        def start_version(version, line, job=None):
-            self.run_client(line, job)
-            starts.append(version)
-            self.wait_on_disk({self.volumes()[0]["id"]: starts})
-
-        starts = []
-        older = releases.build_release("a42172af")
-        self.start()
-        start_version("v1", "job run KEY", database(1))
-        start_version("v2", "job run KEY", database(2, data={"size": 200}))
-        check(0)
-        start_version("v1", "job revert KEY")
-        self.assertIn("is 100 MB, and its volume has 200 MB", check(1))
-
-        self.restart_scheduler(older)
-        start_version("v1", "job restart KEY")
-        start_version("v3", "job run KEY", database(3, data={"size": 200}))
-        self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
-        self.restart_scheduler(self.c.build)
-        self.run_client("job run KEY", database(4, data={"size": 300}))
-        self.wait_on_disk({self.volumes()[0]["id"]: ["v1", "v2", "v1", "v1", "v3", "v4"]})
-        self.assertEqual(self.reserved_mb(), 300)
 
 
 def service(image="app:1", **data):

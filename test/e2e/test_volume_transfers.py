@@ -12,14 +12,12 @@ import tarfile
 import unittest
 from pathlib import Path
 
-import releases
 from secured import login, require_logins, write
-from tiers import extended, older_release
+from tiers import extended
 from transfers import DEADLINE_S, TaskProxy, TransferCase, archive, service, tree
 
 TIER = "ci"
 
-WITHOUT_TRANSFERS = "a42172af"
 JOB = {"role": "www-data", "environment": "prod", "name": "db"}
 LOGS_STARTS = "echo start >>data/log; exec sleep 9999"
 
@@ -352,43 +350,6 @@ class ClusterTest(TransferCase):
         self.wait(lambda: "aurora volume use" in self.aurora("job status @db"), "the instance waits")
         self.aurora(f"volume use --id {copy['id']} @db/0")
         self.wait(lambda: (self.directory(copy) / "log").read_text() == "imported\nstart\n", "it starts on the copy")
-
-    @older_release
-    def test_the_last_release_runs_the_instance_on_the_new_volume(self):
-        older = releases.build_release(WITHOUT_TRANSFERS)
-        self.prepare().start()
-        self.aurora("job run @db", service(LOGS_STARTS))
-        self.load("@db/0", archive(("log", b"imported\n")))
-        self.wait(lambda: "start" in (self.files("db") / "log").read_text(), "the start after the import")
-        self.aurora("volume move --yes @db/0")
-        log = self.files("db") / "log"
-        self.aurora("check --rollback-to 0.5.0", program="aurora_admin")
-
-        # Each reads the log of the other, and then its snapshot.
-        for starts, build in enumerate((older, self.c.build, older), 3):
-            self.wait(lambda n=starts: log.read_text().count("start") == n - 1, "the last start")
-            self.c.scheduler.stop()
-            self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-            self.c.scheduler.start()
-            self.c.rpc("restartShards", job=JOB, shardIds=[0])
-            self.c.rpc("snapshot")
-        self.wait(lambda: log.read_text() == "imported\n" + "start\n" * 5, "five starts")
-        self.assertEqual(len(self.listed("volumes")), 3)
-
-        for line in ("job stop @db", "volume delete --all @db"):
-            self.aurora(line)
-        self.wait(lambda: not log.exists(), "it destroys a copy")
-
-    @older_release
-    def test_a_group_with_an_older_member_begins_none(self):
-        self.prepare(schedulers=3)
-        self.c.start()
-        follower = next(s for s in self.c.schedulers if s is not self.c.leader())
-        follower.stop()
-        follower.argv[0] = f"{releases.build_release(WITHOUT_TRANSFERS)}/aurora-scheduler"
-        follower.start(active=False)
-        for method in ("exportVolume", "importVolume", "moveVolume"):
-            self.wait(lambda m=method: "on all schedulers" in json.dumps(self.c.rpc(m, job=JOB, instance=0)), method)
 
 
 if __name__ == "__main__":

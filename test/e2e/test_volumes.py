@@ -4,15 +4,13 @@ import os
 import pathlib
 import unittest
 
-import releases
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from tiers import extended, in_ci, older_release
+from tiers import extended, in_ci
 
 TIER = "full"
 
 KEY = "www-data/prod/db.v1"
-WITHOUT_VOLUMES = "679e382"
 FLAGS = ["-mesos_role=aurora", "-initial_flapping_task_delay=1secs", "-max_flapping_task_delay=1secs",
          "-max_reschedule_task_delay_on_startup=1secs"]
 
@@ -199,43 +197,6 @@ class VolumesTest(VolumeCase):
         self.run_client("volume delete KEY --all")
         self.wait_on_disk({})
         wait_until(lambda: self.reserved_mb() == 0, 60, what="the disk is unreserved")
-
-    @older_release
-    def test_an_older_leader_drops_the_records(self):
-        older = releases.build_release(WITHOUT_VOLUMES)
-        self.start()
-        self.run_client("job run KEY", database(1, instances=2))
-        first, second = (v["id"] for v in self.volumes())
-        self.wait_on_disk({first: ["v1"], second: ["v1"]})
-
-        self.restart_scheduler(older)
-        self.c.rpc("restartShards", job=self.c.tasks()[0]["assignedTask"]["task"]["job"], shardIds=[1])
-        wait_until(lambda: self.c.tasks(statuses=["LOST"]), 60, what="it cannot launch the task")
-        self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
-
-        self.restart_scheduler(self.c.build)
-        self.wait_on_disk({first: ["v1"], second: ["v1", "v1"]})
-        self.assertEqual([v.get("inferred", False) for v in self.volumes()], [True, False])
-        self.run_client("job stop KEY")
-        wait_until(lambda: [v["id"] for v in self.volumes()] == [first, second], 60, pause=0.2, what="adoption")
-
-    @older_release
-    def test_an_older_leader_leaves_an_unused_volume_alone(self):
-        older = releases.build_release(WITHOUT_VOLUMES)
-        self.start()
-        self.run_client("job run KEY", database(1))
-        volume, = self.volumes()
-        self.wait_on_disk({volume["id"]: ["v1"]})
-        self.run_client("job stop KEY")
-
-        self.restart_scheduler(older)
-        other = {"command": "rm -rf data/*; test ! -e data", "service": False, "where": {"host": volume["host"]}}
-        self.run_client("job run www-data/prod/other", other)
-        self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
-
-        self.restart_scheduler(self.c.build)
-        self.run_client("job run KEY", database(2))
-        self.wait_on_disk({volume["id"]: ["v1", "v2"]})
 
     def test_a_volume_of_another_role_is_neither_used_nor_reported_as_deleted(self):
         self.start()

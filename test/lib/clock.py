@@ -13,11 +13,16 @@ STOP = START + datetime.timedelta(minutes=10)  # later than any start ends
 LIBRARY = "/usr/$LIB/faketime/libfaketimeMT.so.1"  # the dynamic linker expands $LIB
 
 
+def shift_clock(scheduler, seconds):
+    """Moves its wall clock, from its next start on."""
+    scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": f"{seconds:+.0f}", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                      "ASAN_OPTIONS": "verify_asan_link_order=0"}
+
+
 def restart_later(scheduler, days):
     """Restarts it with a wall clock that is so many days ahead."""
     scheduler.stop()
-    scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": f"+{days}d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                      "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    shift_clock(scheduler, days * 86400)
     scheduler.start()
 
 

@@ -27,6 +27,12 @@ CLIENT_COMMANDS = """job create www/prod/cli job.json; job create www/prod/cli j
     job kill www/prod/cli/9 --strict; job killall www/prod/cli --no-batching; update list local --json;
     update info www/prod/rolled --json; update pause www/prod/none; cron show www/prod/nightly;
     cron start www/prod/none; quota get local/www --json; job nothing; job create""".split(";")
+APPLICATION_COMMANDS = """job plan store1.json --json; job run store1.json --json; job run store2.json;
+    job run store2.json --force; job run failing.json; app list --json; app status www/prod/store --json;
+    app history www/prod/store --json; app revert www/prod/store; app revert www/prod/none;
+    job restart www/prod/front; job scale www/prod/front 2; job stop www/prod/front; job start www/prod/front;
+    status --json; agent list --json; route list --json; volume list --json; volume backup www/prod/front/0;
+    app destroy www/prod/store; app destroy www/prod/store --yes --json""".split(";")
 ADMIN_COMMANDS = ["query local www web", "set_quota local ops 1 1GB 1GB", "scheduler_snapshot local",
                   "scheduler_list_backups local", "set_quota local", "nothing"]
 # Metrics whose names depend on the machine, or on which requests have failed.
@@ -197,8 +203,13 @@ def observe_clients(c):
     for name, text in [("job.json", '{"command": "sleep 999"}'), ("bad.json", '{"comand": 1}')]:
         with open(os.path.join(c.dir, name), "w") as f:
             f.write(text)
+    for name, job in [("store1", {"command": "sleep 991"}), ("store2", {"command": "sleep 992"}),
+                      ("failing", {"command": "sleep 993", "ram": "999 GB", "update": {"progress_deadline": "1s"}})]:
+        with open(os.path.join(c.dir, f"{name}.json"), "w") as f:
+            front = {"job": "www/prod/front", "cpus": 0.1, "update": {"watch": "0s"}}
+            json.dump({"application": "www/prod/store", "jobs": [front | job]}, f)
     facts = observe_subcommands(c, "aurora") | observe_subcommands(c, "aurora_admin")
-    for program, commands in [("aurora", CLIENT_COMMANDS), ("aurora_admin", ADMIN_COMMANDS)]:
+    for program, commands in [("aurora", CLIENT_COMMANDS + APPLICATION_COMMANDS), ("aurora_admin", ADMIN_COMMANDS)]:
         for command in commands:
             facts |= observe_command(c, f"{program} {command.strip()}")
     return facts

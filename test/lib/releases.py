@@ -1,16 +1,14 @@
 """The released commits, and builds of them for tests and benchmarks.
 
-As a program, it builds the commits that it is given, or all releases.
+As a program, it builds the last release.
 """
 import fcntl
 import hashlib
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
-from tiers import OLDER
 from tree import ROOT, make
 
 # 0.0.1, and 0.1.0 to 0.9.0
@@ -24,9 +22,6 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
     Tests use builds without optimization, which take a third of the time. Benchmarks need optimized=True.
     targets: what make builds there. replaced: the paths of files that are taken from today's tree.
     """
-    tiers = os.environ.get("TEST_TIER", OLDER).split(",")
-    assert commit == RELEASES[-1] or OLDER in tiers, f"a test that runs {commit} must be marked @older_release"
-
     tree = os.path.join(ROOT, "build", "releases", commit + ("-optimized" if optimized else ""))
     contents = {path: Path(ROOT, path).read_bytes() for path in sorted(replaced)}
     if contents:
@@ -41,7 +36,7 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(mark):
             # A build would starve the other tests, and has no network for pip.
-            assert "TEST_TIER" not in os.environ, f"{commit} must be built before the tests start: run `make releases`"
+            assert "TEST_TIER" not in os.environ, f"only the last release is built, by `make last-release` (got {commit})"
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
             for path, content in contents.items():
@@ -54,5 +49,4 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
 
 
 if __name__ == "__main__":
-    for release in sys.argv[1:] or RELEASES:
-        build_release(release)
+    build_release(RELEASES[-1])

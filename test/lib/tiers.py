@@ -4,8 +4,7 @@
     quick   @quick          `make test`: needs only the Makefile's PKGS_QUICK, and no git history
     ci      @in_ci          .ci/run: with the quick tier, at least one case of each end-to-end module
     full    @extended       `make test-all`
-    older   @older_release  `make release-check`: runs the programs of a release before the last one
-    mesos                   `make release-check`: cannot run without a real Mesos
+    mesos                   `make test-mesos`: cannot run without a real Mesos
 
 The nearest mark counts: that of the method, of its class, or the file's line `TIER = "ci"`, which is a comment in C.
 A test without any is quick.
@@ -21,7 +20,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-QUICK, CI, FULL, OLDER, MESOS = TIERS = ("quick", "ci", "full", "older", "mesos")
+QUICK, CI, FULL, MESOS = TIERS = ("quick", "ci", "full", "mesos")
 NO_CASE = "no case of this module is in the tiers"
 
 # `make test-mesos` runs these again, on a real Mesos, and with CGROUPS=v2 the first ones instead. For them an agent
@@ -30,6 +29,8 @@ NO_CASE = "no case of this module is in the tiers"
 ON_CGROUPS_V2 = ["test_check_probes", "test_commands", "test_launch_table", "test_lifecycle", "test_task_tools",
                  "test_usage_history.Measuring",
                  "test_dumps.CommandsTest.test_a_dump_stops_nothing_and_is_loaded_in_private"]
+# `make test-cluster` runs these on a real Mesos, and then those for cgroups v2: one cluster's life, and the launches.
+IN_GATE = ["test_setup_machines", "test_launch_commands", "test_command_contract"]
 # These modules test the scheduler's decisions, which no agent changes. One case shows that they hold on a real one.
 DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_instance_at_a_time",
              "test_full_cluster.FullCluster.test_an_update_and_a_drain_complete_while_batch_jobs_keep_arriving",
@@ -58,8 +59,8 @@ def mark(tier: str) -> Callable[[Any], Any]:
     return put_in_tier
 
 
-MARKS = {"quick": QUICK, "in_ci": CI, "extended": FULL, "older_release": OLDER}
-quick, in_ci, extended, older_release = map(mark, MARKS.values())
+MARKS = {"quick": QUICK, "in_ci": CI, "extended": FULL}
+quick, in_ci, extended = map(mark, MARKS.values())
 
 
 def file_tier(path: str | Path) -> str:

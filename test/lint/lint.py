@@ -26,7 +26,6 @@ DATA = ("test/data/", "test/fuzz/corpus/")
 CLANG_TIDY_CONFIG = (".clang-tidy", f"{CONFIG}/cmocka.h")
 PASSED = f"{CONFIG}/passed.txt"
 MARKS = "build/lint/passed"
-TYPED_TESTS = ("test/release_check.py", "test/part_inputs.py", "test/changed_cases.py")
 # Added to the checks of .clang-tidy. The excluded one demands the functions of C11's Annex K, which glibc lacks.
 ANALYZER = "clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling"
 # A function with too many paths takes the analyzer's whole budget, by default 225,000 nodes.
@@ -122,7 +121,7 @@ def commands(paths: list[str], cflags: list[str], analyzed: set[str]) -> list[li
               f"-isystem{CONFIG}", *cflags, *(SMALL_BUDGET if p in analyzed else [])] for p in written_in("c")]
     # One run for each file, because scripts in different directories may have the same module name.
     found += [[f"{TOOLS}/bin/mypy", f"--config-file={CONFIG}/mypy.ini", p]
-              for p in written_in("python") if not p.startswith("test/") or p in TYPED_TESTS]
+              for p in written_in("python") if not p.startswith("test/")]
     if files := written_in("python"):
         found.append([f"{TOOLS}/bin/ruff", "check", "--output-format=concise", f"--config={CONFIG}/ruff.toml", *files])
     if files := written_in("shell"):
