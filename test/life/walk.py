@@ -34,8 +34,8 @@ def deck(cards: Iterable[T], rng: random.Random) -> Iterator[T]:
 
 
 class Environment:
-    def __init__(self, team: Team, operations: Iterator[str]) -> None:
-        self.team, self.operations, self.name = team, operations, team.shop.environment
+    def __init__(self, team: Team) -> None:
+        self.team, self.name = team, team.shop.environment
         self.actions: list[Action] = []
         self.last_release: Action | None = None  # if it has succeeded, and no deployment has followed
 
@@ -63,16 +63,6 @@ class Environment:
         self.team.provide_static_image()
         self.open_shop()
         self.judge = Judge(self.team, findings)
-
-    def choose(self, rng: random.Random) -> None:
-        """Two operations, or one. Two pipelines do not build one tag together, and a destruction is the last."""
-        names = [next(self.operations)]
-        if rng.random() < 0.7:
-            names.append(next(self.operations))
-        for word in "forced", "destruction":
-            if len(names) == 2 and all(word in name for name in names):
-                self.operations = itertools.chain([names.pop()], self.operations)
-        self.actions = [getattr(self.team, name)() for name in sorted(names, key=lambda name: "destruction" in name)]
 
     def retry(self, has_met_fault: bool) -> None:
         """Judges the first runs, and runs each command that has failed once more, alone."""
@@ -157,10 +147,9 @@ class Walk:
         self.server, self.rng, self.findings = server, random.Random(SEED), list[Finding]()
         mounts = self.rng.sample(shop.DATA_MOUNTS, 2)
         shops = [shop.Shop(name, mount, server.mark) for name, mount in zip(shop.DATABASE_MB, mounts, strict=True)]
-        self.environments = [
-            Environment(Team(server, own, neighbor, random.Random(f"{SEED} {own.environment}")),
-                        deck(Team.OPERATIONS, random.Random(f"{SEED} deck {own.environment}")))
-            for own, neighbor in (shops, shops[::-1])]
+        self.environments = [Environment(Team(server, own, neighbor, random.Random(f"{SEED} {own.environment}")))
+                             for own, neighbor in (shops, shops[::-1])]
+        self.operations = deck(Team.OPERATIONS, self.rng)
         self.faults = deck(range(2 * len(server_faults(server))), self.rng)
         self.pool = ThreadPoolExecutor(8)
         say(f"SEED={SEED}: " + ", ".join(f"{s.key('db')} mounts {s.data_mount}" for s in shops))
@@ -168,10 +157,18 @@ class Walk:
     def await_scheduler(self) -> None:
         self.server.until("the scheduler responds", lambda: self.server.command("aurora app list").returncode == 0)
 
+    def choose(self, team: Team) -> list[Action]:
+        """Two operations, or one. Two pipelines do not build one tag together, and a destruction is the last."""
+        names = list(itertools.islice(self.operations, 2 if self.rng.random() < 0.8 else 1))
+        for word in "forced", "destruction":
+            if len(names) == 2 and all(word in name for name in names):
+                self.operations = itertools.chain([names.pop()], self.operations)
+        return [getattr(team, name)() for name in sorted(names, key=lambda name: "destruction" in name)]
+
     def play_round(self, number: int) -> None:
         timeline = []
         for e in self.environments:
-            e.choose(self.rng)
+            e.actions = self.choose(e.team)
             delays = itertools.accumulate([self.rng.uniform(0, GAP_S[0]), self.rng.uniform(*GAP_S)])
             timeline += [(delay, e.do, a) for delay, a in zip(delays, e.actions, strict=False)]
 
