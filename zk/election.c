@@ -58,6 +58,9 @@ void zk_service_write(struct buf *out, const struct zk_endpoint *e, const char *
     cJSON *more = cJSON_AddObjectToObject(o, "additionalEndpoints");
     cJSON_AddItemToObject(more, endpoint_name, endpoint_json(e->host, named));
     if (e->https_port) cJSON_AddItemToObject(more, "tls", endpoint_json(e->host, e->https_port));
+    /* If the operator has given that name to the HTTP port, it keeps it. */
+    if (e->thrift_port && !cJSON_HasObjectItem(more, "thrift"))
+        cJSON_AddItemToObject(more, "thrift", endpoint_json(e->host, e->thrift_port));
     cJSON_AddStringToObject(o, "status", "ALIVE");
     char *text = cJSON_PrintUnformatted(o);
     if (!text) abort();
@@ -206,7 +209,9 @@ static void make_member(struct zk_election *e)
 {
     if (e->creating_member) return;
     struct buf p = { 0 }, json = { 0 };
-    struct zk_endpoint self = { .port = e->cfg.port, .https_port = e->cfg.https_port };
+    struct zk_endpoint self = { .port = e->cfg.port,
+                                .https_port = e->cfg.https_port,
+                                .thrift_port = e->cfg.thrift_port };
     (void)snprintf(self.host, sizeof(self.host), "%s", e->host);
     buf_addf(&p, "%s/member_", e->path);
     zk_service_write(&json, &self, e->endpoint_name);

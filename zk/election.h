@@ -12,7 +12,8 @@ struct zk_election;
 struct zk_endpoint {
     char host[256];
     uint16_t port;
-    uint16_t https_port; /* 0: none */
+    uint16_t https_port;  /* 0: none */
+    uint16_t thrift_port; /* 0: none. Only published; schedulers do not read it. */
 };
 
 struct zk_election_config {
@@ -21,6 +22,7 @@ struct zk_election_config {
     const char *host; /* advertised HTTP host */
     uint16_t port;
     uint16_t https_port;       /* 0: none */
+    uint16_t thrift_port;      /* 0: none */
     const char *endpoint_name; /* -serverset_endpoint_name: "http" */
     const char *uuid;          /* unique to this candidate; 36 characters; may be marked (zk/line.h) */
     void (*on_elected)(void *arg);

@@ -387,6 +387,7 @@ static int open_standby(struct app *a, struct buf *err_text)
                                 .hostname = a->settings->hostname.p,
                                 .http_port = a->http_port,
                                 .https_port = a->https_port,
+                                .thrift_port = a->thrift ? http_server_port(a->thrift) : 0,
                                 .lp = a->lp,
                                 .log = a->log,
                                 .stream = a->stream,

@@ -145,6 +145,7 @@ static int open_election(struct lead *l, struct buf *err)
                                     .host = l->host,
                                     .port = l->cfg.port,
                                     .https_port = l->cfg.https_port,
+                                    .thrift_port = l->cfg.thrift_port,
                                     .endpoint_name = flag_text(f, FLAG_serverset_endpoint_name),
                                     .uuid = uuid,
                                     .on_elected = on_elected,

@@ -18,7 +18,7 @@ struct lead_config {
     const struct flags *flags; /* borrowed */
     const char *host;          /* advertised */
     uint16_t port;
-    uint16_t https_port; /* 0: none */
+    uint16_t https_port, thrift_port; /* 0: none */
     struct stats *stats;
     const struct leadership *leadership; /* borrowed; initialized */
     /* lead_read_facts() may have news. */

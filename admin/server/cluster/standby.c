@@ -279,6 +279,7 @@ static int open_lead(struct standby *s, struct buf *err_text)
                              .host = s->c.hostname,
                              .port = s->c.http_port,
                              .https_port = s->c.https_port,
+                             .thrift_port = s->c.thrift_port,
                              .stats = s->c.stats,
                              .leadership = &s->leadership,
                              .on_changed = step_soon,

@@ -17,9 +17,10 @@ struct standby;
 
 struct standby_config {
     uv_loop_t *loop;
-    const struct flags *flags;      /* borrowed, like all pointers here */
-    const char *hostname;           /* advertised, with the port */
-    uint16_t http_port, https_port; /* https_port 0: none */
+    const struct flags *flags; /* borrowed, like all pointers here */
+    const char *hostname;      /* advertised, with the port */
+    uint16_t http_port;
+    uint16_t https_port, thrift_port; /* 0: none */
     struct libprocess *lp;
     struct log *log;
     struct stream *stream;

@@ -465,6 +465,11 @@ static void services_have_the_form_that_clients_read(void **state)
     assert_int_equal(zk_service_read(str_c(buf_cstr(&b)), &e), 0);
     assert_int_equal(e.port, 8081);
     assert_int_equal(e.https_port, 8443);
+
+    /* Thrift's port does not take the name that the operator has given to the HTTP port. */
+    buf_reset(&b);
+    zk_service_write(&b, &(struct zk_endpoint){ .host = "h1", .port = 8081, .thrift_port = 8082 }, "thrift");
+    assert_null(strstr(buf_cstr(&b), "8082"));
     assert_int_equal(zk_service_read(STR("{\"serviceEndpoint\":{\"host\":\"h\",\"port\":70000}}"), &e), ERR_MALFORMED);
     assert_int_equal(zk_service_read(STR("nonsense"), &e), ERR_MALFORMED);
     assert_int_equal(zk_service_read(STR("{\"serviceEndpoint\":{\"host\":\"h\\r\\nX:\",\"port\":1}}"), &e),
