@@ -304,16 +304,30 @@ static struct str join_args(struct flags *f, const struct args *args)
     return joined;
 }
 
+/* Names every required flag that is missing, and explains the first. */
+static int check_required(const struct flags *f, struct buf *err_text)
+{
+    unsigned n_missing = 0;
+    for (int id = 0; id < FLAG_COUNT; id++) {
+        const struct flag *fl = &flag_table[id];
+        if (fl->rule != RULE_REQUIRED || f->v[id].given) continue;
+        if (n_missing == 0)
+            buf_addf(err_text, "flag -%s is required: %s", fl->name, fl->help);
+        else
+            buf_addf(err_text, "%s -%s", n_missing == 1 ? ". Also missing:" : ",", fl->name);
+        n_missing++;
+    }
+    return n_missing ? ERR_INVALID : 0;
+}
+
 /* What only the whole command line shows: flags that are missing or that must not be ignored. */
 static int check_whole(const struct flags *f, struct buf *err_text)
 {
+    if (check_required(f, err_text)) return ERR_INVALID;
+
     for (int id = 0; id < FLAG_COUNT; id++) {
         const struct flag *fl = &flag_table[id];
         const struct flag_value *v = &f->v[id];
-        if (fl->rule == RULE_REQUIRED && !v->given) {
-            buf_addf(err_text, "flag -%s is required: %s", fl->name, fl->help);
-            return ERR_INVALID;
-        }
         if (fl->effect == EFFECT_OF_REFUSED && v->given && (!fl->def || strcasecmp(v->text.p, fl->def) != 0)) {
             buf_addf(err_text, "flag -%s=%.*s is not supported, and ignoring it would not be safe (%s)", fl->name,
                      STR_ARG(v->text), fl->help);

@@ -296,6 +296,21 @@ static int check_log_entry_size(const struct flags *f, struct buf *err_text)
     return ERR_INVALID;
 }
 
+/* Names every flag that a quorum above 1 needs, and that is missing. */
+static int check_group(const struct flags *f, struct buf *err_text)
+{
+    const char *missing[3];
+    size_t n = 0;
+    if (!settings_zookeeper(f)) missing[n++] = "-zk_endpoints";
+    if (!flag_text(f, FLAG_native_log_zk_group_path)) missing[n++] = "-native_log_zk_group_path";
+    if (!flag_text(f, FLAG_serverset_path)) missing[n++] = "-serverset_path";
+    if (!n) return 0;
+
+    buf_adds(err_text, "flag -native_log_quorum_size: more than 1 needs ");
+    for (size_t i = 0; i < n; i++) buf_addf(err_text, "%s%s", i ? ", " : "", missing[i]);
+    return ERR_INVALID;
+}
+
 /* Flags that several schedulers need together. */
 static int check_zookeeper(const struct flags *f, struct buf *err_text)
 {
@@ -306,11 +321,8 @@ static int check_zookeeper(const struct flags *f, struct buf *err_text)
         return ERR_INVALID;
     if (chroot && *chroot && strcmp(chroot, "/") != 0 && check_zk_path(f, FLAG_zk_chroot_path, err_text) != 0)
         return ERR_INVALID;
-    if (several && !used)
-        buf_adds(err_text, "flag -native_log_quorum_size: more than 1 needs -zk_endpoints");
-    else if (several && !flag_text(f, FLAG_native_log_zk_group_path))
-        buf_adds(err_text, "flag -native_log_quorum_size: more than 1 needs -native_log_zk_group_path");
-    else if (used && !flag_text(f, FLAG_serverset_path))
+    if (several && check_group(f, err_text) != 0) return ERR_INVALID;
+    if (used && !flag_text(f, FLAG_serverset_path))
         buf_adds(err_text, "flag -zk_endpoints needs -serverset_path");
     else if (used && memchr(flag_text(f, FLAG_zk_endpoints), '*', strlen(flag_text(f, FLAG_zk_endpoints))))
         buf_adds(err_text, "flag -zk_endpoints: each port must be a number");

@@ -160,7 +160,9 @@ static void test_units(void **state)
 static void test_refused(void **state)
 {
     (void)state;
-    REFUSED("flag -cluster_name is required: name of the cluster, shown to clients", "-http_port=1");
+    REFUSED("flag -cluster_name is required: name of the cluster, shown to clients. Also missing: "
+            "-native_log_file_path, -mesos_master_address",
+            "-http_port=1");
     REFUSED("unknown flag -clustername (see -help)", "-clustername=x");
     REFUSED("unknown flag -no_cluster_name (see -help)", "-no_cluster_name");
     REFUSED("'word' is not a flag: flags begin with a dash (see -help)", REQUIRED, "word");
