@@ -493,7 +493,7 @@ dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid ou
 	@$(DIST_LINK) $(NAMES_PARTS) $(LDLIBS_names) -o $(B)/dist/usr/bin/aurora-names
 	@$(DIST_LINK) $(OUTPUT_PARTS) $(LDLIBS_output) -o $(B)/dist/usr/bin/aurora-output
 	@$(DIST_LINK) $(VOLUME_PARTS) $(LDLIBS_volume) -o $(B)/dist/usr/bin/aurora-volume
-	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
+	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(or $(ZIP),$(B)/aurora-scheduler.zip)
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
 deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, aurora-edge and aurora-setup, in build/

@@ -8,6 +8,7 @@ Where a page shows output, the real one must have the same shape: numbers and id
 A file that a command names and that does not exist gets the data that the page has shown last.
 """
 import fnmatch
+import json
 import os
 import re
 import shlex
@@ -20,12 +21,13 @@ import strict_cluster
 from cluster import wait_until
 from machines import Machines, installed
 from tiers import quick
-from tree import ROOT
+from tree import ROOT, make
 
 TIER = "full"
 
 FIRST = "docs/reference/cluster-by-hand.md"
 WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
+FROM_ZIP = "docs/running.md"
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
@@ -66,7 +68,7 @@ NOT_RUN = {
     r"make test$": ".ci/run",
     r"docker (load -i aurora-image|run .* localhost/aurora )": "test/static_client.py",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/log.md does the same for a group",
-    r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
+    r"make (deb|deps dist)|sudo apt install": "test_package, and test/package.py in a new Debian",
 }
 # Here mesos-local stands in for the masters and agents. test_first_cluster types these too, on a real Mesos.
 NEED_MESOS = (r".*(aurora-mesos-agent|aurora-bundles/agent|10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
@@ -109,6 +111,11 @@ ENDLESS = rf"{PROGRAM}|curl -N|(build/)?aurora task logs -f|journalctl -f"
 # What only looks. It is repeated until it shows what the page shows.
 LOOKS = r"(?!.* (-d|-X) )(sudo )?(curl|journalctl|systemctl (status|is-active)|/usr/share/zookeeper/\S+ status|aurora job status" \
         r"|aurora status|aurora_admin (check$|replica list|host_status|scheduler_(list|print)\w+))"
+
+READ_MEMBER = """/usr/bin/python3 -c 'from kazoo.client import KazooClient
+k = KazooClient("10.0.0.1:2181"); k.start()
+members = [k.get(f"/aurora/scheduler/{n}")[0] for n in k.get_children("/aurora/scheduler") if n.startswith("member_")]
+print(members[0].decode() if len(members) == 1 else "null")'"""
 
 # What the machines of a reader have besides the packages.
 READER = r"""
@@ -420,12 +427,56 @@ class CommandsTest(Reader):
                 self.assertIn("prod/hello", self.type(self.machines["aurora2"], "aurora job list")[1])
 
 
+class ZipTest(Reader):
+    """The machines have nothing of ours but the zip."""
+
+    @classmethod
+    def setUpClass(cls):
+        directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))
+        make("dist", f"ZIP={directory}/aurora-scheduler.zip")
+        cls.cluster = Machines()
+        cls.addClassCleanup(cls.cluster.close)
+        cls.machines = {name: cls.cluster.add(name, f"10.0.0.{i}") for i, name in enumerate(NAMES, 1)}
+        for m in cls.machines.values():
+            m.run(f"{READER}\nrm -r docs build; cp {directory}/aurora-scheduler.zip .")
+        cls.machines["aurora1"].run(f"""systemctl start zookeeper
+            systemd-run {os.environ["BUILD"]}/mesos-local --ip=10.0.0.1 --port=5050 --agents=1""")
+
+    def test_three_schedulers_outlast_their_leader(self):
+        def state():
+            leader = self.leader()
+            tasks = self.type(leader, "curl -s http://127.0.0.1:8081/api/v1/getTasksStatus?role=www-data")[1]
+            return leader, re.findall(r'"taskId":"([^"]+)"', tasks)
+
+        page = list(steps(FROM_ZIP))
+        job, kill = (next(i for i, (_, block) in enumerate(page) if block[0].matches(command))
+                     for command in ("curl .*applyJob", "sudo systemctl kill"))
+        self.follow(FROM_ZIP, page[:job])
+        wait_until(lambda: self.type(self.machines["aurora2"], "curl -L 127.0.0.1:8081/api/v1/getRoleSummary")[0] == 0, PATIENCE_S,
+                   what="the standby knows the leader")
+        self.follow(FROM_ZIP, page[job:kill])
+        leader, tasks = state()
+        self.assertEqual(len(tasks), 1)
+
+        self.follow(FROM_ZIP, page[kill:])
+        successor, tasks_afterwards = state()
+        self.assertIsNot(successor, leader)
+        self.assertEqual(tasks_afterwards, tasks)
+
+        published = wait_until(lambda: json.loads(successor.run(READ_MEMBER).stdout), PATIENCE_S, what="one leader is published")
+        self.assertEqual(published["additionalEndpoints"], {"http": {"host": successor.address, "port": 8081},
+                                                            "thrift": {"host": successor.address, "port": 8082}})
+        metrics = json.loads(self.type(successor, "curl -s http://127.0.0.1:8081/vars.json")[1])
+        watched = re.findall(r"(?m)^\| `(\w+)` \|", read(FROM_ZIP).partition("| alert when |")[2].partition("\n\n")[0])
+        self.assertEqual(len(set(watched) & set(metrics)), 5)
+
+
 def page_test(page):
     return lambda self: self.follow(page)
 
 
 for name in pages():
-    if name not in (FIRST, WITH_SETUP, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES) and any(place for place, _ in steps(name)):
+    if name not in (FIRST, WITH_SETUP, FROM_ZIP, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES) and any(place for place, _ in steps(name)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", name.removeprefix("docs/")[:-3]), page_test(name))
 
 
