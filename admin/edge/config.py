@@ -3,6 +3,7 @@ from dataclasses import dataclass
 
 from .guards import AGAIN, GUARD_MAPS, GUARD_RULES, GUARD_TABLE, PASSWORDS_MAP, RATES_MAP, STRICT_MAP
 from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
+from .lookup import lookup
 
 HEALTH_PATH, CHALLENGE_PATH = "/.aurora/health", "/.well-known/acme-challenge/"
 HTTP_MAP, HTTPS_MAP, REDIRECTS_MAP, TIMEOUTS_MAP = "http.map", "https.map", "redirects.map", "timeouts.map"
@@ -126,20 +127,6 @@ ACME_RULE = f"""\
   acl has_account str(thumbprint),map({ACME_MAP}) -m found
   http-request return status 200 content-type text/plain \
 lf-string "%[path,field(-1,/)].%[str(thumbprint),map({ACME_MAP})]" if is_challenge has_token has_account
-"""
-
-
-def route_key(host: str, path: str) -> str:
-    """The longest key that begins HOST + PATH + "/" wins, so /shop matches /shop and /shop/cart, but not /shopping."""
-    return f"{host}{path.rstrip('/')}/"
-
-
-def lookup(variable: str, table: str) -> str:
-    """Sets the variable from the request's own host, or else from its wildcard."""
-    find = f"concat(,txn.path,/),map_beg({table})"
-    return f"""\
-  http-request set-var({variable}) var(txn.host),{find}
-  http-request set-var({variable}) var(txn.host),regsub('"^[^.]+"',*),{find} unless {{ var({variable}) -m found }}
 """
 
 

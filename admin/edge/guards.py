@@ -2,8 +2,11 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from .lookup import lookup, route_key
+
 PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP = "passwords.map", "logins.map", "rates.map", "strict.map"
-GUARD_MAPS = PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP
+SPELLINGS_MAP = "spellings.map"  # the backend of each route of the hosts that have a backend in STRICT_MAP
+GUARD_MAPS = STRICT_MAP, SPELLINGS_MAP, PASSWORDS_MAP, LOGINS_MAP, RATES_MAP
 AGAIN = "again"  # the listener for requests that have already passed a frontend
 NO_LOGINS = "none"  # a salt for which LOGINS_MAP has no hash
 
@@ -12,7 +15,6 @@ class Guard(NamedTuple):
     secret: str = ""  # empty: the route needs no password
     requests: int = 0  # in each period; 0: any number
     period_s: int = 0
-    is_strict: bool = False  # another path of its job and host has a password
 
 
 class Logins(NamedTuple):
@@ -41,11 +43,22 @@ hdr Retry-After %[var(txn.left),add(999),div(1000)] hdr Cache-Control no-store \
 if has_rate {{ sc2_inc_gpc0,sub(txn.limit) gt 0 }}
 """
 
-# A job may take //admin, /x/../admin or /%61dmin for /admin, so beside a protected path such spellings are rejected.
-PASSWORD_RULES = f"""\
+# A job may take //admin, /%61dmin or /x/../admin for /admin. So a backend that has such a guarded neighbor is *strict*:
+# it gets no request whose decoded path is that of a guarded route, or cannot be known.
+DECODE = """regsub('";[^/]*"',,g),url_dec,regsub('";[^/]*"',,g),regsub('"[/\\x5c]+"',/,g)"""
+SPELLING_RULES = f"""\
   acl is_strict var(txn.backend),map({STRICT_MAP}) -m found
-  acl is_ambiguous path_reg -i '//|/[.][.]?(/|$)|[;\\\\]|%(2[d-f]|3[0-9]|4[1-9a-f]|5[0-9acf]|6[1-9a-f]|7[0-9ae])'
-  http-request return status 400 content-type text/plain string "The path is ambiguous.\\n" if is_strict is_ambiguous
+  http-request set-var(txn.decoded) path,{DECODE} if is_strict
+{lookup("txn.meant", SPELLINGS_MAP, "txn.decoded", "is_strict")}\
+  acl is_unknown path_reg '%00|%([^0-9a-fA-F]|.[^0-9a-fA-F]|.?$)'
+  acl is_unknown path,url_dec -m reg '[/\\x5c][.][.]?([/\\x5c;]|$)'
+  acl means_guarded var(txn.meant),map({PASSWORDS_MAP}) -m found
+  acl means_guarded var(txn.meant),map({RATES_MAP}) -m found
+  http-request return status 400 content-type text/plain string "The path is ambiguous.\\n" \
+if is_strict is_unknown || is_strict means_guarded !{{ var(txn.meant),strcmp(txn.backend) eq 0 }}
+"""
+
+PASSWORD_RULES = f"""\
   http-request set-var(txn.salt) var(txn.backend),map({PASSWORDS_MAP})
   acl has_password var(txn.salt) -m found
   http-request set-var(txn.user) http_auth_user if has_password
@@ -55,7 +68,7 @@ PASSWORD_RULES = f"""\
 hdr WWW-Authenticate 'Basic realm="Restricted", charset="UTF-8"' hdr Cache-Control no-store if has_password !is_login
 """
 
-GUARD_RULES = RATE_RULES + PASSWORD_RULES
+GUARD_RULES = SPELLING_RULES + RATE_RULES + PASSWORD_RULES
 
 GUARD_TABLE = """
 backend visitors from own
@@ -69,10 +82,21 @@ def guard_maps(backends: Mapping[str, tuple[str, Guard]], logins: LoginsBySecret
     for name, (job, guard) in backends.items():
         if guard.requests:
             maps[RATES_MAP][name] = f"{guard.requests}/{guard.period_s}"
-        if guard.is_strict:
-            maps[STRICT_MAP][name] = "1"
         if guard.secret:
             salt, hashes = logins.get((job, guard.secret), Logins(NO_LOGINS, ()))
             maps[PASSWORDS_MAP][name] = salt
             maps[LOGINS_MAP] |= dict.fromkeys(hashes, "1")
     return maps
+
+
+def spelling_maps(hosts: Mapping[str, Mapping[str, tuple[str, Guard]]]) -> dict[str, dict[str, str]]:
+    """hosts: the backend and the guard of each of their paths, whichever job has it."""
+    strict = set()
+    for paths in hosts.values():
+        guarded = {backend for backend, guard in paths.values() if guard != Guard()}
+        strict |= {backend for backend, _ in paths.values() if guarded - {backend}}
+
+    # A backend may serve several hosts, and a host without entries would get those of its wildcard.
+    spellings = {route_key(host, path): backend for host, paths in hosts.items()
+                 if any(backend in strict for backend, _ in paths.values()) for path, (backend, _) in paths.items()}
+    return {STRICT_MAP: dict.fromkeys(strict, "1"), SPELLINGS_MAP: spellings}

@@ -15,11 +15,11 @@ from .config import (
     REDIRECTS_MAP,
     SERVER_OPTIONS,
     TIMEOUTS_MAP,
-    route_key,
 )
 from .containers import nearest_place
-from .guards import Guard, guard_maps
+from .guards import Guard, guard_maps, spelling_maps
 from .hold import HOLDS_MAP
+from .lookup import route_key
 from .state import Route, State
 
 SPARE_SLOTS = 128
@@ -163,6 +163,7 @@ class Routing:
         maps[TIMEOUTS_MAP] = {b.name: str(t.timeout_ms) for t, b in self.backends.items() if t.timeout_ms}
         maps[HOLDS_MAP] = self.wanted_holds()
         maps |= guard_maps({b.name: (t.job, t.guard) for t, b in self.backends.items()}, state.logins)
+        hosts: dict[str, dict[str, tuple[str, Guard]]] = {}
         for job_key, job in state.jobs.items():
             for route in job.routes:
                 key = route_key(route.host, route.path)
@@ -170,6 +171,7 @@ class Routing:
                     name, maps[REDIRECTS_MAP][key] = "redirect", route.redirect
                 elif backend := self.backends.get(target_of(job_key, route)):
                     name = backend.name
+                    hosts.setdefault(route.host, {})[route.path] = name, route.guard
                 else:
                     continue
 
@@ -180,7 +182,7 @@ class Routing:
                 # The other paths of a host must not fall to a wildcard, which may be another role's.
                 for table in (HTTP_MAP, HTTPS_MAP):
                     maps[table].setdefault(route_key(route.host, "/"), "unknown")
-        return maps
+        return maps | spelling_maps(hosts)
 
     def change_maps(self, wanted: dict[str, dict[str, str]]) -> list[str]:
         """Details come before the entries that lead to them, and long paths before the short ones that cover them."""

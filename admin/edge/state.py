@@ -79,12 +79,10 @@ def plain_address(text: str) -> str:
     return str(ip_address(text))
 
 
-def read_guard(route: Any, siblings: Any) -> Guard:
+def read_guard(route: Any) -> Guard:
     secret = str(route["passwordSecret"]) if "protectedPort" in route else ""
-    is_strict = any("protectedPort" in other and other["host"] == route["host"] and other["path"] != route["path"]
-                    and other.get("passwordSecret") != secret for other in siblings)
     return Guard(secret, number(route.get("rateRequests", 0), 0, 2**31 - 1),
-                 number(route.get("ratePeriodSecs", 0), 0, 3600), is_strict)
+                 number(route.get("ratePeriodSecs", 0), 0, 3600))
 
 
 def read_logins(sent: Any) -> dict[tuple[str, str], Logins]:
@@ -94,13 +92,13 @@ def read_logins(sent: Any) -> dict[tuple[str, str], Logins]:
             for one in sent if "salt" in one}
 
 
-def read_route(route: Any, siblings: Any) -> Route:
+def read_route(route: Any) -> Route:
     return Route(host=checked(HOST, route["host"]), path=checked(PATH, route["path"]),
                  has_tls=route["certificate"] != "NONE", port=str(route.get("protectedPort", route.get("port", ""))),
                  redirect=checked(HOST, route["redirect"]) if "redirect" in route else "",
                  timeout_ms=number(route.get("timeoutMs", 0), 0, 2**31 - 1),
                  hold_ms=number(route.get("holdMs", DEFAULT_HOLD_MS), 0, 2**31 - 1),
-                 guard=read_guard(route, siblings))
+                 guard=read_guard(route))
 
 
 def read_endpoint(endpoint: Any) -> Endpoint:
@@ -110,7 +108,7 @@ def read_endpoint(endpoint: Any) -> Endpoint:
 
 def read_job(job: Any) -> Job:
     """Raises one of MALFORMED."""
-    return Job([read_route(r, job["routes"]) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]],
+    return Job([read_route(r) for r in job["routes"]], [read_endpoint(e) for e in job["endpoints"]],
                job.get("isStarting") is True, [str(task_id) for task_id in job.get("stoppingTasks", [])], job)
 
 

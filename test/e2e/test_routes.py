@@ -109,6 +109,15 @@ class GuardsTest(Case):
         self.assertEqual([401] * 2 + [400] * 6, [edge.get(HOST, path).status for path in paths])
         self.assertNotIn(edge.get(HOST, "/a%20b.txt?x=//").status, (400, 401))
 
+        # The same for a rate, and for the password of another job.
+        self.aurora("job", "run", job=web_job("www/prod/team", [PLAIN | {"path": "/@team/a", "password": {"secret": "site"}}]))
+        wait_until(lambda: edge.get(HOST, "/@team/a").status == 401)
+        for path in ("/%61pi", "//api/", "/%40team/a", "/@team//a/b", "/;x/@team/a", "/@team;%2fx/a", "/@team%5ca",
+                     "/x/%2e%2e/api", "/x/..;/api", "/%61pi/%zz", "/%61pi/%a", "/api%00"):
+            self.assertEqual(edge.get(HOST, path).status, 400, path)
+        for path in "/@team/a%40b.test", "/projects/a%2Fb", "//x;y", "/%61pis", "/.well-known/x", "/a..b/100%25":
+            self.assertNotIn(edge.get(HOST, path).status, (400, 401), path)
+
         wait_until(lambda: edge.get(HOST, "/api").status == 429)
         wait_until(lambda: edge.get(HOST, "/api").status != 429, what="the next period")
 
