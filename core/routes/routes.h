@@ -2,7 +2,7 @@
  *
  * A job *wants* the routes of its version, and during an update also those of the versions that it replaces. So new
  * routes apply at the start, old ones end after success, and a rollback restores them. A job that is stopped or killed
- * wants them until it is forgotten.
+ * wants them until it is forgotten. A password stays for as long as any task of a version with it has not terminated.
  *
  * Each wanted route is a *claim* in the stored record of its host (claims.c). A host belongs to one role, and that
  * role's first claim of a path *serves* it. Admission (admit.c) rejects a second claim unless the user takes the route
@@ -84,7 +84,8 @@ struct routed_job {
     struct map_link in_queue; /* while its routes must be reviewed */
     struct map_link by_age;   /* for walks */
     bool is_queued, takes_over;
-    struct str source; /* the stored form of `routes` */
+    bool has_guarded_tasks; /* of a version that it no longer wants, and whose password stays for them */
+    struct str source;      /* the stored form of `routes` */
     struct arena arena, routes_arena;
 };
 

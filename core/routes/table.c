@@ -9,6 +9,7 @@
 enum {
     KEPT_REMOVALS = 1000, /* an edge that has missed more starts again */
     OLD_CONFIGS = 4,      /* of an update, whose routes stay until it ends */
+    GUARDED_CONFIGS = 4,  /* of tasks, whose passwords stay until those tasks have terminated */
     REVIEW_LOOKS = 50,    /* the cost of a job and of each route, for step.sla_looks */
     CHANGE_LOOKS = 100,   /* what a new route adds to that */
 };
@@ -69,10 +70,12 @@ static void forget_removals(struct routes *all)
 
 /* ---------------- what a job wants ---------------- */
 
-/* Configs with different routes. Of two routes with one host and path, the earlier counts. */
+/* Configs with different routes. Of two routes with one host and path, the earlier counts, but a later one's password
+ * still applies if the earlier has none. */
 struct sources {
-    const struct api_task_config *v[OLD_CONFIGS + 1];
+    const struct api_task_config *v[1 + OLD_CONFIGS + GUARDED_CONFIGS];
     uint32_t n;
+    uint32_t n_wanted; /* the others are only those of tasks, and count only with their protected routes */
 };
 
 static void add_source(struct sources *all, const struct api_task_config *task)
@@ -94,17 +97,58 @@ static struct sources find_sources(const struct sched *s, const struct job *j)
     const struct api_job_update_instructions *in = j->active_update ? j->active_update->update->instructions : NULL;
     for (uint32_t i = 0; in && i < in->n_initial_state && i < OLD_CONFIGS; i++)
         add_source(&all, in->initial_state[i].task);
+    all.n_wanted = all.n;
     return all;
 }
 
-static struct route_list merge_sources(struct sched *s, const struct sources *sources, struct arena *a)
+static bool has_password(struct route_list routes, struct str environment)
+{
+    for (uint32_t i = 0; i < routes.n; i++)
+        if (route_password_in(&routes.v[i], environment).p) return true;
+    return false;
+}
+
+/* Adds the versions with a password that tasks still have: in a rollback, or after an update that has not completed. */
+static void add_guarded_tasks(struct sched *s, const struct routed_job *job, struct sources *all)
+{
+    struct arena a = { 0 };
+    struct task_list tasks = store_job_current_tasks(s->store, job->key, &a);
+    const struct config *last = NULL;
+    for (uint32_t i = 0; i < tasks.n && all->n < all->n_wanted + GUARDED_CONFIGS; i++) {
+        const struct config *config = tasks.v[i]->config;
+        if (config != last && has_password(task_routes(config->api, &a), job->key->environment))
+            add_source(all, config->api);
+        last = config;
+    }
+    s->step.sla_looks += tasks.n;
+    arena_release(&a);
+}
+
+static void merge_route(struct route_list *all, const struct api_route *route, bool is_wanted, struct str environment)
+{
+    bool is_protected = route_password_in(route, environment).p != NULL;
+    const struct api_route *found = route_find(*all, route->host, route->path);
+    if (!found) {
+        if (is_wanted || is_protected) all->v[all->n++] = *route;
+        return;
+    }
+
+    /* A redirect leads no request to an instance. */
+    struct api_route *earlier = &all->v[found - all->v];
+    if (!is_protected || earlier->redirect.p || route_password_in(earlier, environment).p) return;
+    earlier->password_secret = route->password_secret;
+    earlier->has_open_environments = false;
+    earlier->n_open_environments = 0;
+}
+
+static struct route_list merge_sources(struct sched *s, const struct sources *sources, struct str environment,
+                                       struct arena *a)
 {
     struct arena *scratch = &s->step.scratch;
     struct route_list all = { ARENA_ARRAY(scratch, struct api_route, (size_t)sources->n * LIMIT_JOB_ROUTES), 0 };
     for (uint32_t i = 0; i < sources->n; i++) {
         struct route_list some = task_routes(sources->v[i], scratch);
-        for (uint32_t k = 0; k < some.n; k++)
-            if (!route_find(all, some.v[k].host, some.v[k].path)) all.v[all.n++] = some.v[k];
+        for (uint32_t k = 0; k < some.n; k++) merge_route(&all, &some.v[k], i < sources->n_wanted, environment);
     }
 
     struct api_edge_job holder = { .has_routes = true, .routes = all.v, .n_routes = all.n };
@@ -126,7 +170,7 @@ static void replace_routes(struct sched *s, struct routed_job *job, const struct
     struct arena old_arena = job->routes_arena;
     job->routes_arena = (struct arena){ 0 };
     job->source = arena_str(&job->routes_arena, joined);
-    job->routes = merge_sources(s, sources, &job->routes_arena);
+    job->routes = merge_sources(s, sources, job->key->environment, &job->routes_arena);
     s->step.sla_looks += job->routes.n * CHANGE_LOOKS;
 
     all->n_routes = all->n_routes - old.n + job->routes.n;
@@ -137,18 +181,32 @@ static void replace_routes(struct sched *s, struct routed_job *job, const struct
     arena_release(&old_arena);
 }
 
+/* Differs whenever the result of merge_sources() does. */
+static struct str join_sources(struct sched *s, const struct sources *sources)
+{
+    struct str joined = STR("");
+    for (uint32_t i = 0; i < sources->n; i++) {
+        struct str routes = task_option(sources->v[i], OPTION_ROUTES);
+        struct str holds = task_option(sources->v[i], OPTION_ROUTE_HOLDS);
+        const char *mark = i < sources->n_wanted ? "" : "!";
+        joined = arena_strf(&s->step.scratch, "%s%s%.*s%.*s", joined.p, mark, STR_ARG(routes), STR_ARG(holds));
+    }
+    return joined;
+}
+
 static void review_job(struct sched *s, struct routed_job *job)
 {
     map_remove(&s->routes->queue, &job->in_queue);
     job->is_queued = job->takes_over = false;
 
     struct sources sources = find_sources(s, store_job(s->store, job->key));
-    struct str joined = STR("");
-    for (uint32_t i = 0; i < sources.n; i++) {
-        struct str routes = task_option(sources.v[i], OPTION_ROUTES);
-        struct str holds = task_option(sources.v[i], OPTION_ROUTE_HOLDS);
-        joined = arena_strf(&s->step.scratch, "%s%.*s%.*s", joined.p, STR_ARG(routes), STR_ARG(holds));
-    }
+
+    /* Visit the tasks only if a password may be about to go: the routes have one, or a new leader does not know yet. */
+    bool may_lose_password = !job->source.p || has_password(job->routes, job->key->environment);
+    if (may_lose_password && !str_eq(join_sources(s, &sources), job->source)) add_guarded_tasks(s, job, &sources);
+    job->has_guarded_tasks = sources.n > sources.n_wanted;
+
+    struct str joined = join_sources(s, &sources);
     if (!str_eq(joined, job->source)) replace_routes(s, job, &sources, joined);
     review_hosts(s, job, job->routes);
 }
@@ -183,6 +241,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (!s->routes->feed.entries.first) return;
     struct routed_job *job = find_job(s, task_job(c->task));
     if (!job || !job->routes.n) return;
+    if (job->has_guarded_tasks) queue_review(s->routes, job);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
     bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);

@@ -230,6 +230,73 @@ static void old_routes_last_until_an_update_succeeds(void **state)
     assert_string_equal(served(WEB), "b.test 1");
 }
 
+/* Whether edges demand a password for a.test. */
+static bool is_protected(void)
+{
+    const struct api_edge_job *j = &edge_state("")->jobs[0];
+    return route_find((struct route_list){ j->routes, j->n_routes }, STR("a.test"), STR("/"))->protected_port.p != NULL;
+}
+
+static bool has_private_task(void)
+{
+    struct task_list tasks = store_job_current_tasks(m->rig.s->store, &web()->key, &m->texts);
+    for (uint32_t i = 0; i < tasks.n; i++)
+        if (strstr(task_option(tasks.v[i]->config->api, OPTION_ROUTES).p, "site")) return true;
+    return false;
+}
+
+static void run_with_password_in_step(int64_t ms)
+{
+    for (int64_t passed = 0; passed < ms; passed += 500) {
+        assert_true(is_protected() || !has_private_task());
+        small_run(m, 500);
+    }
+}
+
+static const char *call_on_update(const char *method)
+{
+    return call(method, &(struct api_rollback_job_update_args){ .key = web()->active_update->update->summary->key });
+}
+
+#define PUBLIC "instances: 3\nenv: {V: public}\nroutes: a.test"
+#define PRIVATE "instances: 3\nenv: {V: private}\nroutes: {host: a.test, password: {secret: site}}"
+
+static void a_password_outlasts_the_instances_of_its_version(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    deploy(WEB, PRIVATE);
+    assert_has(apply(WEB, PUBLIC, false), "OK");
+    run_with_password_in_step(5 * MINUTE);
+    assert_false(is_protected());
+
+    /* The same in a rollback. */
+    assert_has(apply(WEB, PRIVATE, false), "OK");
+    run_with_password_in_step(MINUTE);
+    assert_true(has_private_task());
+    assert_has(call_on_update("rollbackJobUpdate"), "OK");
+    run_with_password_in_step(5 * MINUTE);
+    assert_false(is_protected());
+
+    /* An aborted update leaves both versions, which a new leader must find. */
+    deploy(WEB, PRIVATE);
+    assert_has(apply(WEB, PUBLIC, false), "OK");
+    run_with_password_in_step(MINUTE);
+    assert_has(call_on_update("abortJobUpdate"), "OK");
+    small_fail_over(m);
+    small_run(m, MINUTE);
+    assert_true(has_private_task() && is_protected());
+    assert_has(apply(WEB, PUBLIC, false), "OK");
+    run_with_password_in_step(5 * MINUTE);
+    assert_false(is_protected());
+
+    /* A change of only the routes replaces no instance, and applies immediately. */
+    deploy(WEB, PRIVATE);
+    assert_has(apply(WEB, "instances: 3\nenv: {V: private}\nroutes: a.test", false), "OK");
+    small_run(m, 1000);
+    assert_false(is_protected());
+}
+
 static void a_host_has_one_role_and_a_path_one_job(void **state)
 {
     (void)state;
@@ -600,6 +667,7 @@ int main(void)
         TEST(bad_routes_are_rejected_with_their_reason),
         TEST(an_export_keeps_routes_and_their_defaults),
         TEST(routes_change_in_place_and_follow_the_job),
+        TEST(a_password_outlasts_the_instances_of_its_version),
         TEST(old_routes_last_until_an_update_succeeds),
         TEST(a_host_has_one_role_and_a_path_one_job),
         TEST(a_taken_route_moves_when_it_can_be_served_and_may_return),
