@@ -427,6 +427,26 @@ class CommandsTest(Reader):
                 self.assertIn("prod/hello", self.type(self.machines["aurora2"], "aurora job list")[1])
 
 
+class TaskPortsTest(unittest.TestCase):
+    def test_the_rules_of_the_first_cluster_admit_only_its_machines(self):
+        (rules,) = re.findall(r"(?s)```text\n(table .*?)```", read(WITH_SETUP))
+        machines = self.enterContext(Machines())
+        server, agent, stranger = (machines.add(f"host{i}", f"10.0.0.{i}") for i in (1, 4, 100))
+        for m in agent, stranger:
+            m.run(f"ip address add fd00::{m.address.rpartition('.')[2]}/64 nodad dev eth0")
+        for port in 5432, 31000, 20000:
+            agent.run(f"systemd-run -q python3 -m http.server --bind :: {port}")
+
+        def reached(caller, address):
+            return {port for port in (5432, 31000, 20000)
+                    if caller.run(f"timeout 5 bash -c ': </dev/tcp/{address}/{port}'", check=False).returncode == 0}
+
+        wait_until(lambda: len(reached(stranger, "fd00::4")) == 3, PATIENCE_S, what="all ports are open without the rules")
+        agent.run(f"nft -f - <<'END'\n{rules}END")
+        self.assertEqual([reached(stranger, "10.0.0.4"), reached(stranger, "fd00::4"), reached(server, "10.0.0.4")],
+                         [{20000}, {20000}, {5432, 31000, 20000}])
+
+
 class ZipTest(Reader):
     """The machines have nothing of ours but the zip."""
 
