@@ -1,6 +1,7 @@
 #include "admin/server/problem_watch.h"
 
 #include "admin/server/app.h"
+#include "admin/server/certificates/route_logins.h"
 #include "admin/server/cluster/heartbeats.h"
 #include "admin/server/cluster/servers.h"
 #include "admin/server/common_settings.h"
@@ -35,6 +36,7 @@ struct problem_watch {
     struct buf name; /* HOST:PORT */
     struct standby_problems *standbys;
     struct machine_problems machines;
+    struct buf next_routed_job; /* for route_logins_look() */
     unsigned looks;
 
     /* The file system of the log. Both sizes are 0 while they are unknown. */
@@ -341,6 +343,7 @@ static void on_timer(uv_timer_t *t)
     census_tick(app->census);
     if (store_volume_count(sched_store(app->sched))) survey_watch_volumes(app->survey);
     machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
+    route_logins_look(app->sched, &app->settings->secret_keys, &w->next_routed_job, app_now_ms(NULL));
     problem_watch_refresh(w);
 }
 
@@ -369,6 +372,7 @@ void problem_watch_free(struct problem_watch *w)
     if (!w) return;
     standby_problems_free(w->standbys);
     machine_problems_release(&w->machines);
+    buf_release(&w->next_routed_job);
     buf_release(&w->name);
     free(w);
 }

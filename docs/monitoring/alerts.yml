@@ -138,6 +138,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Instances of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} cannot be replaced ({{ $labels.kind }})."
+      - alert: AuroraRouteLocked
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind="route_locked"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No visitor can log in to a route of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }}."
       - alert: AuroraCertificateFailing
         expr: max without (instance) (max_over_time(aurora_job_problem{kind="certificate_failing"}[3m])) > 0
         for: 10m

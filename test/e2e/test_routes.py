@@ -58,7 +58,32 @@ def basic(login):
 class GuardsTest(Case):
     def set_secret(self, name, value):
         Path(self.c.dir, "value").write_text(value, encoding="utf-8")
-        self.aurora("secret", "set", f"--file={self.c.dir}/value", name)
+        return self.aurora("secret", "set", f"--file={self.c.dir}/value", name)
+
+    @extended
+    def test_logins_are_read_as_people_write_them(self):
+        def is_locked():
+            return self.c.scheduler.var("problems_route_locked")
+
+        self.start()
+        edge = self.edge()
+        hashed = ["a:$apr1$x$OX5bUIr7M0aGbGCHWQBhX.", "b:$$2y$$05$$oisHVfXNta0Kc7QnL3",
+                  "c:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="]
+        self.assertIn("Line 2 has a hash", self.set_secret("www/site", "\n".join(["# team", *hashed])))
+        self.aurora("job", "run", job=web_job(WEB, [PLAIN | {"password": {"secret": "site"}}]))
+        wait_until(is_locked)
+        self.assertIn(f"No visitor can log in to {HOST}", self.aurora("status", status=None))
+
+        self.set_secret("www/site", "\n".join([*hashed, "  ann: barley \t", "bob :$5 each"]))
+        wait_until(lambda: edge.get(HOST, headers=basic("ann:barley")).status == 200)
+        self.assertEqual([200, 401, 401, 401],
+                         [edge.get(HOST, headers=basic(login)).status for login in ["bob:$5 each", *hashed]])
+        wait_until(lambda: not is_locked())
+
+        self.set_secret("www/site", "ann:")
+        wait_until(is_locked)
+        self.aurora("job", "run", job=web_job(WEB, [PLAIN]))
+        wait_until(lambda: not is_locked())
 
     def test_a_password_and_a_rate(self):
         self.start()
@@ -110,7 +135,8 @@ class GuardsTest(Case):
         self.assertNotIn(edge.get(HOST, "/a%20b.txt?x=//").status, (400, 401))
 
         # The same for a rate, and for the password of another job.
-        self.aurora("job", "run", job=web_job("www/prod/team", [PLAIN | {"path": "/@team/a", "password": {"secret": "site"}}]))
+        team = PLAIN | {"path": "/@team/a", "password": {"secret": "site"}}
+        self.aurora("job", "run", job=web_job("www/prod/team", [team]))
         wait_until(lambda: edge.get(HOST, "/@team/a").status == 401)
         for path in ("/%61pi", "//api/", "/%40team/a", "/@team//a/b", "/;x/@team/a", "/@team;%2fx/a", "/@team%5ca",
                      "/x/%2e%2e/api", "/x/..;/api", "/%61pi/%zz", "/%61pi/%a", "/api%00"):

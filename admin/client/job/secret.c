@@ -4,6 +4,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/route_login.h"
 
 #include <stdio.h>
 
@@ -64,6 +65,18 @@ static const char *jobs_text(const struct api_secret_summary *s)
 
 /* ---- set ---- */
 
+/* The secret may be set before its route exists, so this does not ask who uses it. */
+static void warn_of_hashes(struct str value)
+{
+    for (unsigned number = 1; value.n; number++) {
+        if (route_login_read(str_cut(&value, '\n')).kind != ROUTE_LOGIN_HASHED) continue;
+        warn("Line %u has a hash, as htpasswd writes them. A route's \"password\" ignores such lines: it needs "
+             "user:password.",
+             number);
+        return;
+    }
+}
+
 static enum status set(void)
 {
     struct cluster *c = NULL;
@@ -76,6 +89,7 @@ static enum status set(void)
     if (!st) st = ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &r);
     if (st) return st;
 
+    warn_of_hashes(args.bytes);
     if (client.json)
         printf("{}\n");
     else

@@ -1,13 +1,16 @@
 #include "admin/server/certificates/route_logins.h"
 
+#include "core/routes/routes.h"
+#include "core/status/problems.h"
 #include "core/store/secret_records.h"
+#include "core/thrift/route_login.h"
 #include "core/thrift/task_routes.h"
 
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
 
-enum { MAX_LOGINS = 100, SALT_DIGITS = 16 };
+enum { MAX_LOGINS = 100, SALT_DIGITS = 16, ROUTES_PER_LOOK = 100 };
 
 struct logins {
     const struct api_stored_secret *stored; /* NULL: it is missing, or cannot be decrypted */
@@ -36,14 +39,10 @@ static struct logins read_logins(const struct store *store, const struct secret_
     if (!all.stored || secret_decrypt(keys, all.stored, &text, a)) return (struct logins){ 0 };
 
     while (text.n) {
-        struct str line = str_cut(&text, '\n');
-        if (line.n && line.p[line.n - 1] == '\r') line.n--;
-        if (!line.n || line.p[0] == '#') continue;
-
-        /* An empty password is more likely to be an unset variable than a choice. */
-        struct str password = line, user = str_cut(&password, ':');
-        if (user.n && password.n && all.n < MAX_LOGINS)
-            all.lines[all.n++] = line;
+        struct route_login login = route_login_read(str_cut(&text, '\n'));
+        if (login.kind == ROUTE_LOGIN_NONE) continue;
+        if (login.kind == ROUTE_LOGIN_VALID && all.n < MAX_LOGINS)
+            all.lines[all.n++] = arena_strf(a, "%.*s:%.*s", STR_ARG(login.user), STR_ARG(login.password));
         else
             all.n_ignored++;
     }
@@ -71,6 +70,13 @@ void route_logins_fill(const struct store *store, const struct secret_keys *keys
     arena_release(&scratch);
 }
 
+static const char *how_to_admit(const struct api_job_key *job, struct str name, struct arena *a)
+{
+    return arena_strf(a, "Store lines of user:password with 'aurora secret set %.*s/%.*s/%.*s'", STR_ARG(job->role),
+                      STR_ARG(job->environment), STR_ARG(name))
+        .p;
+}
+
 void route_logins_warn(const struct store *store, const struct secret_keys *keys, const struct api_task_config *task,
                        struct buf *lines)
 {
@@ -85,14 +91,46 @@ void route_logins_warn(const struct store *store, const struct secret_keys *keys
 
         struct logins all = read_logins(store, keys, job, name, &a);
         if (!all.n)
-            buf_addf(lines,
-                     "no visitor can log in to %s. Store lines of user:password with 'aurora secret set "
-                     "%.*s/%.*s/%.*s'\n",
-                     route_text(&routes.v[i], &a), STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(name));
+            buf_addf(lines, "no visitor can log in to %s. %s\n", route_text(&routes.v[i], &a),
+                     how_to_admit(job, name, &a));
         else if (all.n_ignored)
             buf_addf(lines,
-                     "the password of %s ignores lines that are not user:password, and those after the first %d\n",
+                     "the password of %s ignores lines that are not user:password, those with a hash, and those after "
+                     "the first %d\n",
                      route_text(&routes.v[i], &a), MAX_LOGINS);
     }
     arena_release(&a);
+}
+
+/* Unset if each of the job's passwords admits a visitor. */
+static struct str why_locked(const struct store *store, const struct secret_keys *keys, const struct routed_job *job,
+                             struct arena *a)
+{
+    struct str last = { 0 };
+    for (const struct api_route *route = job->routes.v; route < job->routes.v + job->routes.n; route++) {
+        struct str name = route_password_in(route, job->key->environment);
+        if (!name.p || str_eq(name, last)) continue;
+        last = name;
+        if (!read_logins(store, keys, job->key, name, a).n)
+            return arena_strf(a, "No visitor can log in to %s. %s.", route_text(route, a),
+                              how_to_admit(job->key, name, a));
+    }
+    return (struct str){ 0 };
+}
+
+void route_logins_look(struct sched *s, const struct secret_keys *keys, struct buf *position, int64_t now_ms)
+{
+    const struct map *jobs = &routes_feed(s)->entries;
+    const struct map_link *l = map_find(jobs, str_c(buf_cstr(position)));
+    if (!l) l = jobs->first;
+
+    for (uint32_t n_routes = 0; l && n_routes < ROUTES_PER_LOOK; l = l->next) {
+        const struct routed_job *job = (const struct routed_job *)l;
+        struct arena a = { 0 };
+        problem_set(s, PROBLEM_ROUTE_LOCKED, l->key, now_ms, why_locked(sched_store(s), keys, job, &a));
+        arena_release(&a);
+        n_routes += 1 + job->routes.n;
+    }
+    buf_reset(position);
+    if (l) buf_add_str(position, l->key);
 }
