@@ -220,9 +220,12 @@ class Judge:
         def began_during(a: Action) -> bool:
             return any(run.began < first.ended and first.began < run.ended for run in a.runs)
 
-        # The machine is off, or the application has been destroyed.
-        if any(map(began_during, self.of_kind(Kind.POWER_CUT, Kind.DESTRUCTION))):
+        if any(map(began_during, self.of_kind(Kind.POWER_CUT))):
             return True
+        # A destroyed application is gone until the round's last release has brought it back.
+        for a in self.of_kind(Kind.DESTRUCTION):
+            if a.runs[0].began < first.ended and first.began < self.of_kind(Kind.RELEASE)[-1].last.ended:
+                return True
         # The operation stops the database, and PostgreSQL confirms that it has been started again.
         if kind == "order" and any(map(began_during, self.of_kind(Kind.RESTORE, Kind.RESTART))):
             return outage.after is not None and outage.after.text != outage.before.text

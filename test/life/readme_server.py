@@ -49,8 +49,8 @@ class Server(ServerTest):
 
         self.server.run(f"cp /host{packages}/aurora-*.deb ~ops; rm -f ~ops/*-dbgsym_*")
         self.type("sudo apt install -y ./aurora-*.deb")
-        self.server.run(f"""echo 'LOCAL_FLAGS="--agent-resources=cpus:8;mem:{SERVER_MB};disk:20000;ports:[31000-32000]"' \
-            >>/etc/default/aurora-local""")
+        flags = f'LOCAL_FLAGS="--agent-resources=cpus:8;mem:{SERVER_MB};disk:20000;ports:[31000-32000]"'
+        self.server.run(f"echo '{flags}' >>/etc/default/aurora-local")
         self.type("sudo aurora-setup init --closed-environments --offsite restic.env")
 
         add_postgres(Docker(self.server), "localhost/postgres:plain")

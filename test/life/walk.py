@@ -86,7 +86,7 @@ class Environment:
         for a in self.actions:
             if a.kind == Kind.DUMP:
                 self.judge.judge_dump(a)
-            if a.kind == Kind.DESTRUCTION and a.last.status == 0:
+            if a.kind == Kind.DESTRUCTION:
                 self.judge.judge_destruction()
                 if a.with_data:
                     self.do_alone(self.team.way_back())
