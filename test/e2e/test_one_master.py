@@ -100,20 +100,11 @@ class OneMasterTest(VisitedCluster):
                      routes=[{"host": "shop.test", "certificate": "none"}])
         self.start_visitor()
 
-    def test_2_an_upgrade_moves_zookeeper_once_its_port_is_open(self) -> None:
-        tasks, command = self.running(), "sudo aurora-setup upgrade"
+    def test_2_an_upgrade_outlasts_its_leader(self) -> None:
+        tasks = self.running()
         for machine in self.machines.values():
             install_build(machine)
-        self.machines["aurora3"].run("iptables -I INPUT -s 10.0.0.5 -p tcp --dport 12181 -j REJECT")
-        self.assertRegex(self.type_with_failover(command, "start aurora-mesos-master"),
-                         "(?s)node2 cannot reach aurora3 on port 12181.*Warning: the masters still use port 2181")
-
-        self.machines["aurora3"].run("iptables -D INPUT 1")
-        self.assertNotIn("Warning", self.type(command))
-        for name, machine in self.machines.items():
-            self.assertEqual(machine.run("ss -Htn state established dport 2181").stdout, "", name)
-        self.assertIn("Drain the agent before", self.type("aurora_admin check --rollback-to=0.8.0"))
-        self.assertNotIn("aurora", self.type("cat /etc/zookeeper/conf/zoo.cfg; ls /etc/zookeeper/conf/"))
+        self.assertNotIn("Warning", self.type_with_failover("sudo aurora-setup upgrade", "start aurora-scheduler"))
         self.assert_undisturbed(tasks)
 
     def test_3_the_first_server_is_installed_anew(self) -> None:

@@ -36,7 +36,7 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(mark):
             # A build would starve the other tests, and has no network for pip.
-            assert "TEST_TIER" not in os.environ, f"only the last release is built, by `make last-release` (got {commit})"
+            assert "TEST_TIER" not in os.environ, f"`make last-release` builds only the last one (got {commit})"
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
             for path, content in contents.items():

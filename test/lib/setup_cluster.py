@@ -104,9 +104,9 @@ def install_mesos(machine: Machine) -> None:
     machine.run(f"ln -s /host{programs}/mesos-{{master,agent}} /usr/local/sbin")
 
 
-def firewall(own: str, addresses: dict[str, list[str]], more_rows: str = "") -> str:
+def firewall(own: str, addresses: dict[str, list[str]]) -> str:
     """Admits only what the manual's table lists for the machine at `own`. addresses: of servers and of agents."""
-    page = Path(ROOT, "docs/first-cluster.md").read_text(encoding="utf-8") + more_rows
+    page = Path(ROOT, "docs/first-cluster.md").read_text(encoding="utf-8")
     sources = addresses | {"users": ["0.0.0.0/0"], "visitors": ["0.0.0.0/0"],
                            "own tasks": ["10.77.0.0/24", "172.17.0.0/16"]}
     rules = ["type filter hook input priority 0; policy drop", "iif lo accept", "ct state established,related accept"]
@@ -132,7 +132,6 @@ class SetupCluster(unittest.TestCase):
     first_build = BUILD  # whose packages they begin with
     has_docker = False  # on the agents that are no guests
     home = "aurora1"  # where commands are typed
-    more_ports = ""  # rows for the manual's table of ports
     cluster: Machines
     machines: dict[str, Machine]
 
@@ -169,7 +168,7 @@ class SetupCluster(unittest.TestCase):
         for name, machine in cls.machines.items():
             machine.run(f"echo '{keys}' >/etc/ssh/ssh_known_hosts")
             if name not in cls.guests:
-                rules = firewall(machine.address, addresses, cls.more_ports)
+                rules = firewall(machine.address, addresses)
                 machine.run(f"echo '{rules}' >/srv/firewall; nft -f /srv/firewall")
 
     @classmethod

@@ -43,8 +43,6 @@ ELECTED, RECOVERED = "Elected as the leading master", "agents from the registry"
 
 
 class VisitedCluster(SetupCluster):
-    more_ports = "| 2181 | servers | servers and agents | the ZooKeeper of the last release |"
-
     @classmethod
     def setUpClass(cls) -> None:
         cls.first_build = Path(build_release(RELEASES[-1]))
