@@ -315,9 +315,9 @@ static const char *put_behind_wall(struct builder *b, struct str job_address)
     const struct api_command_task *c = launch_command(b->plan);
     if (!command_task_maps_ports(c)) container_map_ports(b->info->container, b->task, c, b->c->cni_network, b->a);
 
-    unsigned instance = (unsigned)b->task->instance_id;
-    struct str mac = arena_strf(b->a, WALL_MAC_PREFIX "%02x:%02x:%02x:%02x", address[2], address[3],
-                                instance >> 8 & 0xff, instance & 0xff);
+    unsigned tag = wall_tag_of(b->task->id);
+    struct str mac =
+        arena_strf(b->a, WALL_MAC_PREFIX "%02x:%02x:%02x:%02x", address[2], address[3], tag >> 8, tag & 0xff);
     container_add_parameter(b->info->container, STR("mac-address"), mac, b->a);
     return NULL;
 }

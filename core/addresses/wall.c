@@ -18,6 +18,35 @@ const char *host_ports_flag_problem(struct str list)
     return NULL;
 }
 
+static bool has_fixed_port(const struct launch_plan *plan, int64_t port)
+{
+    const struct api_command_task *c = launch_command(plan);
+    for (uint32_t i = 0; i < c->n_ports; i++)
+        if (c->ports[i].host == port) return true;
+    return false;
+}
+
+/* For a token that may not deploy to the whole role. What a job has already can still be deployed. */
+static bool accepts_from_token(struct command *c, const struct launch_plan *plan)
+{
+    const struct job *j = store_job(c->s->store, plan->task->job);
+    const struct api_task_config *so_far = j && j->record ? record_job(c->s, j->record).task_config : NULL;
+    const struct launch_plan *present = so_far ? launch_plan_make(so_far, c->a) : NULL;
+    if (launch_escapes_role(plan) && !(present && launch_escapes_role(present)))
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                            "Only a login that may deploy to the whole role can let a job leave its environment: %s.",
+                            launch_wall_gap(plan, c->a));
+
+    int64_t port;
+    for (struct str list = c->s->config.allowed_host_ports; list.n && text_parse_i64(str_cut(&list, ','), &port);)
+        if (has_fixed_port(plan, port) && !(present && has_fixed_port(present, port)))
+            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                                "Port %d is in --allow-host-ports, so it belongs to a program of the machine. Give "
+                                "\"host\" another number, or leave it out.",
+                                (int)port);
+    return true;
+}
+
 bool wall_accepts_config(struct command *c, const struct api_task_config *task)
 {
     if (!c->s->config.closed_environments) {
@@ -28,7 +57,10 @@ bool wall_accepts_config(struct command *c, const struct api_task_config *task)
         return true;
     }
 
-    const char *gap = launch_wall_gap(launch_plan_make(task, c->a), c->a);
+    const struct launch_plan *plan = launch_plan_make(task, c->a);
+    if (command_is_confined(c) && !accepts_from_token(c, plan)) return false;
+
+    const char *gap = launch_wall_gap(plan, c->a);
     if (gap) command_warn(c, arena_strf(c->a, "this job is not confined to its environment: %s", gap));
     return true;
 }

@@ -2,6 +2,16 @@
 
 #include "core/launch/docker_parameters.h"
 
+#include <stdlib.h>
+#include <string.h>
+
+uint16_t wall_tag_of(struct str task_id)
+{
+    char digits[WALL_TAG_DIGITS + 1] = "";
+    if (task_id.n >= WALL_TAG_DIGITS) memcpy(digits, task_id.p + task_id.n - WALL_TAG_DIGITS, WALL_TAG_DIGITS);
+    return (uint16_t)strtoul(digits, NULL, 16);
+}
+
 static bool chooses_network(const struct api_docker_parameter *p)
 {
     return str_eq(p->name, STR("net")) || str_eq(p->name, STR("network")) || str_eq(p->name, STR("mac-address"));
@@ -32,16 +42,27 @@ bool launch_gets_wall_mac(const struct launch_plan *plan)
     return is_docker_task(plan) && !find_parameter(plan, chooses_network).p;
 }
 
+static struct str find_escaping_parameter(const struct launch_plan *plan)
+{
+    struct str name = find_parameter(plan, chooses_network);
+    return name.p ? name : find_parameter(plan, gives_privilege);
+}
+
+bool launch_escapes_role(const struct launch_plan *plan)
+{
+    if (is_docker_task(plan)) return find_escaping_parameter(plan).p != NULL;
+    return plan->kind != LAUNCH_HOST || command_task_maps_ports(launch_command(plan));
+}
+
 const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a)
 {
     if (is_docker_task(plan)) {
-        struct str name = find_parameter(plan, chooses_network);
-        if (!name.p) name = find_parameter(plan, gives_privilege);
+        struct str name = find_escaping_parameter(plan);
         if (!name.p) return NULL;
         return arena_strf(a, "with the Docker parameter %.*s, it can reach every job", STR_ARG(name)).p;
     }
 
-    if (plan->kind != LAUNCH_HOST || command_task_maps_ports(launch_command(plan)))
+    if (launch_escapes_role(plan))
         return "with \"image\", \"sidecars\", \"executor\" or a network of its own, it can reach every job. Use "
                "\"docker\"";
     return "the commands of a role cannot be told apart, so it reaches what any of them may, and the programs of its "

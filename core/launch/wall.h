@@ -4,11 +4,18 @@
 
 #include "core/launch/plan.h"
 
-/* The start of a container's MAC address. Two bytes of its job's address follow, and two of its instance id. */
+/* The start of a container's MAC address. Two bytes of its job's address follow, and then its task's tag. */
 #define WALL_MAC_PREFIX "02:ae:"
+
+enum { WALL_TAG_DIGITS = 4 };
+
+/* The last hexadecimal digits of a task's id. With closed environments, no two live tasks of a job have the same. */
+uint16_t wall_tag_of(struct str task_id);
 
 /* Whether its container is put on Docker's bridge, with such a MAC address. */
 bool launch_gets_wall_mac(const struct launch_plan *plan);
+/* Whether its tasks can reach the jobs of other roles. */
+bool launch_escapes_role(const struct launch_plan *plan);
 /* What its tasks can reach in spite of the wall, for the job's users. NULL: nothing. */
 const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a);
 

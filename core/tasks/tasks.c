@@ -5,6 +5,7 @@
 #include "core/base/stats.h"
 #include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/launch/wall.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/kills.h"
@@ -15,6 +16,7 @@
 #include "core/thrift/task_messages.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 /* ---------------- ids ---------------- */
 
@@ -47,13 +49,39 @@ struct str task_id_prefix(const struct api_job_key *job, int32_t instance, struc
     return prefix;
 }
 
+/* The instance id alone does not tell containers apart: tasks change their number, and one may still be stopping. So a
+ * tag has it in its low bits, which separates the tasks that are created together, and a round in the others. Round 0
+ * belongs to the containers of release 0.9. */
+static uint16_t free_wall_tag(const struct sched *s, const struct api_job_key *k, int32_t instance)
+{
+    enum { INSTANCE_BITS = 13, INSTANCES = 1 << INSTANCE_BITS, ROUNDS = (UINT16_MAX + 1) / INSTANCES };
+    const struct job *j = store_job(s->store, k);
+    bool is_taken[ROUNDS] = { false };
+    for (const struct task *t = NULL; j && (t = store_job_previous(j, t));) {
+        uint16_t tag = wall_tag_of(t->id);
+        if (tag % INSTANCES == instance % INSTANCES) is_taken[tag / INSTANCES] = true;
+    }
+
+    /* The container of a task that was reported lost may still run. */
+    const struct task *last = j ? store_job_last_terminal(j) : NULL;
+    if (last) is_taken[wall_tag_of(last->id) / INSTANCES] = true;
+
+    int round = 1;
+    while (round < ROUNDS - 1 && is_taken[round]) round++;
+    return (uint16_t)(round * INSTANCES + instance % INSTANCES);
+}
+
 static struct str new_task_id(struct sched *s, const struct api_job_key *k, int32_t instance)
 {
     struct buf b = { 0 };
     add_id_prefix(&b, k, instance);
     struct str id;
     do {
-        uuid_random((char *)buf_reserve(&b, UUID_SIZE), &s->rng);
+        char *uuid = (char *)buf_reserve(&b, UUID_SIZE);
+        uuid_random(uuid, &s->rng);
+        if (s->config.closed_environments)
+            (void)snprintf(uuid + UUID_SIZE - 1 - WALL_TAG_DIGITS, WALL_TAG_DIGITS + 1, "%04x",
+                           free_wall_tag(s, k, instance));
         id = (struct str){ (char *)b.data, (uint32_t)b.len + UUID_SIZE - 1 };
     } while (store_task(s->store, id));
     id = arena_str(&s->step.scratch, id);

@@ -445,7 +445,7 @@ const struct api_response *rig_call(struct rig *r, const char *method, const voi
     ev.command.cookie = 7;
     ev.command.method = rig_method(method);
     ev.command.args = args;
-    ev.command.user = STR("UNSECURE");
+    ev.command.user = r->user.p ? r->user : STR("UNSECURE");
     ev.command.options = r->options;
     if (r->options.key.p) ev.command.options.hash = repeat_hash(ev.command.method, ev.command.user, args);
     struct api_job_key space;

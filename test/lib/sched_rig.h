@@ -55,6 +55,7 @@ struct rig {
     bool to_confirm;
     int prepare_fails;           /* what EV_PREPARED says */
     struct call_options options; /* of the calls; the job is set by rig_call() */
+    struct str user;             /* of the calls; unset: nobody has logged in */
     uint64_t launched, revives, steps;
     bool compares_seldom; /* the two stores, as with a large state; for long simulations */
     uint64_t work;        /* of the last step, in basic blocks (test/lib/work.h) */

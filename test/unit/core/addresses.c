@@ -2,6 +2,7 @@
 #include "core/addresses/addresses.h"
 #include "core/addresses/range.h"
 #include "core/jobspec/jobspec.h"
+#include "core/launch/wall.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "test/lib/small_cluster.h"
@@ -50,8 +51,8 @@ static void check_has(const char *text, const char *words, int line)
     if (!text || !strstr(text, words)) fail_msg("line %d: \"%s\" lacks \"%s\"", line, text ? text : "", words);
 }
 
-/* `fields` are lines of YAML. Returns the answer. */
-static const char *apply(const char *name, const char *fields)
+/* `fields` are lines of YAML. */
+static struct api_deploy_request request_for(const char *name, const char *fields)
 {
     const char *file = small_text(m, "job: role/prod/%s\ncommand: run\ncpus: 1\nram: 10\ndisk: 1\n%s\n", name, fields);
     struct jobspec spec;
@@ -59,9 +60,20 @@ static const char *apply(const char *name, const char *fields)
     (void)jobspec_read_file(str_c(file), &spec, &report);
     if (report.error.text.p) fail_msg("%s", report.error.text.p);
 
-    struct api_deploy_request request = { .description = spec.job, .settings = spec.settings };
+    return (struct api_deploy_request){ .description = spec.job, .settings = spec.settings };
+}
+
+/* Returns the answer. */
+static const char *try_to_apply(const char *name, const char *fields)
+{
+    struct api_deploy_request request = request_for(name, fields);
     const struct api_response *r = rig_call(&m->rig, "applyJob", &(struct api_apply_job_args){ &request });
-    const char *answer = small_text(m, "%s", rig_answer(&m->rig, r ? r : rig_finish(&m->rig)));
+    return small_text(m, "%s", rig_answer(&m->rig, r ? r : rig_finish(&m->rig)));
+}
+
+static const char *apply(const char *name, const char *fields)
+{
+    const char *answer = try_to_apply(name, fields);
     assert_has(answer, "OK");
     return answer;
 }
@@ -393,6 +405,70 @@ static void machines_learn_who_may_call_a_job(void **state)
     assert_has(reason_of(PROBLEM_ADDRESSES_BEHIND), "host-a0 does not close the environments");
 }
 
+static int n_overlaps; /* of two tasks that were created for one instance */
+
+static void check_tags(struct small_cluster *cluster)
+{
+    (void)cluster;
+    const struct job *j = job_named("worker");
+    for (const struct task *t = NULL; j && (t = store_job_previous(j, t));) {
+        /* A container of release 0.9 has its instance id there. */
+        assert_true(wall_tag_of(t->id) > 4000);
+        for (const struct task *other = t; (other = store_job_previous(j, other));) {
+            assert_int_not_equal(wall_tag_of(t->id), wall_tag_of(other->id));
+            n_overlaps += !strncmp(t->id.p, other->id.p, strlen("role-prod-worker-0-"));
+        }
+    }
+}
+
+static void live_tasks_never_share_a_mac_address(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    m->rig.config.closed_environments = true;
+    use_range(RANGE);
+    m->check = check_tags;
+    struct api_job_key application = { STR("role"), STR("prod"), STR("shop") };
+    for (int version = 0; version < 20; version++) {
+        struct api_deploy_request job =
+            request_for("worker", small_text(m, "instances: 3\nstop: 30s\nenv: {V: v%d}", version));
+        struct api_release_request request = { .application = &application, .n_jobs = 1 };
+        THRIFT_SET(&request, jobs, &job);
+        const struct api_response *r = rig_call(&m->rig, "startRelease", &(struct api_start_release_args){ &request });
+        assert_has(rig_answer(&m->rig, r ? r : rig_finish(&m->rig)), "OK");
+        if (version % 5 == 0) small_fail_over(m);
+        small_run(m, 2 * MINUTE);
+    }
+    assert_in_range(n_overlaps, 20, INT32_MAX);
+}
+
+static void a_token_for_one_environment_stays_behind_the_wall(void **state)
+{
+    (void)state;
+    static const char escapes[] = "image: debian", takes_port[] = "docker: {image: a}\nports: {a: {host: 31001}}";
+    start_cluster(RANGE);
+    m->rig.config.closed_environments = true;
+    m->rig.config.allow_docker = true;
+    m->rig.config.allowed_host_ports = STR("25,31001");
+    use_range(RANGE);
+    deploy("old", escapes);
+    deploy("fixed", takes_port);
+    deploy("tame", "docker: {image: a}");
+
+    const char *token = "{'tokenName':'ci','hash':'%064d','grants':[{'kind':'DEPLOY','value':'role/prod'}]}";
+    assert_has(small_call(m, "createToken", small_text(m, token, 1)), "OK");
+    m->rig.user = STR("ci");
+    assert_has(try_to_apply("new", escapes), "Only a login that may deploy to the whole role");
+    assert_has(try_to_apply("tame", escapes), "Only a login that may deploy to the whole role");
+    assert_has(try_to_apply("new", SQL), "Only a login that may deploy to the whole role");
+    assert_has(try_to_apply("new", takes_port), "Port 31001 is in --allow-host-ports");
+    deploy("old", escapes);
+    deploy("fixed", takes_port);
+    deploy("command", "");
+    m->rig.options.deploys_whole_role = true;
+    deploy("new", escapes);
+}
+
 static void without_the_flag_a_misleading_name_is_reported(void **state)
 {
     (void)state;
@@ -434,6 +510,8 @@ int main(void)
         cmocka_unit_test_teardown(a_port_is_withheld_while_an_agent_may_lead_to_it, tear_down),
         cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
         cmocka_unit_test_teardown(machines_learn_who_may_call_a_job, tear_down),
+        cmocka_unit_test_teardown(live_tasks_never_share_a_mac_address, tear_down),
+        cmocka_unit_test_teardown(a_token_for_one_environment_stays_behind_the_wall, tear_down),
         cmocka_unit_test_teardown(without_the_flag_a_misleading_name_is_reported, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
