@@ -115,22 +115,27 @@ def targets_by_job(state: State) -> dict[str, Targets]:
     return targets
 
 
-def reach_by_environment(state: State, targets: dict[str, Targets]) -> dict[str, Targets]:
-    reach = {environment_of(key): Targets() for key in targets}
+def targets_by_pattern(state: State, targets: dict[str, Targets]) -> dict[str, Targets]:
+    """The jobs that are open to the environments of each pattern. A job's own environment counts as one."""
+    found: defaultdict[str, Targets] = defaultdict(Targets)
     for key, ways in targets.items():
-        patterns = state.jobs[key].allow if key in state.jobs else []
-        guests = [name for pattern in patterns for name in reach if fnmatchcase(name, pattern)]
-        for environment in environment_of(key), *guests:
-            reach[environment].add(ways)
-    return reach
+        for pattern in environment_of(key), *(state.jobs[key].allow if key in state.jobs else []):
+            found[pattern].add(ways)
+    return found
 
 
-def reach_by_role(state: State, by_environment: dict[str, Targets]) -> dict[str, Targets]:
+def patterns_by_environment(state: State, patterns: Iterable[str]) -> dict[str, set[str]]:
+    wildcards = [pattern for pattern in patterns if "*" in pattern]
+    return {name: {name, *(pattern for pattern in wildcards if fnmatchcase(name, pattern))}
+            for name in set(map(environment_of, state.jobs))}
+
+
+def patterns_by_role(state: State, by_environment: dict[str, set[str]]) -> dict[str, set[str]]:
     """A role's commands reach what any environment with a command may."""
-    reach: defaultdict[str, Targets] = defaultdict(Targets)
+    found: defaultdict[str, set[str]] = defaultdict(set)
     for environment in {environment_of(key) for key, job in state.jobs.items() if job.runs_as_role}:
-        reach[environment.partition("/")[0]].add(by_environment[environment])
-    return reach
+        found[environment.partition("/")[0]] |= by_environment[environment]
+    return found
 
 
 def user_ids(roles: Iterable[str]) -> dict[int, str]:
@@ -146,19 +151,31 @@ def mac_of(address: str) -> str:
     return f"{MAC_PREFIX}:{IPv4Address(address).packed[2:].hex(':')}:00:00"
 
 
+def uncontested_ports(state: State, targets: dict[str, Targets]) -> set[int]:
+    """The allowed ports at which no task listens, except containers whose ports are published on the loopback."""
+    return set(state.allowed_host_ports) - {
+        port.number for key, ways in targets.items() for port in ways.host_ports
+        if not port.address.startswith("127.") or key not in state.jobs or state.jobs[key].runs_as_role}
+
+
 def chains_of(state: State, site: Site) -> Chains:
     assert state.range
     is_job = f"ip daddr {state.range} ip daddr != {own_address(state.range)}"
     targets = targets_by_job(state)
-    environments = reach_by_environment(state, targets)
-    roles = reach_by_role(state, environments)
-    chains = {}
+    patterns = targets_by_pattern(state, targets)
+    environments = patterns_by_environment(state, patterns)
+    roles = patterns_by_role(state, environments)
+
+    # The callers share these chains, so a task that moves changes only those of its job's patterns.
+    chains = {f"{TABLE} open-{digest(pattern)}": [*rule("ip daddr", ways.addresses, "accept"),
+                                                 *host_port_rules(ways.host_ports, site, "accept")]
+              for pattern, ways in patterns.items()}
 
     # Each caller has a chain, which accepts what it may call, and notes which job it may not.
     for callers, rest in (environments, "other_of_container"), (roles, "other_of_command"):
-        for caller, reach in callers.items():
+        for caller, matching in sorted(callers.items()):
             chains[f"{TABLE} from-{digest(caller)}"] = [
-                *rule("ip daddr", reach.addresses, "accept"), *host_port_rules(reach.host_ports, site, "accept"),
+                *(f"jump open-{digest(pattern)}" for pattern in sorted(matching)),
                 f"{is_job} meta mark set {mark_of(caller)} update @refused {{ meta mark . ip daddr }} meta mark set 0",
                 f"{is_job} goto deny", f"goto {rest}"]
 
@@ -178,8 +195,10 @@ def chains_of(state: State, site: Site) -> Chains:
         f"ip daddr {site.resolver} {TRANSPORT} th dport 53 accept", f"{IS_LOCAL} goto agent",
         *rule("ip daddr", state.machines | set(state.agents.values()), "goto agent"),
         f"fib daddr oifname {TASK_BRIDGES} goto deny", "accept"]
-    chains[f"{TABLE} agent"] = ["jump ports_of_tasks", *rule("tcp dport", PUBLIC_PORTS, "accept"),
-                                *rule(f"{TRANSPORT} th dport", state.allowed_host_ports, "accept"), "goto deny"]
+    chains[f"{TABLE} agent"] = [
+        *rule(f"ip daddr != {state.range} {TRANSPORT} th dport", uncontested_ports(state, targets), "accept"),
+        "jump ports_of_tasks", *rule("tcp dport", PUBLIC_PORTS, "accept"),
+        *rule(f"{TRANSPORT} th dport", state.allowed_host_ports, "accept"), "goto deny"]
 
     # A frame for another container is handed to this machine, which refuses it. Not all kernels can reject in a bridge.
     divert = f"ether type ip meta pkttype other meta pkttype set host ether daddr set {site.bridge_mac} accept"

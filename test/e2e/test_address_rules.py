@@ -390,6 +390,16 @@ class WallTest(Case):
                          [call("staged", *end) for end in ((CLOSED["mail"][1], 5432), (HERE, 25), (HERE, 9100),
                                                            (HERE, 32001))])
 
+    def test_a_fixed_port_of_a_container_cuts_no_allowed_port_off(self):
+        ports = job("", "", *both(LOOPBACK, 25, 25))["endpoints"]
+        mail = job("", "198.19.2.9") | {"job": "shop/staging/mail", "loopbackEndpoints": ports}
+        self.close(more=[mail], allowedHostPorts="25")
+        self.assertEqual(["program", "refused"], [call("live", HERE, 25), call("live", "198.19.0.1", 25)])
+
+        # A command may be what listens at all addresses.
+        self.close(more=[mail | {"runsAsRole": True}], allowedHostPorts="25")
+        self.assertEqual("refused", call("live", HERE, 25))
+
     def test_what_is_outside_the_cluster_stays_open(self):
         self.machine.apply(job("", CLOSED["staged"][1]) | {"job": "shop/staging/db"}, isClosed=True)
         self.assertEqual("program", call("staged", THERE, 9100))
