@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 from typing import Any
 
-from . import addresses, checks, client, settings
+from . import addresses, checks, client, mesos_checks, settings
 from .machine import Failure, Machine, bash
 from .paths import HTTP_PORT
 from .steps import Step, say, wait_until
@@ -14,6 +14,7 @@ from .steps import Step, say, wait_until
 FLAG, PORTS_FLAG, ON, OFF = "closed_environments", "allowed_host_ports", "on", "off"
 MAC_PREFIX = "02:ae:"  # as in core/launch/wall.h, like the next line
 OWN_NETWORK = {"net", "network", "mac-address"}
+PUBLIC_PORTS = "80", "443", "8443"  # as in admin/addresses/wall.py
 RESTART_TIMEOUT_S = 86400
 KERNEL_CHECK = b"""
 table bridge aurora-check { chain c { type filter hook prerouting priority 0; meta pkttype set host; }; }
@@ -62,9 +63,13 @@ def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
         yield settings.flags_step(machine, flags)
 
 
+def will_be_closed(here: Machine, options: argparse.Namespace) -> bool:
+    return options.closed_environments == ON if options.closed_environments else is_closed(here)
+
+
 def problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
     """options.job_range must be settled."""
-    if not (options.closed_environments == ON if options.closed_environments else is_closed(here)):
+    if not will_be_closed(here, options):
         if options.allow_host_ports:
             yield "--allow-host-ports has no effect without --closed-environments. Give both."
     elif not options.job_range:
@@ -118,8 +123,17 @@ def open_configs(here: Machine, agents: Sequence[Machine]) -> dict[str, Any]:
     return found
 
 
-def foreign_names(here: Machine) -> Iterator[str]:
+def calls_of_machines(text: str, own_addresses: set[str], open_ports: set[str]) -> list[str]:
+    found = re.finditer(r"(?<![\w.])(\d+\.\d+\.\d+\.\d+|host\.docker\.internal)(?::(\d+))?(?![\w.])", text)
+    return sorted({m[0] for m in found if m[1] in {*own_addresses, "host.docker.internal"} and m[2] not in open_ports})
+
+
+def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> Iterator[str]:
     """Secrets, and what images contain, cannot be searched."""
+    own_addresses = {str(address.ip) for machine in agents for _, address in mesos_checks.interfaces(machine)
+                     if not address.is_loopback}
+    allowed = flags_of(options).get(PORTS_FLAG, settings.flags(here).get(PORTS_FLAG, ""))
+    open_ports = {*PUBLIC_PORTS, *allowed.split(",")}
     configs = {key_of(task["task"]): task["task"] for task in live_tasks(here)}
     configs |= {key_of(job["taskConfig"]): job["taskConfig"]
                 for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
@@ -130,6 +144,8 @@ def foreign_names(here: Machine) -> Iterator[str]:
         text = re.sub(r"\\+[nrt]", " ", json.dumps(config).lower())
         if names := sorted({m[0] for m in pattern.finditer(text) if m.groups() != (environment, role)}):
             yield f"{key} names {', '.join(names)}. That call needs `allow` in the called job."
+        if "docker" in config.get("container", {}) and (calls := calls_of_machines(text, own_addresses, open_ports)):
+            yield f"{key} names {', '.join(calls)}. A call to a program of the machine needs --allow-host-ports."
 
 
 def restart_step(here: Machine, agents: Sequence[Machine]) -> Step:
@@ -137,12 +153,19 @@ def restart_step(here: Machine, agents: Sequence[Machine]) -> Step:
         return sorted(key for key, config in open_configs(here, agents).items() if config["isService"])
 
     def restart() -> None:
+        # A job that fails must not leave the later ones outside the wall.
+        failures = []
         for key in services():
             say(f"    {key}")
-            client.aurora(here, "job", "restart", "--fail-on-give-up", key, timeout=RESTART_TIMEOUT_S)
+            try:
+                client.aurora(here, "job", "restart", "--fail-on-give-up", key, timeout=RESTART_TIMEOUT_S)
+            except Failure as failure:
+                failures.append(str(failure))
         if remaining := services():
-            raise Failure(f"{', '.join(remaining)} can still reach other environments. See `aurora job status`, and "
-                          "run this command again.")
+            failures.append(f"{', '.join(remaining)} can still reach other environments. See `aurora job status`, and "
+                            "run this command again.")
+        if failures:
+            raise Failure("\n".join(failures))
 
     return Step(here, "restart the containers that have started before the environments were closed", restart,
                 lambda: not services(), changes=lambda: services() if client.is_ready(here) else [])
@@ -151,7 +174,7 @@ def restart_step(here: Machine, agents: Sequence[Machine]) -> Step:
 def warn(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> None:
     if options.closed_environments != ON or not client.is_ready(here):
         return
-    for line in foreign_names(here):
+    for line in refused_calls(here, agents, options):
         say(f"Warning: {line}")
     for key, config in sorted(open_configs(here, agents).items()):
         if not config["isService"]:
@@ -169,10 +192,11 @@ def wait_step(machine: Machine, wants_wall: bool) -> Step:
 
 
 def steps(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> Iterator[Step]:
-    """The schedulers must be running with the flag."""
-    if not options.closed_environments:
+    """The schedulers must be running with the flag. Any run completes a closing that was interrupted."""
+    wants_wall = will_be_closed(here, options)
+    if not agents or not (wants_wall or options.closed_environments):
         return
     for machine in agents:
-        yield wait_step(machine, options.closed_environments == ON)
-    if options.closed_environments == ON:
+        yield wait_step(machine, wants_wall)
+    if wants_wall:
         yield restart_step(here, agents)

@@ -226,6 +226,24 @@ class OneServerTest(Scenario, unittest.TestCase):
         usual, _ = self.ways_to("shop/prod/db")
         self.assertEqual(dict.fromkeys(usual, "shop/prod/db"), self.fetch("shop/staging/db", usual))
 
+    def test_9_any_init_completes_a_closing_that_has_failed(self):
+        program = "172.17.0.1:9100"
+        self.server.run("systemd-run -q python3 -m http.server -d /srv/own 9100", check=False)
+        needy = container("a/prod/web", f"wget -qO- http://{program}/ && exec sleep 1d")
+        self.type(f"aurora job run --bind build=1 - <<<{shlex.quote(json.dumps(needy))}")
+        self.release(3)
+        self.assertIn(f"a/prod/web names {program}", self.type(f"{self.INIT} --closed-environments --dry-run"))
+
+        self.assertIn("a/prod/web", self.type(f"! {self.INIT} --closed-environments"))
+        self.check_wall()
+
+        # This is what an interruption leaves: the flag is set, and containers are outside the wall.
+        self.type(f"{self.INIT} --closed-environments=off")
+        self.release(4)
+        self.server.run("sed -i s/closed_environments=false/closed_environments=true/ /etc/aurora-setup/scheduler.flags")
+        self.type(f"{self.INIT} --allow-host-ports 9100")
+        self.assertEqual(["refused"], [*self.fetch("shop/staging/worker", ["db.prod.shop.aurora:5432"]).values()])
+
 
 @unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")
 class MesosTest(Scenario, unittest.TestCase):
