@@ -147,6 +147,24 @@ class Application(TaskClientTest):
                            acme={"image": "nginxproxy/acme-companion"})
         self.assertEqual((routes, list(self.jobs)), ({HOST: "site:3000"}, ["worker", "site"]))
 
+    def test_a_router_that_only_redirects_gives_no_route(self):
+        hook = f"Host(`{HOST}`) && PathPrefix(`/hook`)"
+        up = "middlewares.up.redirectscheme.scheme=https", "middlewares.both.chain.middlewares=up"
+        plain = f"routers.plain.rule=Host(`{HOST}`)", *up
+        for more in (("routers.plain.middlewares=up", "routers.plain.entrypoints=web"),
+                     ("routers.plain.middlewares=both", "routers.web.tls.certresolver=le"),
+                     ("routers.plain.middlewares=https-redirect@file", "routers.plain.entrypoints=http")):
+            self.assertEqual(self.load(web=labelled(*plain, *more, rule=hook)), {f"{HOST}/hook": "web:8000"})
+
+        # These also get the requests over HTTPS, which they forward.
+        for more in "routers.web.tls=true", "routers.web.entrypoints=web,websecure":
+            self.assertEqual(self.load(web=labelled(*up, "routers.web.middlewares=up", more)), {HOST: "web:8000"})
+
+        self.assertEqual(self.load(web=labelled(*up, "routers.web.middlewares=up", "routers.web.entrypoints=web")), {})
+        self.assertIn("web gets no route", self.notes)
+        self.load(web=labelled(), rival=labelled())
+        self.assertRegex(self.notes, f"(web|rival) has no route for {HOST}, which leads to")
+
     def test_no_route_bypasses_a_login(self):
         uses = "routers.web.middlewares=m"
         for services in (

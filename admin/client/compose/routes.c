@@ -240,8 +240,12 @@ static void note_missing_route(struct project *p, const struct site *site, const
 
     /* A site for any host is served by any route to its service. */
     for (const struct site *route = routes; route; route = route->next) {
-        if (site->host.n && str_eq(route->host, site->host) && str_eq(route->path, site->path)) return;
         if (!site->host.n && route->service == site->service) return;
+        if (!site->host.n || !str_eq(route->host, site->host) || !str_eq(route->path, site->path)) continue;
+        if (route->service != site->service)
+            note_add(p, site->at, "%s has no route for %s%s, which leads to %s", name, host,
+                     site->path.n > 1 ? site->path.p : "", route->service->from->name.p);
+        return;
     }
     if (routes || site->guard)
         note_add(p, site->at, "%s has no route%s%s; for one, add --host %s=NAME%s", name, host[0] ? " for " : "", host,

@@ -217,6 +217,46 @@ static void read_dead_end(struct project *p, const struct item *rule, const stru
     *end = NULL;
 }
 
+/* Whether one of these middlewares, or of their chains, sends visitors to HTTPS. */
+static bool redirects_scheme(const struct project *p, const struct item *list, int *budget)
+{
+    struct str rest = list ? list->text : STR("");
+    for (struct str name; (name = next_word(&rest, ", ")).n && --*budget >= 0;) {
+        const struct item *options = is_in_labels(&name) ? item_find(&p->middlewares, name) : NULL;
+        if (!options && effect_of_name(name) == EFFECT_OF_EDGE && strcasestr(name.p, "redirect")) return true;
+        if (item_find(options, STR("redirectscheme.scheme"))) return true;
+        if (redirects_scheme(p, item_find(options, STR("chain.middlewares")), budget)) return true;
+    }
+    return false;
+}
+
+static bool has_tls(const struct service *s, const char *prefix)
+{
+    const struct item *tls = find_label(s, prefix, ".tls");
+    return tls ? item_is_true(tls) : find_label(s, prefix, ".tls.certresolver .tls.options .main") != NULL;
+}
+
+/* Whether no request reaches this router over HTTPS. An entry point can have TLS for all of its routers. */
+static bool is_plain(const struct service *owner, const char *prefix)
+{
+    if (has_tls(owner, prefix)) return false;
+    const struct item *entry_points = find_label(owner, prefix, ".entrypoints");
+    if (!entry_points) return has_tls(owner, "traefik.http.routers.");
+
+    struct str rest = lower_case(entry_points->text);
+    for (struct str name; (name = next_word(&rest, ", ")).n;)
+        if (!matches_any(name, "*insecure* *unsecure*") && matches_any(name, "*secure* *https* *ssl* *tls* *443*"))
+            return false;
+    return true;
+}
+
+static bool has_other_router(const struct service *s, const struct item *rule)
+{
+    EACH_ITEM (label, s->labels)
+        if (label != rule && matches_any(label->name, "traefik.http.routers.*.rule")) return true;
+    return false;
+}
+
 static void read_router(struct project *p, struct service *owner, const struct item *rule)
 {
     const char *prefix = arena_str(&client.arena, (struct str){ rule->name.p, rule->name.n - STR("rule").n }).p;
@@ -226,6 +266,13 @@ static void read_router(struct project *p, struct service *owner, const struct i
         p->current = NULL;
         note_add(p, owner->from, "Traefik's own pages get no route: %s", rule->text.p);
         p->current = owner;
+        return;
+    }
+
+    /* A router that only redirects to HTTPS forwards nothing, and the edge does its work. */
+    if (is_plain(owner, prefix) && redirects_scheme(p, list, &(int){ MAX_MIDDLEWARES })) {
+        if (!target && !has_other_router(owner, rule))
+            note_add(p, rule, "%s gets no route: its only router redirects to HTTPS", owner->from->name.p);
         return;
     }
 
