@@ -100,8 +100,11 @@ class FilesTest(unittest.TestCase):
             json.dump(job, f)
         progress = self.on_terminal(60, "update", "start", "--wait", f"{self.c.dir}/shown.json")
         self.assertRegex(progress[-1], r"^\[#+\] 2 of 2 done, 0 failed, ROLLED_FORWARD$")
-        listed = self.on_terminal(90, "update", "list", "www/prod/shown")
-        self.assertLess(max(map(len, progress[-2:] + listed + status)), 91)
+        self.assertLess(max(map(len, progress[-2:] + status)), 91)
+
+        # No column is dropped, and no id is cut.
+        narrow, wide = (self.on_terminal(width, "update", "list", "www/prod/shown") for width in (40, 300))
+        self.assertEqual((narrow[0], narrow[1].split()[:2]), (wide[0], wide[1].split()[:2]))
 
 
 if __name__ == "__main__":

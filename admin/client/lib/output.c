@@ -157,7 +157,7 @@ static unsigned columns_of(const char *text)
     return n;
 }
 
-/* room: for the last column that is shown; 0: any. */
+/* room: for a sentence in the last column; 0: any. A single word, such as an id, is never cut. */
 static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, unsigned width, bool is_last,
                      unsigned room)
 {
@@ -170,36 +170,35 @@ static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, uns
         c = status_colour(status);
     if (is_last) {
         struct str s = str_c(text);
-        add_coloured(out, c, room && s.n > room ? arena_str(&client.arena, utf8_cut(s, room)).p : text);
+        bool is_cut = room && s.n > room && strchr(text, ' ');
+        add_coloured(out, c, is_cut ? arena_str(&client.arena, utf8_cut(s, room)).p : text);
         return;
     }
     add_coloured(out, c, text);
     buf_addf(out, "%*s", (int)(width - columns_of(text) + 2), "");
 }
 
-/* How many columns fit, and how much room the last of them has. */
-static uint32_t fit(const unsigned *widths, uint32_t n, unsigned width, unsigned *ret_room)
+/* 0: so little that the lines may as well wrap. */
+static unsigned room_of_last_column(const unsigned *widths, uint32_t n, unsigned width)
 {
     unsigned before_last = 0;
     for (uint32_t i = 0; i + 1 < n; i++) before_last += widths[i] + 2;
-    while (width && n > 2 && before_last + MIN_COLUMN > width) before_last -= widths[--n - 1] + 2;
-    *ret_room = width > before_last + MIN_COLUMN ? width - before_last : 0;
-    return n;
+    return width > before_last + MIN_COLUMN ? width - before_last : 0;
 }
 
 void table_print(struct table_out *t)
 {
     if (!t->n_columns) return;
-    unsigned *widths = xcalloc(t->n_columns, sizeof(*widths)), room;
+    unsigned *widths = xcalloc(t->n_columns, sizeof(*widths));
     for (uint32_t i = 0; i < t->n_cells; i++) {
         unsigned n = columns_of(t->cells[i]);
         if (widths[i % t->n_columns] < n) widths[i % t->n_columns] = n;
     }
-    uint32_t shown = fit(widths, t->n_columns, output_width(), &room);
+    unsigned room = room_of_last_column(widths, t->n_columns, output_width());
     struct buf out = { 0 };
     for (uint32_t i = 0; i < t->n_cells; i++) {
         uint32_t column = i % t->n_columns;
-        if (column < shown) add_cell(&out, t, i, widths[column], column + 1 == shown, room);
+        add_cell(&out, t, i, widths[column], column + 1 == t->n_columns, room);
         if (column + 1 == t->n_columns) buf_addc(&out, '\n');
     }
     fwrite(out.data, 1, out.len, stdout);
