@@ -101,12 +101,15 @@ struct ram_advice advise_ram(const struct memory_history *h, const struct memory
 
     if (!f.has_quiet_week || !has_led_all_week(cluster, now_ms)) return (struct ram_advice){ 0 };
 
+    /* Samples can miss all of a run's work. */
+    if (!plan->task->is_service) return (struct ram_advice){ 0 };
+
     /* A database also needs the page cache, which no figure includes. Of sidecars only the sum is known. */
     if (plan->has_data || launch_has_sidecars(plan)) return (struct ram_advice){ 0 };
 
     long long mb = with_headroom(needed_mb);
     if (3 * mb > 2 * config_usage(plan->task).ram_mb) return (struct ram_advice){ 0 };
-    return (struct ram_advice){ mb, arena_strf(a, "lower ram to %lldMB (a week without a kill)", mb) };
+    return (struct ram_advice){ mb, arena_strf(a, "lower ram to %lldMB (sampled for a week without a kill)", mb) };
 }
 
 void warn_below_peak(const struct memory_history *h, const struct launch_plan *present, const struct launch_plan *next,

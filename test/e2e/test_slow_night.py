@@ -108,7 +108,7 @@ class SlowNight(Case):
         busiest = max(jobs, key=lambda job: float(job["CPUS"]))
         self.assertEqual([job["JOB"].split("/")[-1] for job in (site, killed, busiest)], ["web", "worker", "report"])
         self.assertEqual(killed["ADVICE"].split(" to ")[0], "raise ram")
-        self.assertEqual(site["ADVICE"], "lower ram to 96MB (a week without a kill)")
+        self.assertEqual(site["ADVICE"], "lower ram to 96MB (sampled for a week without a kill)")
 
         for job, sentence in (site, "Slowest responses"), (busiest, "Most CPU"), (killed, "Last kill for memory"):
             said = self.says("job", "usage", "--since", "7d", job["JOB"])

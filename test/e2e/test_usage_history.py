@@ -196,7 +196,7 @@ class Files(Case):
         self.assertIn("future", self.says("job", "usage", "--since", "2999-01-01", "www", status=2))
 
     def test_advice(self):
-        less = "lower ram to 160MB (a week without a kill)"
+        less = "lower ram to 160MB (sampled for a week without a kill)"
         limited = {"ram": 128, "limits": {"ram": 256}}
         cases = {
             "idle": ({"ram": 512}, steady(100, 512), less),
@@ -208,7 +208,9 @@ class Files(Case):
             "full": ({"ram": 128}, steady(120, 128, days=1), "raise ram to 192MB (peak above 90%)"),
             "killed": ({"ram": 128}, steady(20, 128) | killed(128, 2), f"raise ram to 192MB ({KILLED})"),
             "raised": ({"ram": 512}, steady(20, 512) | killed(128, 2), None),
-            "recovered": ({"ram": 512}, steady(20, 512) | killed(128, 8), "lower ram to 192MB (a week without a kill)"),
+            "nightly": ({"ram": 512, "cron": "0 3 * * *"}, steady(4, 512), None),
+            "recovered": ({"ram": 512}, steady(20, 512) | killed(128, 8),
+                          "lower ram to 192MB (sampled for a week without a kill)"),
             "bursting": (limited, steady(200, 256), None),
             "limited": (limited, killed(256, 1), f"raise limits.ram to 384MB ({KILLED})"),
         }

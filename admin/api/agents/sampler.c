@@ -14,7 +14,6 @@ enum {
     MOST_ROUNDS = 5,         /* in an interval. There are fewer in a large cluster, or if an agent has many tasks: */
     PAUSE_MS_PER_AGENT = 25, /* the least time between rounds */
     PAUSE_MS_PER_TASK = 250,
-    OFFSET_MS = 15 * 1000,     /* after a full minute, at which cron jobs start */
     FIRST_PAUSE_MS = 5000,     /* CPU use is the difference of two rounds, so the second one follows sooner */
     SHORTEST_WINDOW_MS = 1000, /* for that difference, since CPU time comes in ticks */
     RETRY_MS = 1000,
@@ -232,14 +231,27 @@ static int64_t period_ms(const struct sampler *s, const struct agent_list *list)
     return USAGE_INTERVAL_MS / (int64_t)fmax(1, fmin(MOST_ROUNDS, USAGE_INTERVAL_MS / least_ms));
 }
 
+/* On the wall clock. Each period has another second, or work that begins at a full minute might never be seen. */
+static int64_t round_due_ms(int64_t number, int64_t period)
+{
+    enum { EARLIEST_S = 5, STRIDE_S = 7, CHOICES = 47 };
+    return number * period + (EARLIEST_S + number * STRIDE_S % CHOICES) * 1000;
+}
+
+static int64_t last_due_round(int64_t wall_ms, int64_t period)
+{
+    int64_t number = wall_ms / period;
+    return wall_ms < round_due_ms(number, period) ? number - 1 : number;
+}
+
 /* At most 0 if a round is due. */
 static int64_t time_until_round(const struct sampler *s, const struct agent_list *list, int64_t wall_ms)
 {
     if (!s->rounds) return 0;
-    int64_t period = period_ms(s, list), since_offset_ms = wall_ms - OFFSET_MS;
-    if (since_offset_ms / period != (s->start.wall_ms - OFFSET_MS) / period) return 0;
+    int64_t period = period_ms(s, list), number = last_due_round(wall_ms, period);
+    if (number != last_due_round(s->start.wall_ms, period)) return 0;
 
-    int64_t regular_ms = period - since_offset_ms % period;
+    int64_t regular_ms = round_due_ms(number + 1, period) - wall_ms;
     int64_t second_ms = (int64_t)(s->start.loop_ms + FIRST_PAUSE_MS) - (int64_t)uv_now(s->c.loop);
     return s->rounds == 1 && second_ms < regular_ms ? second_ms : regular_ms;
 }
