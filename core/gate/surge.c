@@ -192,6 +192,7 @@ struct census {
     int32_t covering;         /* extras that have been available for long enough */
     int32_t pending;          /* extras */
     int32_t own;              /* extras that count towards terms.n */
+    int32_t handed_over;      /* extras that count towards no limit */
     const struct task *spare; /* an extra that neither does that nor stands in for an instance; NULL: none */
     int32_t highest;          /* number of a regular instance; -1: there is none */
 };
@@ -218,6 +219,8 @@ static struct census take_census(struct sched *s, const struct job *j, const str
     struct census c = { .highest = -1 };
     int32_t others = 0; /* available extras with another config */
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        c.handed_over += task_has_handed_over(t);
+        if (task_has_handed_over(t)) continue;
         bool is_available = task_is_available(s, t);
         if (t->is_extra && terms->limit_with_others && t->config != terms->config) {
             others += is_available;
@@ -359,7 +362,7 @@ static void remove_broken(struct sched *s, const struct job *j, const struct con
 static int32_t count_missing(const struct job *j, const struct census *c, const struct surge_terms *terms)
 {
     int32_t limit = terms->limit_with_others ? terms->limit_with_others : terms->n;
-    int32_t wanted = terms->n - c->own, allowed = limit - (int32_t)j->n_extra;
+    int32_t wanted = terms->n - c->own, allowed = limit - ((int32_t)j->n_extra - c->handed_over);
     return wanted < allowed ? wanted : allowed;
 }
 
@@ -406,7 +409,7 @@ enum gate_verdict surge_ask(struct sched *s, const struct wish *w, const struct 
     }
 
     /* The quota is not the cause while the job has all its extras, or has some that are on their way. */
-    if (missing <= 0 || (j->n_extra && !c.covering)) return verdict;
+    if (missing <= 0 || ((int32_t)j->n_extra > c.handed_over && !c.covering)) return verdict;
     return GATE_WAITS_FOR_SURGE_QUOTA;
 }
 
@@ -562,7 +565,7 @@ bool surge_retire(struct sched *s, const struct job *j)
 
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++)
-        if (extras.v[i]->status == API_SCHEDULE_STATUS_KILLING) return true;
+        if (extras.v[i]->status == API_SCHEDULE_STATUS_KILLING && !task_has_handed_over(extras.v[i])) return true;
     return false;
 }
 

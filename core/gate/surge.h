@@ -58,6 +58,13 @@ bool surge_would_give_way(struct sched *s, const struct wish *w);
 /* Whether an unavailable instance has failed so often, or for so long, that extras no longer wait for it. */
 bool surge_gave_up_on(struct sched *s, const struct task *t);
 
+/* Whether it is a worker that completes its work as an extra (core/update/handover.c). It does not count toward the
+ * surge, and no update waits for it. */
+static inline bool task_has_handed_over(const struct task *t)
+{
+    return t->is_extra && t->status == API_SCHEDULE_STATUS_KILLING && task_killing_update(t).p;
+}
+
 /* The job's active extras, in the step's scratch memory. Visits all its tasks unless it has none. */
 struct task_list surge_extras(struct sched *s, const struct job *j);
 /* A number for one more extra of a job that has active tasks; -1: none is left. */

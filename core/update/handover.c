@@ -1,4 +1,4 @@
-/* A worker that is slow to stop hands its instance over, so that its successor need not wait for its last work.
+/* With `update.surge`, a worker that is slow to stop hands its instance over, so that its successor need not wait.
  * The old task becomes an extra (core/gate/surge.h), and so an instance still has only one task. It applies to the
  * updates of releases, and all that it knows is in the store. */
 #include "core/update/update.h"
@@ -10,7 +10,6 @@
 #include "core/tasks/kills.h"
 #include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
-#include "core/thrift/job_options.h"
 #include "core/thrift/task_routes.h"
 
 #include <assert.h>
@@ -44,9 +43,8 @@ static bool may_hand_over(struct sched *s, const struct task *t)
     if (!d || !j->record || j->record->release_watch == API_RELEASE_WATCH_NO_RELEASE) return false;
     if (!task_killing_update(t).p || !is_worker(t->config)) return false;
 
-    /* With "surge: 0", the user has asked that no task run beside the job's instances. */
-    const struct api_job_update_summary *summary = d->update->summary;
-    if (str_eq(metadata_value(summary->metadata, summary->n_metadata, STR(OPTION_SURGE)), STR("0"))) return false;
+    /* Only the file can say that two tasks of an instance may work at the same time. */
+    if (!surge_of_update(d)) return false;
 
     return kill_grace_ms(s, t) > COMMAND_TASK_DEFAULT_GRACE_SECS * INT64_C(1000);
 }
