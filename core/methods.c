@@ -116,7 +116,7 @@ const struct method method_table[] = {
     READS(LIST_VOLUME_BACKUPS, .needs_leader = true, .job = "job", .optional = "instance shared",
           .run = cmd_list_volume_backups),
     WRITES(DELETE_VOLUME_BACKUPS, .job = "job", .optional = "shared", .run = cmd_delete_volume_backups),
-    WRITES(RESTORE_VOLUME, .job = "job", .optional = "instance shared source sourceInstance stop description rehearse",
+    WRITES(RESTORE_VOLUME, .job = "job", .optional = "instance shared source sourceInstance stop description rehearse copiedMs",
            .run = cmd_restore_volume),
     REMOVES(DELETE_VOLUME, .grant = BY_DESTROY, .job = "job", .optional = "shared", .run = cmd_delete_data),
     WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live shared copyId", .run = cmd_export_data),

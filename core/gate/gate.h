@@ -46,6 +46,8 @@ bool gate_protects(struct sched *s, const struct task *t, const struct config *s
 extern const struct sched_feature outage_feature;
 /* Whether an instance that a restart or a drain has stopped is on its way back. */
 bool gate_is_in_outage(struct sched *s, const struct job *j);
+/* Lets the releases go on without waiting for that instance. Returns whether there is one. */
+bool gate_end_outage(struct sched *s, const struct api_job_key *job);
 /* The release for which a restart or a drain of the task would wait, in the step's scratch memory; unset: none. */
 struct str gate_lock_forecast(struct sched *s, const struct task *t);
 

@@ -4,6 +4,7 @@
 #include "core/cron/cron.h"
 #include "core/jobs/volume_commands.h"
 #include "core/operation/lock.h"
+#include "core/operation/migrations.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/store/volume_records.h"
@@ -79,6 +80,7 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
         command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why)));
     } else if (request.access == ACCESS_DUMP || request.access == ACCESS_STOP) {
         struct str release = lock_forecast(c->s, LOCK_DUMP, it->api->job);
+        if (release.p && migration_awaits_itself(c, it->api->job)) return false;
         if (release.p)
             command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %s is in progress", release.p));
     }
@@ -247,6 +249,9 @@ void cmd_restore_volume(struct command *c)
     const struct api_volume_transfer *t = transfer_start_for(c, &request, deploys ? NULL : args->description);
     if (!t) return;
 
+    struct item newest = offsite_item(c->s, source, args->shared ? SHARED_DIRECTORY : source_instance);
+    bool is_newest = newest.api->copy_id.n && str_has_prefix(args->copy_id, newest.api->copy_id.p);
+    transfer_set_copy_time(c->s, t->id, is_newest ? newest.api->copied_ms : args->copied_ms);
     cancel_cleanup(c->s);
 
     /* Name the source item, for which the caller's permissions were checked. The file in a copy is named after its

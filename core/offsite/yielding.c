@@ -1,6 +1,6 @@
 /* How backups share the lock (core/operation/lock.h). A backup that dumps or stops its instance does not begin during
  * a release, and a dump is aborted for one. So that frequent releases do not end the backups, one that has been put off
- * for long *insists*: it takes a place in the queue, and then gives way only to a revert or a rollback. */
+ * for long *insists*: it takes a place in the queue, and then gives way only to a repair. */
 #include "core/offsite/offsite_impl.h"
 
 #include "core/operation/lock.h"
@@ -51,14 +51,14 @@ struct str offsite_await_lock(struct sched *s, struct item *it, enum transfer_ac
     };
 
     /* A user's request goes ahead of a batch job that was there first, which may itself have made the request. */
-    claim.awaits_deployments = access == ACCESS_DUMP && !claim.insists && (!is_requested || it->stored.aborts);
+    claim.awaits_deployments = access == ACCESS_DUMP && (!is_requested || it->stored.aborts);
 
     const struct lock_claim *obstacle = lock_obstacle(s, &claim);
     if (!obstacle) return (struct str){ 0 };
 
     if (!it->stored.put_off_ms) THRIFT_SET(&it->stored, put_off_ms, s->wall_ms);
     if (claim.insists) keep_place(s, it->api->job, insists_since_ms);
-    return arena_strf(&s->step.scratch, "%s is in progress", lock_describe(s, obstacle).p);
+    return arena_strf(&s->step.scratch, "%s is in progress", lock_explain(s, obstacle).p);
 }
 
 void offsite_leave_queue(struct sched *s, const struct item *it)
@@ -87,7 +87,7 @@ static const char *find_deployment(struct sched *s, const struct job *j)
 
 static enum lock_state review_deployment(struct sched *s, const struct job_claim *c)
 {
-    return find_deployment(s, store_job(s->store, c->claim.key)) ? LOCK_HELD : LOCK_ABSENT;
+    return find_deployment(s, store_job(s->store, c->claim.key)) ? c->claim.state : LOCK_ABSENT;
 }
 
 void offsite_note_deployment(struct sched *s, const struct api_job_key *key)
@@ -99,7 +99,11 @@ void offsite_note_deployment(struct sched *s, const struct api_job_key *key)
         return;
     }
 
-    struct lock_claim *claim = &job_claim_of(s, &kind, key)->claim;
-    claim->noun = noun;
-    lock_seize(s, claim);
+    struct job_claim *own = job_claim_of(s, &kind, key);
+    own->claim.noun = noun;
+    own->claim.is_run = store_job(s->store, key)->record->kind == API_JOB_KIND_BATCH;
+    job_claim_set_remedy(own, own->claim.is_run ? "job stop" : "update abort", job_key_text(key, &s->step.scratch));
+
+    /* A run that has to wait asks again before each launch: lock_delay_of_run(). */
+    if (own->claim.state != LOCK_HELD) (void)lock_take(s, &own->claim);
 }

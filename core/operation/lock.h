@@ -1,7 +1,11 @@
 /* The lock of an environment keeps its releases apart from work on its data.
  *
  * Any number of releases may hold it, or any amount of work on data, but not both. Whoever came first goes first, with
- * two exceptions: a dump gives way, and a revert or a rollback goes ahead of all that do not hold the lock yet.
+ * two exceptions: a dump gives way, and a *repair* never waits behind what it repairs. These are repairs:
+ *
+ *   - A revert, a rollback, and a release that replaces a service which is down. It goes ahead of all that do not hold
+ *     the lock yet, and waits only for work on a service of its own file.
+ *   - The transfer or the restart of an instance that is down. It seizes the lock.
  *
  *     ABSENT ──lock_queue()──► QUEUED ──lock_take(), lock_seize()──► HELD ──lock_drop()──► ABSENT
  *
@@ -17,7 +21,7 @@
 
 enum lock_side {
     LOCK_RELEASE,
-    LOCK_DEPLOYMENT, /* a batch job or an update. It never waits, and only dumps make way for it. */
+    LOCK_DEPLOYMENT, /* a batch job or an update. It concerns only dumps. */
     LOCK_DATA,       /* a restore, a move, a drain or a restart */
     LOCK_DUMP,
     LOCK_SIDES
@@ -30,12 +34,21 @@ struct lock_claim {
     enum lock_side side;
     const struct api_job_key *key; /* of the application or the job */
     const char *noun;              /* "release 3" or "the move"; a message adds "of" and the key */
+    const char *remedy;            /* the arguments with which `aurora` ends the work; NULL: it ends by itself soon */
     int64_t since_ms;              /* its place in the queue, on the wall clock */
-    bool goes_back;                /* a revert or a rollback */
-    bool stops_data;               /* a release that is changing a service with data, or is about to */
-    bool insists;                  /* a dump that gives way only to those */
-    bool awaits_deployments;       /* a dump that does not begin during one */
-    struct str own_restart;        /* the id of a restart that is a part of the release; may be unset */
+
+    /* Of a release. */
+    const struct api_release *release;
+    bool is_repair;
+    bool stops_data;        /* it is changing a service with data, or is about to */
+    struct str own_restart; /* the id of a restart that is a part of it; may be unset */
+
+    /* Of other work. */
+    bool is_on_service;      /* the key is that of a service, and not of a cron job or a shared directory */
+    bool is_outage;          /* a restart or a drain, which holds the lock until its instance is back */
+    bool is_run;             /* of a batch job */
+    bool insists;            /* a dump that gives way only to a repair */
+    bool awaits_deployments; /* a dump that does not begin during one */
 
     /* Set by the lock. */
     enum lock_state state;
@@ -44,6 +57,11 @@ struct lock_claim {
     struct environment_lock *lock;
     struct lock_claim *prev, *next;
 };
+
+static inline bool release_job_is_changing(const struct api_release_job *j)
+{
+    return j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
+}
 
 /* The claim that keeps this one from its next change; NULL: none. `c` may be absent, as for a dry run. */
 const struct lock_claim *lock_obstacle(struct sched *s, const struct lock_claim *c);
@@ -56,9 +74,20 @@ void lock_seize(struct sched *s, struct lock_claim *c);
 /* Does nothing if the claim is absent. */
 void lock_drop(struct sched *s, struct lock_claim *c);
 
-/* "release 3 of shop/prod/store", in the step's scratch memory. */
+/* Whether the instance with this task is down, so that no release can use it, and its transfer or its restart may be
+ * what a release needs. `t` is NULL for an instance without a task. */
+bool lock_instance_is_down(struct sched *s, const struct task *t);
+/* The work on data for which the update that a release has begun for this job must pause; NULL: none. */
+const struct lock_claim *lock_obstacle_to_update(struct sched *s, const struct api_job_key *job);
+/* Why the tasks of a batch job may not start yet, as a sentence without its period; unset: they may. */
+struct str lock_delay_of_run(struct sched *s, const struct api_job_key *job);
+
+/* These strings are in the step's scratch memory. */
+/* "release 3 of shop/prod/store". */
 struct str lock_describe(struct sched *s, const struct lock_claim *c);
-/* lock_describe() of the claim for which a newcomer of this side would wait; unset: it would not. */
+/* The same for a claim that is in the way, with the command that ends it in parentheses. */
+struct str lock_explain(struct sched *s, const struct lock_claim *c);
+/* lock_explain() of the claim for which a newcomer of this side would wait; unset: it would not. */
 struct str lock_forecast(struct sched *s, enum lock_side side, const struct api_job_key *key);
 /* The first claim of this side in the key's environment; NULL: none. */
 const struct lock_claim *lock_claims(struct sched *s, enum lock_side side, const struct api_job_key *key);
@@ -79,6 +108,8 @@ struct job_claim_kind {
 
 /* Finds the job's claim, or makes one that is absent and has come now. The caller sets its noun. */
 struct job_claim *job_claim_of(struct sched *s, const struct job_claim_kind *kind, const struct api_job_key *job);
+/* Sets the claim's remedy to a copy of the command and its last argument. */
+void job_claim_set_remedy(struct job_claim *c, const char *command, struct str argument);
 /* Frees the job's claim, if it has one. */
 void job_claim_end(struct sched *s, const struct job_claim_kind *kind, const struct api_job_key *job);
 

@@ -2,6 +2,9 @@
 
 #include "core/launch/plan.h"
 #include "core/operation/operation.h"
+#include "core/record/record.h"
+#include "core/store/feature_records.h"
+#include "core/thrift/job_key.h"
 
 enum { PREEMPTION_PATIENCE_MS = 10 * 60 * 1000 };
 
@@ -10,6 +13,11 @@ static bool has_launched_task(const struct job *j)
     if (!j) return false;
     return j->n_in[API_SCHEDULE_STATUS_ASSIGNED] || j->n_in[API_SCHEDULE_STATUS_STARTING] ||
            j->n_in[API_SCHEDULE_STATUS_RUNNING];
+}
+
+static bool share_environment(const struct api_job_key *a, const struct api_job_key *b)
+{
+    return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
 }
 
 /* The job of a running migration that needs the task; NULL: there is none. */
@@ -22,7 +30,7 @@ static const struct job *find_migration(const struct sched *s, const struct task
     const struct api_job_key *own = task_job(t);
     for (const struct operation *op = s->operations->active; op; op = op->next) {
         const struct api_job_key *key = op->migration;
-        if (!key || !str_eq(key->role, own->role) || !str_eq(key->environment, own->environment)) continue;
+        if (!key || !share_environment(key, own)) continue;
         if (!t->config->api->is_service && !str_eq(key->name, own->name)) continue;
 
         const struct job *j = store_job(s->store, key);
@@ -47,4 +55,64 @@ bool migrations_exist(const struct sched *s)
     for (const struct operation *op = s->operations->active; op; op = op->next)
         if (op->migration) return true;
     return false;
+}
+
+bool migration_awaits_itself(struct command *c, const struct api_job_key *key)
+{
+    struct str caller = c->ev ? c->ev->command.options.caller : (struct str){ 0 };
+    for (const struct operation *op = c->s->operations->active; op && caller.n; op = op->next) {
+        if (!op->migration || !share_environment(op->migration, key)) continue;
+        if (!str_eq(job_key_text(op->migration, c->a), caller)) continue;
+
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                     "This command would wait for %s, which is waiting for the job %.*s that runs the command. Run it "
+                     "before or after 'aurora job run' instead.",
+                     lock_describe(c->s, &op->claim).p, STR_ARG(op->migration->name));
+        return true;
+    }
+    return false;
+}
+
+/* ---------------- restored data ---------------- */
+
+struct api_stored_run *migration_last_effective_run(const struct api_job_record *r)
+{
+    for (uint32_t i = 0; i < r->n_runs; i++) {
+        struct api_stored_run *run = &r->runs[i];
+        if (run->is_open) continue;
+        if (run->outcome == API_JOB_REASON_RUN_SUCCEEDED || run->outcome == API_JOB_REASON_RUN_UNKNOWN) return run;
+    }
+    return NULL;
+}
+
+/* Returns whether the job's last success was after that time. It then no longer counts. */
+static bool undo_last_success(struct sched *s, const struct api_job_key *key, int64_t since_ms)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    struct api_stored_run *run = r->kind == API_JOB_KIND_BATCH ? migration_last_effective_run(r) : NULL;
+    if (!run || run->finished_ms <= since_ms) return false;
+
+    run->outcome = API_JOB_REASON_RUN_UNKNOWN;
+    run->last_exit = NULL;
+    record_save(s, r, (struct str){ 0 });
+
+    /* A run in progress continues on the restored data. */
+    return !run_in_progress(r);
+}
+
+const struct api_job_key *migrations_undo_since(struct sched *s, const struct api_job_key *job, int64_t since_ms)
+{
+    const struct api_job_key *first = NULL;
+    for (const struct api_feature_record *r = NULL;
+         (r = store_next_record(s->store, API_RECORD_KIND_APPLICATION, r));) {
+        const struct api_stored_application *app = r->application;
+        if (!app || !job_key_valid(app->key) || !share_environment(app->key, job)) continue;
+
+        for (uint32_t i = 0; i < app->n_job_names; i++) {
+            struct api_job_key key = { job->role, job->environment, app->job_names[i] };
+            if (undo_last_success(s, &key, since_ms) && !first)
+                first = thrift_clone(&api_job_key_desc, &key, &s->step.scratch);
+        }
+    }
+    return first;
 }

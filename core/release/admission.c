@@ -5,11 +5,11 @@
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
+#include "core/operation/migrations.h"
 #include "core/routes/routes.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
-#include "core/tasks/availability.h"
 #include "core/thrift/job_options.h"
 
 #include <assert.h>
@@ -182,7 +182,7 @@ static void note_force(struct sched *s, struct admission *m, const struct api_jo
 
 static bool last_outcome_is_unknown(struct sched *s, const struct api_job_key *job)
 {
-    const struct api_stored_run *run = run_last_completed(record_load(s, job, &s->step.scratch));
+    const struct api_stored_run *run = migration_last_effective_run(record_load(s, job, &s->step.scratch));
     return run && run->outcome == API_JOB_REASON_RUN_UNKNOWN;
 }
 
@@ -286,10 +286,14 @@ static bool check_next_job(struct sched *s, struct batched_read *read)
 /* ---------------- the decision ---------------- */
 
 /* Whether the request, which equals that of the release, asks for nothing that the release will not do. */
-static bool is_served_by(const struct api_release_request *request, const struct api_release *r)
+static bool is_served_by(const struct api_stored_application *app, const struct api_release_request *request,
+                         const struct api_release *r)
 {
     /* A call with an id finds its own release even after that has ended. */
     if (request->call_id.n) return true;
+
+    /* The last caller's file must run in the end, so follow no release behind which another one waits. */
+    if (app->queued && app->queued != r->number) return false;
     if (release_has_ended(r) || (r->failure && r->failure->is_abort)) return false;
 
     /* A forced release that has begun may have pulled a tag, or read a secret, before the caller changed it. */
@@ -302,7 +306,8 @@ static const struct api_release *find_repeated(struct sched *s, const struct api
 {
     for (uint32_t i = app->n_releases; i-- > 0;) {
         const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
-        if (r && r->digest == m->digest && !r->info->reverts_to && is_served_by(m->request, r->info)) return r->info;
+        if (r && r->digest == m->digest && !r->info->reverts_to && is_served_by(app, m->request, r->info))
+            return r->info;
     }
     return NULL;
 }
@@ -322,7 +327,7 @@ static bool check_left_jobs(struct command *c, const struct api_stored_applicati
     return false;
 }
 
-/* Adds a note for each failing service that the file leaves unchanged, because the release will not check it. */
+/* Adds a note for each failing service that the file leaves unchanged. */
 static void note_failing_services(struct command *c, const struct admission *m)
 {
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
@@ -338,9 +343,7 @@ static void list_down_services(struct command *c, const struct admission *m)
     result->down_jobs = ARENA_ARRAY(c->a, struct api_job_key, m->found.n_jobs);
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
         const struct api_job_key *key = m->found.jobs[i].key;
-        const struct job *job = store_job(c->s->store, key);
-        if (!job || !job->record || job->record->kind != API_JOB_KIND_SERVICE) continue;
-        if (!m->is_failing[i] || job_running_healthy(job)) continue;
+        if (!service_is_down(c->s, key)) continue;
         result->down_jobs[result->n_down_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
     }
     result->has_down_jobs = result->n_down_jobs > 0;
@@ -398,7 +401,7 @@ static void make_release(struct command *c, struct admission *m, const struct ap
                                    m->is_plan ? "would restart" : "restarts", m->restarted.p)
                             .p);
     if (m->not_pulled.p) command_note(c, m->not_pulled.p);
-    release_note_lock(c, app->key, false);
+    release_note_lock(c, r, m->request);
     if (m->is_plan) {
         release_add_stops(c->s, r, m->request, c->a);
         r->addresses = request_addresses(c->s, m->request, &r->n_addresses, c->a);
@@ -466,6 +469,8 @@ static void admit(struct command *c, const struct api_release_request *given, bo
 
     if (!form_ok(c, request) || !command_ready(c) || !long_command_room(c)) return;
     if (!application_is_settled(c, request->application)) return;
+    if (!is_plan && execution_find(c->s, request->application) && migration_awaits_itself(c, request->application))
+        return;
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_7)) {
         REJECT(c, "Field \"application\" needs release 0.7 or later on all schedulers.");
         return;

@@ -57,7 +57,7 @@ static const struct api_stored_release *choose_target(struct command *c, const s
 
     const struct api_stored_release *target = release_of_call(c, app, number);
     if (!target) return NULL;
-    if (target->info->state == API_RELEASE_STATE_SUCCEEDED && request_find(c->s, app->key, number)) return target;
+    if (release_is_deployed(target->info) && request_find(c->s, app->key, number)) return target;
 
     command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                  "Release %d has not succeeded, so its migration may not have run. Run its file instead.", number);
@@ -235,6 +235,24 @@ static const struct api_release *find_same_revert(struct command *c, const struc
     return r->state == API_RELEASE_STATE_ROLLING_BACK ? NULL : r;
 }
 
+/* The user may want to leave the release that runs, and not know of the one in progress. The target stays all the same,
+ * since a pipeline reverts its own release after a timeout. */
+static void note_mere_abort(struct command *c, const struct api_stored_application *app,
+                            const struct api_stored_release *target)
+{
+    const struct execution *x = execution_find(c->s, app->key);
+    if (!x || x->release->reverts_to || execution_has_changed_job(x) || application_is_mixed(c->s, app)) return;
+
+    int32_t number = target->info->number;
+    struct str text =
+        arena_strf(c->a, "Release %d has changed no service, so this only aborts it. Release %d still runs.",
+                   x->release->number, number);
+    if (release_find(c->s, app->key, target->predecessor))
+        text = arena_strf(c->a, "%s To leave release %d, run 'aurora app revert --to %d %s'.", text.p, number,
+                          target->predecessor, job_key_text(app->key, c->a).p);
+    command_note(c, text.p);
+}
+
 void cmd_revert_application(struct command *c)
 {
     const struct api_revert_application_args *args = c->args;
@@ -255,7 +273,8 @@ void cmd_revert_application(struct command *c)
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
     struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
     review_data_jobs(c, draft->info, &request, preview);
-    release_note_lock(c, app->key, true);
+    release_note_lock(c, draft->info, &request);
+    if (!args->number) note_mere_abort(c, app, target);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
         preview->release = release_show(c->s, draft->info, true, c->a);
         THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);

@@ -52,6 +52,15 @@ bool execution_has_begun(const struct execution *x)
     return false;
 }
 
+bool execution_has_changed_job(const struct execution *x)
+{
+    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
+        bool is_change = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
+        if (j->started_ms && (is_change || j->restart_id.p)) return true;
+    }
+    return false;
+}
+
 static bool only_waits(const struct sched *s, const struct execution *x)
 {
     return x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
@@ -175,8 +184,7 @@ static void log_state(struct sched *s, const struct api_release *r)
             job_key_text(r->application, &s->step.scratch).p, r->number, tenum_name(&api_release_state_enum, r->state));
 }
 
-/* Whether a service or a cron job is left on a release that has not succeeded. */
-static bool has_left_changes(struct sched *s, const struct api_release *r)
+bool release_has_left_changes(struct sched *s, const struct api_release *r)
 {
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
@@ -205,7 +213,7 @@ static void mark_versions(struct sched *s, const struct api_release *r)
 
         /* A job that stays for the sake of its data may run with no other version. */
         bool keeps_data = j->state == API_RELEASE_JOB_STATE_KEPT && job_has_data(s, j->key);
-        version_set_release_outcome(s, j->key, j->version, r->failure && !keeps_data);
+        version_set_release_outcome(s, j->key, j->version, !release_is_deployed(r) && !keeps_data);
     }
 }
 
@@ -226,12 +234,13 @@ static void conclude(struct sched *s, struct execution *x)
         if (has_failed_rollback(r)) app->failed = r->number;
     } else {
         r->state = API_RELEASE_STATE_FAILED;
+        if (r->failure->is_deployed) images_record(s, x);
         app->failed = r->number;
     }
 
     /* Mark the application as mixed, so that a revert restores the current release. A failed revert must not do that:
      * its current release is the bad one. */
-    if (r->failure && !r->reverts_to && has_left_changes(s, r)) app->is_mixed = true;
+    if (r->failure && !r->reverts_to && release_has_left_changes(s, r)) app->is_mixed = true;
 
     mark_versions(s, r);
     x->is_changed = false;
@@ -240,16 +249,20 @@ static void conclude(struct sched *s, struct execution *x)
     log_state(s, r);
 }
 
-static void leave_jobs(struct sched *s, struct execution *x)
+enum batch_jobs { STOP_BATCH_JOBS, SPARE_BATCH_JOBS };
+
+static void leave_jobs(struct sched *s, struct execution *x, enum batch_jobs batch_jobs)
 {
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) continue;
-        if (j->action == API_RELEASE_ACTION_RUN) {
-            job_kill(s, j->key, STR("Its release has ended"), "release", 0);
-            execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
-        } else {
+        if (j->action != API_RELEASE_ACTION_RUN) {
             job_abort_restart(s, j);
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
+        } else if (batch_jobs == SPARE_BATCH_JOBS) {
+            execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
+        } else {
+            job_kill(s, j->key, STR("Its release has ended"), "release", 0);
+            execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
         }
     }
 }
@@ -257,7 +270,7 @@ static void leave_jobs(struct sched *s, struct execution *x)
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure)
 {
     execution_fail(x, failure);
-    leave_jobs(s, x);
+    leave_jobs(s, x, STOP_BATCH_JOBS);
     conclude(s, x);
     (void)operation_fail(s, &x->op, failure.reason.p);
 }
@@ -304,7 +317,7 @@ static bool settle_data_jobs(struct sched *s, struct execution *x)
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
         if (moves_data(s, j)) (void)backward_advance(s, x, j);
     if (execution_moves_data(s, x)) return false;
-    leave_jobs(s, x);
+    leave_jobs(s, x, STOP_BATCH_JOBS);
     return true;
 }
 
@@ -331,6 +344,28 @@ static void give_way(struct sched *s, struct execution *x, int32_t successor)
     }
     abort_updates(s, x, reason);
     execution_abandon(s, x, failure);
+}
+
+/* An operation_kind.check. Ends the release if it keeps the queued one from a repair. Its migration may be waiting for
+ * that very service, and goes on. */
+static const char *give_way_to_repair(struct sched *s, struct operation *op)
+{
+    struct execution *x = execution_of(op);
+    const struct api_release *queued = find_queued(s, x);
+    if (!queued || queued->reverts_to || !s->connected) return NULL;
+    const struct api_release_job *down = execution_find_delayed_repair(s, x, queued);
+    if (!down) return NULL;
+
+    struct str reason =
+        arena_strf(&s->step.scratch, "It is down, so release %d has replaced this one.", queued->number);
+    if (!x->release->failure) x->release->replaced_by = queued->number;
+    execution_fail(x, (struct api_release_failure){ .job = down->key, .reason = reason, .is_abort = true });
+
+    /* Roll back first only if that may bring the service back. */
+    if (rollback_would_change(s, x->release, down)) return NULL;
+    leave_jobs(s, x, SPARE_BATCH_JOBS);
+    conclude(s, x);
+    return reason.p;
 }
 
 /* Ends a run of a step that is not complete, and returns false. Notes whether the release only waits. */
@@ -382,32 +417,53 @@ static bool was_lost_since(const struct job *j, int64_t since_ms)
     return task_is_one_off(last->config->api) && !task_has_failed(last) && task_last_event_ms(last) >= since_ms;
 }
 
-/* Waits until no batch job of the application runs, because two migrations must not overlap even under different
- * names. */
-static bool await_earlier_runs(struct sched *s, struct operation *op)
+/* Whether a user has asked that this release, or the one behind it, go on even if it is blocked. */
+static bool is_pressed(struct sched *s, const struct execution *x)
 {
-    struct execution *x = execution_of(op);
+    const struct api_release *queued = find_queued(s, x);
+    const struct api_release_request *request =
+        request_find(s, x->release->application, queued ? queued->number : x->release->number);
+    return request && request->n_jobs && request->jobs[0].even_if_blocked;
+}
+
+/* Two migrations must not overlap, even under different names. */
+bool execution_await_earlier_work(struct sched *s, struct execution *x)
+{
     const struct api_release *r = x->release;
-    if (execution_is_turned_back(x) || !will_run_batch(r) || r->jobs[0].state != API_RELEASE_JOB_STATE_WAITING)
-        return true;
+    if (!will_run_batch(r) || release_has_run_batch(r)) return true;
 
     const struct api_stored_application *app = application_load(s, r->application);
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
-        if (job_runs_batch(s, &key)) return execution_wait(s, x, &key, STR("Its earlier run has not ended."));
+        if (job_runs_batch(s, &key))
+            return execution_wait(s, x, &key,
+                                  arena_strf(&s->step.scratch,
+                                             "Its earlier run has not ended ('aurora job kill %s' ends it).",
+                                             job_key_text(&key, &s->step.scratch).p));
 
-        /* A migration need only work with the release before it. */
-        if (job_has_lingering_task(s, &key))
-            return execution_wait(s, x, &key, STR("A task of an earlier release is still completing its work."));
+        /* A migration need only work with the release before it. A service that is down matters more. */
+        bool spares_workers = !execution_has_changed_job(x) && !release_is_repair(r) && !is_pressed(s, x);
+        if (spares_workers && job_has_lingering_task(s, &key))
+            return execution_wait(s, x, &key,
+                                  STR("A task of an earlier release is still completing its work. 'aurora job run "
+                                      "--even-if-blocked' does not wait for it."));
 
         /* Fail if a run was lost after this release was requested: it may still be running, and the release's author
          * cannot have known. */
         if (!was_lost_since(store_job(s->store, &key), r->created_ms)) continue;
         struct str reason = STR("Its earlier run was lost, so the outcome is unknown. It may still be running.");
         execution_fail(x, (struct api_release_failure){ .job = &key, .reason = reason });
-        break;
+        return false;
     }
     return true;
+}
+
+/* A repair waits only when it comes to a job that it does not repair, since the earlier run may need that repair. */
+static bool await_earlier_runs(struct sched *s, struct operation *op)
+{
+    struct execution *x = execution_of(op);
+    if (release_is_repair(x->release) || x->release->jobs[0].state != API_RELEASE_JOB_STATE_WAITING) return true;
+    return execution_await_earlier_work(s, x) || execution_is_turned_back(x);
 }
 
 static bool check_images(struct sched *s, struct operation *op)
@@ -450,6 +506,7 @@ static bool confirm_rollback(struct sched *s, struct operation *op)
 static bool finish(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
+    if (!x->release->failure && x->down.job) x->release->failure = &x->down;
     conclude(s, x);
     return !x->release->failure || operation_fail(s, op, "the release has not succeeded");
 }
@@ -514,7 +571,8 @@ static void free_execution(struct operation *op)
     free(op);
 }
 
-static const struct operation_kind release_kind = { .report = report,
+static const struct operation_kind release_kind = { .check = give_way_to_repair,
+                                                    .report = report,
                                                     .on_end = on_end,
                                                     .on_exit = on_task_exit,
                                                     .on_room = copy_on_task_gone,
@@ -577,6 +635,16 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
     }
 }
 
+/* The release that runs now. The retry of one that has left a service down is no step for a revert to undo. */
+static int32_t choose_predecessor(struct sched *s, const struct api_stored_application *app,
+                                  const struct api_stored_release *next)
+{
+    const struct api_stored_release *present = release_find(s, app->key, application_last_deployed(s, app));
+    if (!present) return app->current;
+    bool is_retry = present->info->failure && present->digest == next->digest;
+    return is_retry ? present->predecessor : present->info->number;
+}
+
 void execution_begin_next(struct sched *s, const struct api_job_key *application)
 {
     struct api_stored_application *app = application_load(s, application);
@@ -592,7 +660,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     struct api_release *r = x->release;
     r->state = API_RELEASE_STATE_DEPLOYING;
     r->replaces = app->current;
-    if (!r->reverts_to) x->stored->predecessor = app->current;
+    if (!r->reverts_to) x->stored->predecessor = choose_predecessor(s, app, queued);
     release_add_stops(s, r, request, &x->op.arena);
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;

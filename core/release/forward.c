@@ -2,6 +2,7 @@
 #include "core/release/release_impl.h"
 
 #include "core/deploy/deployment.h"
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/restart/restart.h"
 #include "core/routes/routes.h"
@@ -52,6 +53,21 @@ bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *
      * undo. */
     if (x->release->reverts_to) execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was not restored");
     return true;
+}
+
+/* The first line of a failure has its cause. */
+static bool fail_with_cause(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                            struct str details)
+{
+    return forward_fail(s, x, j, job_add_cause(s, j, reason), details);
+}
+
+/* The job has passed its validation, so the error concerns the cluster's state, and quotes nothing private. */
+static bool fail_for_rejection(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
+                               struct str error)
+{
+    struct str cause = utf8_cut(error, LIMIT_STATUS_MESSAGE_BYTES);
+    return forward_fail(s, x, j, arena_strf(&s->step.scratch, "%s %.*s", reason, STR_ARG(cause)).p, error);
 }
 
 /* ---------------- beginning ---------------- */
@@ -105,11 +121,28 @@ static bool may_take_routes(struct sched *s, const struct execution *x, const st
     return has_rival;
 }
 
+/* Without this, a revert keeps the job's present surge, so that a service stays up. A worker takes no calls, and only
+ * the file of the version that returns can say that it may run beside another task. */
+static void deny_surge_to_worker(struct command *c, struct api_stored_job_version *version)
+{
+    const struct api_task_config *task = version->job->task_config;
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].named_port.p) return;
+    if (metadata_value(version->metadata, version->n_metadata, STR(OPTION_SURGE)).p || !surge_to_inherit(c, task).p)
+        return;
+
+    struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, version->n_metadata + 1);
+    for (uint32_t i = 0; i < version->n_metadata; i++) all[i] = version->metadata[i];
+    all[version->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), STR("0") };
+    version->metadata = all;
+}
+
 static void submit_revert(struct command *c, const struct execution *x, const struct api_release_job *j,
                           const struct api_deploy_request *wanted)
 {
     struct api_stored_job_version version = version_of_request(wanted);
     version.info = &(struct api_job_version){ .number = j->version ? j->version : j->previous_version };
+    deny_surge_to_worker(c, &version);
     struct redeployment what = { .job = *wanted->description,
                                  .version = &version,
                                  .message = version_message(x->release, c->a),
@@ -196,7 +229,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
         submit(&c, x, wanted);
     struct str error = deployment_error(c.response, c.a);
     if (error.p && order_postpone(x, j, wanted->description->task_config)) return false;
-    if (error.p) return forward_fail(s, x, j, "It was rejected.", error);
+    if (error.p) return fail_for_rejection(s, x, j, "It was rejected.", error);
 
     const struct api_apply_job_result *applied = c.response->result->apply_job_result;
     j->action = release_action_of(wanted->description, applied->action, applied->in_place);
@@ -236,7 +269,7 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
     struct str error = deployment_error(c.response, c.a);
     if (error.p && j->action == API_RELEASE_ACTION_STOP) return keep(s, x, j, "could not be stopped");
-    if (error.p) return forward_fail(s, x, j, "It could not be stopped.", error);
+    if (error.p) return fail_for_rejection(s, x, j, "It could not be stopped.", error);
 
     j->action = API_RELEASE_ACTION_STOP;
     j->version = 0;
@@ -278,6 +311,10 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     const struct api_release *r = x->release;
     const struct api_job_key *awaited = j->action == API_RELEASE_ACTION_RUN ? find_awaited_service(s, r, j) : NULL;
     if (awaited) return execution_wait(s, x, awaited, STR("No instance is running yet."));
+
+    /* A repair has skipped this wait at its beginning. */
+    bool may_go_ahead = j->action == API_RELEASE_ACTION_NONE || job_is_repaired(j);
+    if (!may_go_ahead && !execution_await_earlier_work(s, x)) return false;
     if (!execution_take_turn(s, x)) return false;
 
     bool stops = j->action == API_RELEASE_ACTION_STOP;
@@ -331,13 +368,15 @@ static bool complete(struct sched *s, struct execution *x, struct api_release_jo
     /* A user's restart of a job with data is waiting for this release, and the one below does its work. */
     if (restart_running(job) && job_has_data(s, j->key))
         (void)restart_abort(s, j->key, STR("because a release restarts the job"));
-    if (restart_running(job)) return execution_wait(s, x, j->key, STR("Another restart of the job has not ended."));
+    if (restart_running(job))
+        return execution_wait(s, x, j->key,
+                              STR("Another restart of the job has not ended ('aurora job restart --abort' ends it)."));
 
     struct command c = release_command(s, x->release->user);
     struct api_restart_settings settings = { .has_even_if_blocked = true, .even_if_blocked = wanted->even_if_blocked };
     restart_start(&c, &(struct api_restart_job_args){ .job = j->key, .settings = &settings });
     struct str error = deployment_error(c.response, c.a);
-    if (error.p) return forward_fail(s, x, j, "Its restart was rejected.", error);
+    if (error.p) return fail_for_rejection(s, x, j, "Its restart was rejected.", error);
 
     j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
     x->is_changed = true;
@@ -354,7 +393,7 @@ static bool follow_restart(struct sched *s, struct execution *x, struct api_rele
         if (r->state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
         if (r->state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, status->restart_summary);
     }
-    return forward_fail(s, x, j, "Its restart has not succeeded.", status->restart_summary);
+    return fail_with_cause(s, x, j, "Its restart has not succeeded.", status->restart_summary);
 }
 
 /* ---------------- following ---------------- */
@@ -422,7 +461,7 @@ static bool await_instances(struct sched *s, struct execution *x, struct api_rel
                             const struct api_job_status_result *status)
 {
     if (status->overdue.p)
-        return forward_fail(s, x, j, "It has made no progress within its deadline.", status->summary);
+        return fail_with_cause(s, x, j, "It has made no progress within its deadline.", status->summary);
     return execution_wait(s, x, j->key, status->summary);
 }
 
@@ -433,8 +472,7 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
         return "Its task or its agent was lost, so the outcome is unknown. It may still be running.";
     if (run->reason_code == API_JOB_REASON_RUN_UNKNOWN) return "The outcome is unknown.";
     if (run->state != API_JOB_STATE_FAILED) return "It was stopped before it had completed.";
-    if (e && e->has_exit_status) return arena_strf(a, "It exited with status %d.", e->exit_status).p;
-    return "Its run has failed.";
+    return e ? arena_strf(a, "It %s.", exit_words(e, a)).p : "Its run has failed.";
 }
 
 /* A task's own time limit counts only while it runs, so the release applies it to the wait for room as well. */
@@ -458,7 +496,7 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
         if (status->runs[i].version == j->version) run = status->runs[i];
 
     if (run.state == API_JOB_STATE_RUNNING && has_waited_too_long(s, x, j))
-        return forward_fail(s, x, j, "It could not start within its time_limit.", status->summary);
+        return fail_with_cause(s, x, j, "It could not start within its time_limit.", status->summary);
     if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
     if (run.state == API_JOB_STATE_SUCCEEDED) return succeed(s, x, j);
 
@@ -474,8 +512,8 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
     if (!job_is_live(s, j->key)) return forward_fail(s, x, j, "Another command has stopped it.", (struct str){ 0 });
 
     const struct api_job_status_result *status = job_status_of(s, j);
-    if (status->state == API_JOB_STATE_FAILING)
-        return forward_fail(s, x, j, "It has not stayed available.", status->summary);
+    if (status->state == API_JOB_STATE_FAILING && !status->may_recover)
+        return fail_with_cause(s, x, j, "It has not stayed available.", status->summary);
     if (status->state != API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
 
     int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;

@@ -9,6 +9,7 @@
 #include "core/sched/long_command.h"
 #include "core/status/older_secrets.h"
 #include "core/status/status.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
 #include "core/update/engine.h"
 #include "core/update/fsm.h"
@@ -128,7 +129,7 @@ bool job_keeps_data(struct sched *s, const struct api_job_key *application, cons
         const struct api_release_job *j = r && !r->info->reverts_to ? release_job(r->info, key) : NULL;
         if (!j || j->version != version) continue;
         if (r->info->state == API_RELEASE_STATE_SUCCEEDED) return false;
-        if (j->action != API_RELEASE_ACTION_NONE) return true;
+        if (j->action != API_RELEASE_ACTION_NONE) return !release_is_deployed(r->info);
     }
     return false;
 }
@@ -146,7 +147,7 @@ bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)
     if (!j || !j->n_extra || j->active_update) return false;
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++)
-        if (extras.v[i]->status == API_SCHEDULE_STATUS_KILLING && task_killing_update(extras.v[i]).p) return true;
+        if (task_has_handed_over(extras.v[i])) return true;
     return false;
 }
 
@@ -158,7 +159,7 @@ bool job_runs_batch(struct sched *s, const struct api_job_key *key)
 const char *job_why_busy(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
-    if (j && j->active_update) return "Another update of the job has not ended.";
+    if (j && j->active_update) return "Another update of the job has not ended ('aurora update abort' ends it).";
     if (long_command_of(s, key) || !long_commands_have_room(s)) return "Another request is in progress.";
 
     /* Wait for the tasks of a stopped job too, because the file may start it as another kind of job. */
@@ -190,6 +191,24 @@ struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_ke
         t = store_job_previous(j, t);
     }
     return NULL;
+}
+
+const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence)
+{
+    struct arena *a = &s->step.scratch;
+    const struct job *job = store_job(s->store, j->key);
+    const struct task *t = job ? store_job_previous(job, NULL) : NULL;
+    for (int i = 0; t && i < LIMIT_STATUS_LOOKS && task_is_available(s, t); i++) t = store_job_previous(job, t);
+
+    /* A crash is the cause, unless the instance that is not available has a trouble of its own. */
+    const struct api_task_exit *crash = job_failure_since(s, j->key, j->was_down ? 0 : j->started_ms);
+    bool is_blocked = job_is_blocked(s, j->key);
+    if (crash && !is_blocked && !(t && t->unhealthy))
+        return arena_strf(a, "%s The task %s.", sentence, exit_words(crash, a)).p;
+
+    if (is_blocked) return arena_strf(a, "%s It lacks room, quota or a secret.", sentence).p;
+    const char *why = t ? task_why_unavailable(s, t) : NULL;
+    return why ? arena_strf(a, "%s Instance %d %s.", sentence, t->instance_id, why).p : sentence;
 }
 
 bool job_was_redeployed(struct sched *s, const struct api_release_job *j)

@@ -1,13 +1,16 @@
 /* The last check of a release, a revert or a rollback. A service that has passed early may have failed while the later
- * jobs were deployed. */
+ * jobs were deployed, and one that the release has not changed may not work with those that it has. */
 #include "core/release/release_impl.h"
 
 #include "core/record/record.h"
+#include "core/tasks/tasks.h"
 
 /* The client uses the same times for a file without an application. */
 enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
     PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
+    AFTERMATH_MS = 5000,     /* after a migration, within which an unchanged service may fail because of it */
+    EXAMINED_TASKS = 16,     /* of one job; those that changed last */
 };
 
 static bool is_checked(struct sched *s, const struct execution *x, const struct api_release_job *j)
@@ -17,11 +20,25 @@ static bool is_checked(struct sched *s, const struct execution *x, const struct 
         return j->state == API_RELEASE_JOB_STATE_ROLLED_BACK && j->action != API_RELEASE_ACTION_NONE;
 
     /* Skip a job that another command has deployed since. */
-    if (j->state != API_RELEASE_JOB_STATE_DONE || job_was_redeployed(s, j)) return false;
+    if (job_was_redeployed(s, j) || member_of_other(s, x->release->application, j->key)) return false;
 
-    /* A revert promises that its release works again, so it checks even the services that it has not changed. */
-    if (j->action == API_RELEASE_ACTION_NONE) return x->release->reverts_to || j->restart_id.p;
-    return j->action == API_RELEASE_ACTION_CREATE || j->action == API_RELEASE_ACTION_UPDATE;
+    /* A revert keeps some jobs with data as they are, and those must work too. */
+    if (j->state == API_RELEASE_JOB_STATE_KEPT) return x->release->reverts_to != 0;
+    return j->state == API_RELEASE_JOB_STATE_DONE;
+}
+
+static bool is_unchanged(const struct api_release_job *j)
+{
+    return j->action == API_RELEASE_ACTION_NONE && !j->restart_id.p;
+}
+
+/* For how much longer the service may be hit by a migration, which is a batch job before it in the file. */
+static int64_t aftermath_left_ms(const struct sched *s, const struct execution *x, const struct api_release_job *j)
+{
+    int64_t migrated_ms = 0;
+    for (const struct api_release_job *earlier = x->release->jobs; earlier < j; earlier++)
+        if (earlier->action == API_RELEASE_ACTION_RUN) migrated_ms = earlier->finished_ms;
+    return migrated_ms && migrated_ms <= s->wall_ms ? migrated_ms + AFTERMATH_MS - s->wall_ms : 0;
 }
 
 static bool keeps_crashing(const struct api_job_status_result *status)
@@ -58,10 +75,67 @@ static int64_t watch_ms_of(struct sched *s, const struct api_release_job *j, con
 static bool fail(struct sched *s, struct execution *x, struct api_release_job *j,
                  const struct api_job_status_result *status)
 {
-    if (!execution_is_turned_back(x)) return forward_fail(s, x, j, "It has not stayed available.", status->summary);
+    if (!execution_is_turned_back(x))
+        return forward_fail(s, x, j, job_add_cause(s, j, "It has not stayed available."), status->summary);
     execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "has its earlier version, but has not stayed available");
     return true;
 }
+
+/* ---------------- a service that was in trouble before ---------------- */
+
+/* Whether a task that has started since then has crashed. */
+static bool has_crashed_anew(struct sched *s, const struct job *job, int64_t since_ms)
+{
+    const struct task *last = store_job_last_terminal(job);
+    return last && task_has_failed(last) && task_last_event_ms(last) - task_uptime_ms(s, last) >= since_ms;
+}
+
+/* The release may have cured the service, so its instances need not sit out their penalty. */
+static void end_penalties(struct sched *s, const struct job *job)
+{
+    const struct task *t = NULL;
+    for (int i = 0; i < EXAMINED_TASKS && (t = store_job_previous(job, t)); i++) {
+        if (t->status != API_SCHEDULE_STATUS_THROTTLED) continue;
+        task_restart(s, t, STR("Started again for the last check of a release"));
+        return;
+    }
+}
+
+/* Such a service need only not be down. If it has been down all along, the release fails at its end without a rollback,
+ * which would undo other fixes and repair nothing. Returns whether the job's check is over. */
+static bool check_troubled_service(struct sched *s, struct execution *x, struct api_release_job *j,
+                                   const struct api_job_status_result *status)
+{
+    if (!service_is_down(s, j->key)) return true;
+
+    const struct job *job = store_job(s->store, j->key);
+    int64_t waited_ms = s->mono_ms - x->op.progress_ms;
+    bool is_starting =
+        status->available || job->n_in[API_SCHEDULE_STATUS_ASSIGNED] || job->n_in[API_SCHEDULE_STATUS_STARTING];
+    if (waited_ms < (is_starting ? PATIENCE_MS : STEADY_MS) && !has_crashed_anew(s, job, s->wall_ms - waited_ms)) {
+        if (!is_starting) end_penalties(s, job);
+        return execution_wait(s, x, j->key, status->summary);
+    }
+    if (!j->was_down) return fail(s, x, j, status);
+
+    if (x->down.job) {
+        j->remark = STR("is still down too");
+        x->is_changed = true;
+        return true;
+    }
+
+    const char *reason = job_add_cause(s, j, "It was down before the release, and still is.");
+    struct api_release_failure failure = { .job = j->key,
+                                           .reason = str_c(reason),
+                                           .details = status->summary,
+                                           .task_exit = job_failure_since(s, j->key, j->started_ms),
+                                           .has_is_abort = true };
+    THRIFT_SET(&failure, is_deployed, true);
+    x->down = *(struct api_release_failure *)thrift_clone(&api_release_failure_desc, &failure, &x->op.arena);
+    return true;
+}
+
+/* ---------------- any service ---------------- */
 
 /* Returns whether the job's check is over. */
 static bool check_service(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -77,6 +151,12 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
     }
 
     const struct api_job_status_result *status = job_status_of(s, j);
+    bool was_in_trouble = is_unchanged(j) && (j->was_down || j->was_failing);
+    if (was_in_trouble && !x->release->reverts_to) return check_troubled_service(s, x, j, status);
+
+    if (is_unchanged(j) && aftermath_left_ms(s, x, j) > 0)
+        return execution_wait(s, x, j->key, STR("It must stay available after the migration."));
+
     const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
     int64_t waited_ms = s->mono_ms - x->op.progress_ms, watch_ms = watch_ms_of(s, j, status, crash != NULL);
     bool is_late = waited_ms >= PATIENCE_MS + (watch_ms > STEADY_MS ? watch_ms : 0);

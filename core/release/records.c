@@ -172,6 +172,28 @@ int32_t application_newest(const struct api_stored_application *app)
     return app->n_releases ? app->releases[app->n_releases - 1] : 0;
 }
 
+int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app)
+{
+    for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > app->current;) {
+        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
+        if (r && release_is_deployed(r->info)) return r->info->number;
+    }
+    return app->current;
+}
+
+bool application_is_mixed(struct sched *s, const struct api_stored_application *app)
+{
+    /* The stored flag compares with the current release. */
+    int32_t present = application_last_deployed(s, app);
+    if (!app->is_mixed || present == app->current) return app->is_mixed;
+
+    for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > present;) {
+        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
+        if (r && r->info->failure && !r->info->reverts_to && release_has_left_changes(s, r->info)) return true;
+    }
+    return false;
+}
+
 int32_t application_revert_target(struct sched *s, const struct api_stored_application *app)
 {
     /* During a revert, return its target, so that a repeated command does not go further back. */
@@ -180,11 +202,12 @@ int32_t application_revert_target(struct sched *s, const struct api_stored_appli
     const struct api_stored_release *active = release_find(s, app->key, app->active);
     if (active && active->info->reverts_to) return active->info->reverts_to;
 
-    /* Return to the current release if a later one is active, or has left changes behind. */
-    if (active || app->is_mixed) return app->current;
+    /* Return to the release that runs if a later one is active, or has left changes behind. */
+    int32_t present = application_last_deployed(s, app);
+    const struct api_stored_release *r = release_find(s, app->key, present);
+    if (active || application_is_mixed(s, app)) return present;
 
-    const struct api_stored_release *current = release_find(s, app->key, app->current);
-    return current && release_find(s, app->key, current->predecessor) ? current->predecessor : 0;
+    return r && release_find(s, app->key, r->predecessor) ? r->predecessor : 0;
 }
 
 struct api_job_key application_job(const struct api_stored_application *app, uint32_t i)

@@ -35,6 +35,10 @@ struct operation *application_destroyer(const struct sched *s, const struct api_
 /* Returns false, with a transient error in the response, while there is one. */
 bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
+/* The current release, or a later one that has failed only because a service was down already; 0: none. */
+int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app);
+/* Whether a release after that one has left changes behind. */
+bool application_is_mixed(struct sched *s, const struct api_stored_application *app);
 /* What a revert restores by default; 0: nothing. */
 int32_t application_revert_target(struct sched *s, const struct api_stored_application *app);
 struct api_job_key application_job(const struct api_stored_application *app, uint32_t i);
@@ -73,6 +77,19 @@ const struct api_release_job *release_job(const struct api_release *r, const str
 static inline bool release_has_ended(const struct api_release *r)
 {
     return r->state >= API_RELEASE_STATE_SUCCEEDED;
+}
+
+/* Whether all its jobs were deployed, and stayed. */
+static inline bool release_is_deployed(const struct api_release *r)
+{
+    return r->state == API_RELEASE_STATE_SUCCEEDED || (r->failure && r->failure->is_deployed);
+}
+
+static inline bool release_has_run_batch(const struct api_release *r)
+{
+    for (uint32_t i = 0; i < r->n_jobs; i++)
+        if (r->jobs[i].action == API_RELEASE_ACTION_RUN && r->jobs[i].started_ms) return true;
+    return false;
 }
 
 static inline bool job_is_batch(const struct api_job_configuration *job)
@@ -152,6 +169,7 @@ struct execution {
     struct api_release *release;       /* stored->info */
     bool is_changed;                   /* the copy must be stored in this step */
     uint32_t n_confirmed;              /* jobs that have passed the last check */
+    struct api_release_failure down;   /* for a service that was down before, and still is; job NULL: there is none */
     bool *is_postponed;                /* for each job: order_postpone(). NULL: none is */
     bool *was_retried;                 /* for each job: order_second_chance(). NULL: none was */
     struct image_check images;
@@ -190,8 +208,15 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
 /* Returns whether all instances of the job have been available for so long. */
 bool execution_watch(struct sched *s, struct execution *x, const struct api_release_job *j,
                      const struct api_job_status_result *status, int64_t watch_ms);
+/* Whether a service or a cron job is left on a release that has not succeeded. */
+bool release_has_left_changes(struct sched *s, const struct api_release *r);
 /* Whether it has come to any job. */
 bool execution_has_begun(const struct execution *x);
+/* Whether it has changed or restarted a service or a cron job. */
+bool execution_has_changed_job(const struct execution *x);
+/* For a job that is about to be changed. Returns false while a batch job or a slow worker of an earlier release is at
+ * work, and after a failure. */
+bool execution_await_earlier_work(struct sched *s, struct execution *x);
 /* Returns false while the tasks of a stopped job terminate. */
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
@@ -216,8 +241,26 @@ bool execution_has_lock(struct sched *s, struct execution *x);
 bool execution_may_stop(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* Brings the claim and the problem of a long wait up to date, after a run of the steps. */
 void execution_review_lock(struct sched *s, struct execution *x);
-/* Adds a note to the response if a release, or with `goes_back` a revert, would have to wait for the lock. */
-void release_note_lock(struct command *c, const struct api_job_key *application, bool goes_back);
+/* Adds a note to the response if the release would have to wait for the lock. */
+void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request);
+
+/* ---------------- repairs.c ---------------- */
+
+/* Whether it is a service that should run, and none of its instances works. */
+bool service_is_down(struct sched *s, const struct api_job_key *key);
+/* Notes which services are down or failing, and whether the release will replace those. Returns whether `r` has
+ * changed. */
+bool release_note_services(struct sched *s, struct api_release *r, const struct api_release_request *request);
+/* Whether the release replaces a service that was down. */
+bool job_is_repaired(const struct api_release_job *j);
+/* Whether it is a repair in the sense of core/operation/lock.h. */
+bool release_is_repair(const struct api_release *r);
+/* Whether a rollback of the release would take this job back. */
+bool rollback_would_change(struct sched *s, const struct api_release *r, const struct api_release_job *j);
+/* A service that is down, which the queued release would replace and the active one will not; NULL: there is none, or
+ * the active release is in the middle of a change. */
+const struct api_release_job *execution_find_delayed_repair(struct sched *s, const struct execution *x,
+                                                            const struct api_release *queued);
 
 /* ---------------- images.c ---------------- */
 
@@ -242,7 +285,7 @@ const char *image_why_not_pulled(struct sched *s, const struct api_task_config *
 
 /* ---------------- last_check.c ---------------- */
 
-/* Checks the services that the release has deployed in its present direction. Returns whether that is over. */
+/* Checks all services of the file, or after a rollback those that have returned. Returns whether that is over. */
 bool last_check_advance(struct sched *s, struct execution *x);
 
 /* ---------------- order.c ---------------- */
@@ -344,6 +387,8 @@ void job_steer_update(struct sched *s, const struct api_job_update_details *d, e
                       struct str user, struct str message);
 /* The last task that has failed by its own fault since then; NULL: none. */
 struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_key *key, int64_t since_ms);
+/* The sentence, followed by one on why the job's instances are not available. It quotes nothing private. */
+const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence);
 /* Whether it has a newer version than the release has seen. */
 bool job_was_redeployed(struct sched *s, const struct api_release_job *j);
 const struct api_job_status_result *job_status_of(struct sched *s, const struct api_release_job *j);

@@ -47,6 +47,8 @@ struct str release_summary(const struct api_release *r, struct arena *a)
 
     if (r->state == API_RELEASE_STATE_ROLLING_BACK) {
         buf_adds(&out, " It is being rolled back.");
+    } else if (r->failure && r->failure->is_deployed) {
+        buf_adds(&out, " All jobs were deployed, and none is rolled back.");
     } else if (r->failure) {
         add_jobs(&out, r, API_RELEASE_JOB_STATE_ROLLED_BACK, " Rolled back: ");
         add_jobs(&out, r, API_RELEASE_JOB_STATE_DONE, r->reverts_to ? " Restored: " : " It had changed: ");
@@ -80,8 +82,10 @@ static void add_progress(struct sched *s, struct api_release *r, struct arena *a
 
     if (r->state == API_RELEASE_STATE_QUEUED) {
         const struct api_release *active = x->release;
-        r->waiting_for = arena_strf(a, "Release %d%s%.*s has not ended.", active->number, active->user.n ? " by " : "",
-                                    STR_ARG(active->user));
+        r->waiting_for = arena_strf(a, "Release %d%s%.*s has not ended.%s%s 'aurora app abort %s' ends both releases.",
+                                    active->number, active->user.n ? " by " : "", STR_ARG(active->user),
+                                    x->op.message.len ? " " : "", buf_cstr(&x->op.message),
+                                    job_key_text(r->application, &s->step.scratch).p);
         return;
     }
 

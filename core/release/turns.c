@@ -12,10 +12,13 @@ enum { LONG_WAIT_MINUTES = 15 };
 void execution_claim_lock(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
+    struct str application = job_key_text(r->application, &s->step.scratch);
     x->op.claim = (struct lock_claim){ .side = LOCK_RELEASE,
                                        .key = x->op.record.application,
                                        .noun = arena_strf(&x->op.arena, "release %d", r->number).p,
-                                       .since_ms = r->created_ms };
+                                       .remedy = arena_strf(&x->op.arena, "app abort %s", application.p).p,
+                                       .since_ms = r->created_ms,
+                                       .release = r };
     execution_review_lock(s, x);
 
     /* A new leader must assume that a release which has begun holds the lock. */
@@ -28,7 +31,7 @@ void execution_claim_lock(struct sched *s, struct execution *x)
 bool execution_has_lock(struct sched *s, struct execution *x)
 {
     struct lock_claim *claim = &x->op.claim;
-    claim->goes_back = execution_goes_back(x);
+    claim->is_repair = release_is_repair(x->release);
 
     /* A new leader learns of the restarts in progress from the records of their jobs. */
     bool is_known = claim->state == LOCK_HELD || records_are_checked(s);
@@ -38,7 +41,7 @@ bool execution_has_lock(struct sched *s, struct execution *x)
     x->waits.all++;
     if (!obstacle) return operation_wait(&x->op, "The scheduler has just taken over.");
     return operation_wait(&x->op,
-                          arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_describe(s, obstacle).p).p);
+                          arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, obstacle).p).p);
 }
 
 bool execution_may_stop(struct sched *s, struct execution *x, const struct api_release_job *j)
@@ -49,22 +52,28 @@ bool execution_may_stop(struct sched *s, struct execution *x, const struct api_r
     for (const struct api_release_job *other = x->release->jobs; other < x->release->jobs + x->release->n_jobs;
          other++) {
         const struct job *job = other == j ? NULL : store_job(s->store, other->key);
-        if (!job || !gate_is_in_outage(s, job)) continue;
+        if (!job || job_is_repaired(other) || !gate_is_in_outage(s, job)) continue;
         x->waits.to_stop_data = true;
-        return execution_wait(s, x, other->key, STR("An instance is returning from a restart or a drain."));
+        return execution_wait(s, x, other->key,
+                              STR("An instance is returning from a restart or a drain. 'aurora job restart --abort' "
+                                  "or 'aurora agent activate' ends the wait."));
     }
     return true;
 }
 
-void release_note_lock(struct command *c, const struct api_job_key *application, bool goes_back)
+void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request)
 {
-    struct lock_claim claim = {
-        .side = LOCK_RELEASE, .key = application, .since_ms = INT64_MAX, .goes_back = goes_back
-    };
+    struct api_release *r = thrift_clone(&api_release_desc, draft, c->a);
+    (void)release_note_services(c->s, r, request);
+    struct lock_claim claim = { .side = LOCK_RELEASE,
+                                .key = r->application,
+                                .since_ms = INT64_MAX,
+                                .release = r,
+                                .is_repair = release_is_repair(r) };
     const struct lock_claim *obstacle = lock_obstacle(c->s, &claim);
     if (!obstacle) return;
-    const char *noun = goes_back ? "revert" : "release";
-    command_note(c, arena_strf(c->a, "The %s waits for the end of %s.", noun, lock_describe(c->s, obstacle).p).p);
+    const char *noun = r->reverts_to ? "revert" : "release";
+    command_note(c, arena_strf(c->a, "The %s waits for the end of %s.", noun, lock_explain(c->s, obstacle).p).p);
 }
 
 /* ---------------- long waits ---------------- */
@@ -97,22 +106,25 @@ static void report_long_wait(struct sched *s, struct execution *x)
     const struct lock_claim *waiting = has_waited_long(s, own) ? own : other, *first = waiting == own ? other : own;
     problem_set(s, PROBLEM_LOCK_WAIT, job, s->wall_ms - (s->mono_ms - waiting->waiting_ms),
                 arena_strf(&s->step.scratch, "For more than %d minutes, %s has been waiting for the end of %s.",
-                           LONG_WAIT_MINUTES, lock_describe(s, waiting).p, lock_describe(s, first).p));
+                           LONG_WAIT_MINUTES, lock_describe(s, waiting).p, lock_explain(s, first).p));
 }
 
 void execution_review_lock(struct sched *s, struct execution *x)
 {
-    if (!x->release) return;
+    if (!x->release || !x->op.claim.key) return;
     struct lock_claim *claim = &x->op.claim;
-    claim->goes_back = execution_goes_back(x);
+
+    /* The release is not to blame for what happens before its first change. */
+    const struct api_release_request *request = request_find(s, claim->key, x->release->number);
+    if (request && !x->release->failure && !execution_has_changed_job(x) && !release_has_run_batch(x->release))
+        x->is_changed |= release_note_services(s, x->release, request);
+    claim->is_repair = release_is_repair(x->release);
 
     /* A job with data holds back all later ones, so only one of them is being restarted. */
     claim->own_restart = (struct str){ 0 };
     claim->stops_data = x->waits.to_stop_data;
     for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        bool is_changing =
-            j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
-        if (!is_changing || !job_is_data_service(s, j->key)) continue;
+        if (!release_job_is_changing(j) || !job_is_data_service(s, j->key)) continue;
         claim->stops_data = true;
         if (j->restart_id.p) claim->own_restart = j->restart_id;
     }

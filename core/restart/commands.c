@@ -7,6 +7,7 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"
 #include "core/jobs/surge_preview.h"
+#include "core/operation/migrations.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 
@@ -142,6 +143,7 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
     if (!restart_may_begin(c, args->job, &r)) return;
     assert(ids.n && ids.v);
     struct str release = gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first));
+    if (release.p && migration_awaits_itself(c, args->job)) return;
     if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
 
     if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
@@ -197,6 +199,12 @@ void cmd_abort_job_restart(struct command *c)
     if (!job_is_known(c, args->job)) return;
 
     const struct api_job_restart *running = restart_running(store_job(c->s->store, args->job));
+
+    /* A transfer and `health.restart_after` restart an instance too, and a release may be waiting for its return. */
+    if (!running && !args->restart_id.n && !c->ev->command.options.dry_run && gate_end_outage(c->s, args->job)) {
+        command_warn(c, STR("an instance has yet to return from its stop, and releases no longer wait for it"));
+        return;
+    }
     if (!running || (args->restart_id.n && !str_eq(args->restart_id, running->id))) {
         command_note(c, "No such restart is running.");
         return;

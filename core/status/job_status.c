@@ -18,6 +18,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
+#include "core/tasks/health.h"
 #include "core/tasks/unconfirmed.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
@@ -46,6 +47,7 @@ struct inquiry {
     /* Of the active tasks so far: those with the lowest instances, the first of the worst, the first pending one. */
     const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
     uint32_t n_shown, n_serving_extras;
+    int32_t n_recovering; /* instances that fail their check, for no longer than an update tolerates */
     struct task_verdict of_worst;
     struct sched *s;
     struct arena *a;
@@ -200,6 +202,7 @@ static void count_active(struct inquiry *q, const struct task *t)
 
     struct task_verdict v = task_verdict(q->s, t);
     r->failing += v.state == API_JOB_STATE_FAILING;
+    q->n_recovering += v.reason == API_JOB_REASON_UNHEALTHY && !task_stays_unhealthy(q->s, t);
     if (is_worst_so_far(q, t, v.reason)) {
         q->of_worst = v;
         q->worst = t;
@@ -315,6 +318,7 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
 
     THRIFT_SET(r, state, v.state);
     THRIFT_SET(r, reason_code, v.reason);
+    if (v.reason == API_JOB_REASON_UNHEALTHY && q->n_recovering == r->failing) THRIFT_SET(r, may_recover, true);
     THRIFT_SET(r, needs_attention, verdict_needs_attention(&v));
     r->reason = verdict_text(q->s, j, record, &v, q->a);
     if (r->active)

@@ -39,7 +39,7 @@ static bool has_turn(struct admission *q)
         return REJECT(q, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(api));
 
     const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
-    if (other && !api->rehearsal && !((const struct transfer *)other)->is_expendable)
+    if (other && !api->rehearsal && !transfer_displaces(q->s, api, other))
         return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",
                         transfer_noun(&other->api), api->shared ? "directory" : "instance's volume");
 
@@ -100,6 +100,7 @@ static bool may_stop(struct admission *q)
 
     /* The stop would disturb an update's watch, unless the update cannot go on without it. */
     if (api->kind == API_TRANSFER_KIND_MOVE && update_needs_move(q->s, writer)) return true;
+    if (!api->source_id.p && transfer_instance_is_down(q->s, api)) return true;
     if (!creation_of(q->s, api->job) && !store_job_of(writer)->active_update) return true;
     return refuse(q, REFUSED_UPDATING, STR("The job is being updated."));
 }

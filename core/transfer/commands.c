@@ -1,6 +1,7 @@
 /* The calls that begin or abort a transfer. */
 #include "core/jobs/checks.h"
 #include "core/thrift/job_key.h"
+#include "core/operation/migrations.h"
 #include "core/transfer/transfer_impl.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -125,6 +126,8 @@ const struct api_volume_transfer *transfer_start_for(struct command *c, const st
     const struct api_volume_transfer *t = NULL;
     if (!transfer_admit(c->s, &request, &order, &refusal)) {
         reject(c, r->job, refusal);
+    } else if (transfer_lock_forecast(c->s, &order).p && migration_awaits_itself(c, r->job)) {
+        /* The response has the error. */
     } else if (c->ev->command.options.dry_run) {
         add_warnings(c, &order.api);
         warn_of_release(c, &order);

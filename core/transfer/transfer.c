@@ -391,6 +391,7 @@ static bool switch_volume(struct sched *s, struct operation *op)
     const struct api_persistent_volume *target = store_volume(s->store, api->target_id);
     if (!target) return operation_fail(s, op, "the volume is gone");
     assert(transfer_of(op)->spares_instance || !transfer_writer(s, api->job, api->instance));
+    transfer_undo_migrations(s, transfer_of(op), target);
     volume_put_first(s, target);
     placement_follow_volume(s, api->job, api->instance);
     return true;
@@ -743,7 +744,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
 {
     struct listed_transfer *other = transfer_of_instance(s, order->api.job, order->api.instance);
     if (other && !order->api.rehearsal) {
-        assert(transfer_of(&other->op)->is_expendable);
+        assert(transfer_displaces(s, &order->api, other));
         transfer_of(&other->op)->has_given_way = true;
         (void)operation_fail(s, &other->op, "it has given way to another transfer, and will be repeated");
     }

@@ -103,6 +103,8 @@ bool transfer_has_given_way(const struct sched *s, struct str id);
 bool transfer_blames_dump(const struct sched *s, struct str id);
 /* Fails it, unless it has ended. `why` completes "The transfer has failed: ". */
 void transfer_abort(struct sched *s, struct str id, const char *why);
+/* Tells an import in progress when its data was copied. */
+void transfer_set_copy_time(struct sched *s, struct str id, int64_t copied_ms);
 
 /* ---- commands ---- */
 

@@ -74,6 +74,7 @@ struct transfer {
     bool receiver_has_failed, blames_dump, is_expendable;
     uint32_t n_rejections; /* of the launches of its tasks */
     bool needs_lock, follows_job, has_given_way;
+    int64_t copied_ms; /* of the data that it imports, on the wall clock; 0: unknown */
 };
 
 static inline struct transfer *transfer_of(struct operation *op)
@@ -105,6 +106,12 @@ bool transfer_await_lock(struct sched *s, struct operation *op);
 bool transfer_may_stop(struct sched *s, struct transfer *t);
 /* It has stopped a task, or keeps one from starting. */
 void transfer_hold_lock(struct sched *s, struct transfer *t);
+/* lock_instance_is_down(). A shared directory never is. */
+bool transfer_instance_is_down(struct sched *s, const struct api_volume_transfer *api);
+/* Whether a new transfer ends the one that its instance has. */
+bool transfer_displaces(struct sched *s, const struct api_volume_transfer *api, const struct listed_transfer *other);
+/* To be called before the switch to the target, which may have older data: migrations_undo_since(). */
+void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct api_persistent_volume *target);
 
 /* ---- directory_steps.c ---- */
 

@@ -54,6 +54,36 @@ class AppReportsTest(unittest.TestCase):
             self.assertNotIn("20.rb" if command is RAKE else "Frame20", text)
 
     @extended
+    def test_a_migration_that_would_wait_for_its_own_release_is_rejected(self):
+        url = f"http://127.0.0.1:{self.c.scheduler.http_port}"
+        restart = f"AURORA_URL={url} HOME=$PWD {self.c.build}/aurora job restart www/prod/db"
+        jobs = [job("db", 1, data={"size": 8}), job("migrate", 1, service=False, command=restart, ram=128)]
+        self.assertIn("which is waiting for the job migrate", self.release(jobs, status=4))
+
+    @extended
+    def test_a_new_job_may_fail_its_check_early_but_not_for_long(self):
+        def database(name, then):
+            return job(name, 1, command=f"touch up; sleep 2; rm up; sleep 3; {then}; exec sleep 999",
+                       update={"watch": "4s"},
+                       health={"command": "test -e up", "every": "1s", "timeout": "4s", "failures": "unlimited"})
+
+        self.release([database("first", "touch up")])
+        self.aurora("job run -", input=json.dumps(database("alone", "touch up")))
+        self.assertIn("Instance 0 is failing its health check", self.release([database("second", "true")], status=4))
+        self.aurora("job run -", 4, input=json.dumps(database("broken", "true")))
+
+    @extended
+    def test_an_unchanged_file_waits_for_a_service_that_is_starting(self):
+        jobs = [job("web", 1, command="sleep 4; touch up; exec sleep 999",
+                    health={"command": "test -e up", "every": "1s"})]
+        self.release(jobs)
+        (task,) = self.running("web")
+        self.c.rpc("restartShards", job={"role": "www", "environment": "prod", "name": "web"}, shardIds=[0])
+        self.env["AURORA_CLIENT_SPEED"] = "1"
+        self.assertIn("No changes.", self.release(jobs))
+        self.assertNotIn(self.running("web"), ([], [task]))
+
+    @extended
     def test_a_revert_asks_before_a_job_with_data_goes_back(self):
         for build in 1, 2:
             self.release([job("db", build, data={"size": 8}), job("web", build)])

@@ -14,6 +14,7 @@
 
 enum {
     POLL_MS = 1000,
+    START_MS = 90 * 1000, /* for which a file without changes waits for its services, as the last check does */
     MAX_JOBS = LIMIT_RELEASE_JOBS + LIMIT_APPLICATION_JOBS,
 };
 
@@ -22,7 +23,7 @@ struct follower {
     enum api_release_job_state shown[MAX_JOBS];
     struct buf wait; /* what the release waits for */
     int64_t wait_ms; /* since when */
-    bool has_shown_wait, has_shown_failure;
+    bool has_shown_wait, has_shown_remedy, has_shown_failure;
 };
 
 /* ---- words ---- */
@@ -152,6 +153,13 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
     struct buf out = { 0 };
     diagnosis_add_line(&out, "", arena_strf(a, "Release %d is waiting. %s", r->number, buf_cstr(&f->wait)));
     add_obstacles(&out, f->cluster, r, a);
+
+    /* A rollback cannot be aborted, but a revert takes its place. */
+    if (!f->has_shown_remedy && r->state != API_RELEASE_STATE_QUEUED)
+        buf_addf(&out, "'aurora app %s %s' ends the release.\n",
+                 r->state == API_RELEASE_STATE_ROLLING_BACK ? "revert" : "abort",
+                 job_text(f->cluster->name, r->application));
+    f->has_shown_remedy = true;
     say_lines(&out);
 }
 
@@ -245,11 +253,38 @@ static enum status look(struct follower *f, const struct api_release *started, s
     return STATUS_OK;
 }
 
+/* Returns whether a service that is down starts in time. One that is failing or blocked gets no time. */
+static bool service_returns(struct cluster *c, const struct api_job_key *job)
+{
+    bool is_over = false, has_returned = false;
+    for (struct wait w = { .pause_ms = POLL_MS, .limit_ms = START_MS }; !is_over && wait_round(&w);) {
+        struct arena a = { 0 };
+        const struct api_job_status_result *s = diagnosis_fetch(c, &(struct job_key){ .job = *job }, &a);
+        has_returned = s && s->available > s->failing;
+        is_over =
+            !s || has_returned || (s->needs_attention && (s->failing || wait_elapsed_ms(&w) > QUIET_DEPLOYMENT_MS));
+        arena_release(&a);
+    }
+    return has_returned;
+}
+
+static enum status show_unchanged(struct cluster *c, const struct api_release_result *started)
+{
+    struct api_release_result result = *started;
+    while (result.n_down_jobs && rollout_waits() && service_returns(c, result.down_jobs)) {
+        result.down_jobs++;
+        result.n_down_jobs--;
+    }
+    result.has_down_jobs = result.n_down_jobs > 0;
+    return show_outcome(c, &result, GOAL_SUCCESS);
+}
+
 enum status release_follow(struct cluster *c, const struct api_release_result *started, enum release_goal goal)
 {
     const struct api_release *r = started->release;
     if (started->origin == API_RELEASE_ORIGIN_UNDER_WAY)
         say("The same command has started release %d, so no other is made.", r->number);
+    if (started->origin == API_RELEASE_ORIGIN_UNCHANGED) return show_unchanged(c, started);
     if (has_ended(r) || !rollout_waits()) return show_outcome(c, started, goal);
     timeout_set_consequence("The release continues; 'aurora app abort' rolls it back.");
 
@@ -299,7 +334,9 @@ static enum status call_revert(struct cluster *c, const struct api_revert_applic
     /* An older scheduler must reject the call, and not ignore the argument. */
     struct api_response *r;
     enum status st = rpc_ask_strictly(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, &r);
-    return st ? st : take_release(r, ret);
+    if (st) return st;
+    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
+    return take_release(r, ret);
 }
 
 enum status release_revert(const struct job_key *application, struct revert_options options)

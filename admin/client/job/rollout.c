@@ -17,7 +17,7 @@ enum {
     MAX_WATCH_MS = 5000, /* long enough to notice a service that crashes at startup */
 };
 
-static bool detach, full_watch;
+static bool full_watch;
 
 /* Of the rollout that is being followed. */
 static struct {
@@ -27,7 +27,7 @@ static struct {
 } progress;
 
 const struct option rollout_options[] = {
-    FLAG("detach", 'd', &detach, "exit as soon as the scheduler has accepted the change"),
+    FLAG("detach", 'd', &client.detaches, "exit as soon as the scheduler has accepted the change"),
     GROUP(timeout_options),
     OPTIONS_END,
 };
@@ -39,7 +39,7 @@ const struct option full_watch_options[] = {
 
 bool rollout_waits(void)
 {
-    return !detach;
+    return !client.detaches;
 }
 
 bool rollout_has_full_watch(void)
@@ -49,7 +49,7 @@ bool rollout_has_full_watch(void)
 
 void rollout_warn_of_lost_order(uint32_t n_jobs)
 {
-    if (detach && n_jobs > 1)
+    if (client.detaches && n_jobs > 1)
         warn("--detach drops the order of the jobs: none waits for the one before it, or is held back if that fails");
 }
 
@@ -203,6 +203,9 @@ static void judge_job(const struct rollout *r, struct arena *a, struct outcome *
     /* A run that will fail has not ended yet. */
     if (s->state == API_JOB_STATE_FAILING && !s->is_service) return;
 
+    /* A new job gets the tolerance of an update, since the first start of a database may pass a check too early. */
+    if (s->may_recover && r->applied && r->applied->action == API_DEPLOY_ACTION_CREATE) return;
+
     /* Instances that have stayed up for the watch are available, even if they have crashed before. */
     int64_t watch_ms = s->has_watch_ms && s->watch_ms < MAX_WATCH_MS ? s->watch_ms : MAX_WATCH_MS;
     if (full_watch && s->has_watch_ms) watch_ms = s->watch_ms;
@@ -347,7 +350,8 @@ enum status rollout_follow(const struct rollout *r)
         printf("Updating %s. The change applies in place, and restarts nothing.\n", r->key->text);
     else if (!client.json && r->applied && (size_t)r->applied->action < sizeof(actions) / sizeof(*actions))
         printf("%s %s.\n", is_restart ? "Started" : actions[r->applied->action], r->key->text);
-    if (detach) return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
+    if (client.detaches)
+        return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
 
     enum status st = STATUS_OK;
     bool is_over = false;

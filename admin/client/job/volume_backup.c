@@ -22,6 +22,7 @@ static struct {
     struct job_key key, from;
     const char *job_file;
     struct copy_choice choice;
+    int64_t copied_ms; /* of the copy that was chosen */
     bool stop, live, yes, delete;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
@@ -326,6 +327,7 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
     if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
     name_passed_over(&all, copy, choice);
     *ret_id = copy->id;
+    o.copied_ms = copy->time_ms;
     return STATUS_OK;
 }
 
@@ -374,6 +376,7 @@ static enum status restore(void)
     if (!watch.is_shared) THRIFT_SET(&args, source_instance, o.from.instances[0]);
     THRIFT_SET(&args, stop, o.stop);
     if (watch.is_rehearsal) return rehearse(&args);
+    THRIFT_SET(&args, copied_ms, o.copied_ms);
 
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);

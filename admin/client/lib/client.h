@@ -48,6 +48,7 @@ struct client {
     bool json;            /* --json, --write-json: the result is one JSON text */
     bool verbose;         /* --verbose */
     bool bypass_redirect; /* ask this scheduler, even if another one leads */
+    bool detaches;        /* --detach: the command waits for no outcome */
     const char *program;  /* "aurora" or "aurora_admin" */
     bool is_admin;
     const char *command; /* "aurora job create" */

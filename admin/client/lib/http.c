@@ -104,6 +104,16 @@ static struct curl_slist *set_request(CURL *h, const struct http_exchange *x)
 {
     struct curl_slist *headers = NULL;
     if (client.bypass_redirect) headers = curl_slist_append(headers, "Bypass-Leader-Redirect: true");
+
+    /* In a task, name the job, so that the scheduler rejects a command that would wait for that job. */
+    const char *job = client.detaches ? NULL : getenv("AURORA_JOB_KEY");
+    if (job && *job && !strpbrk(job, "\r\n")) {
+        struct buf caller = { 0 };
+        buf_addf(&caller, "Aurora-Caller: %s", job);
+        headers = curl_slist_append(headers, buf_cstr(&caller));
+        buf_release(&caller);
+    }
+
     if (x->body.p) {
         struct buf type = { 0 };
         buf_addf(&type, "Content-Type: %s", x->content_type);

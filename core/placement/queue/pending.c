@@ -12,6 +12,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/stats.h"
+#include "core/operation/lock.h"
 #include "core/placement/assign/assignment.h"
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/fit/bookings.h"
@@ -382,12 +383,23 @@ static void check_holds(struct sched *s, struct group *g)
     }
 }
 
+/* Whether the group is that of a batch job which must wait for an overdue dump. */
+static bool awaits_dump(struct sched *s, struct group *g)
+{
+    enum { POLL_MS = 1000 };
+    if (g->config->api->is_service) return false;
+    buf_reset(&g->data.obstacle);
+    buf_add_str(&g->data.obstacle, lock_delay_of_run(s, g->config->api->job));
+    if (g->data.obstacle.len) pending_try_after(s, g, POLL_MS);
+    return g->data.obstacle.len > 0;
+}
+
 static void evaluate(struct sched *s, struct group *g)
 {
     struct pending *p = &s->placement->pending;
     assert(g->n_tasks > 0);
-    bool awaits_storage = config_has_storage(g->config) && !storage_ready(s, g);
-    if (awaits_storage || (g->data.size && !data_ready(s, g)) || !secrets_ready(s, g)) {
+    bool must_wait = awaits_dump(s, g) || (config_has_storage(g->config) && !storage_ready(s, g));
+    if (must_wait || (g->data.size && !data_ready(s, g)) || !secrets_ready(s, g)) {
         if (g->data.obstacle.len) pending_wait_end(s, g);
         set_state(s, g, GROUP_WAITING);
         return;

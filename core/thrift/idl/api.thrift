@@ -1758,6 +1758,8 @@ struct JobStatusResult {
   33: optional string overdue
   /** Whose call to the job closed environments have last refused, if that was within an hour. */
   70: optional string refusedCall
+  /** Set if the state is FAILING only for health checks that an update would still tolerate. */
+  102: optional bool mayRecover
 }
 
 /** The jobs of an application, to be deployed as one release. Give either `file`, or `application` and `jobs`. */
@@ -1852,6 +1854,9 @@ struct ReleaseJob {
   /** The id of the Docker image that the job ran when the release succeeded, and when it came to the job. */
   32: optional string imageId
   33: optional string previousImageId
+  /** Before the release changed any job, no instance of the service worked; or at least one was failing. */
+  40: optional bool wasDown
+  41: optional bool wasFailing
 }
 
 struct ReleaseFailure {
@@ -1864,6 +1869,8 @@ struct ReleaseFailure {
   /** Of the task whose output explains it. */
   4: optional TaskExit taskExit
   5: bool isAbort
+  /** All jobs were deployed, and none was rolled back: `job` was down before the release, and still is. */
+  12: optional bool isDeployed
 }
 
 struct Release {
@@ -1911,7 +1918,7 @@ struct ReleaseResult {
   2: optional ReleaseOrigin origin
   /** From a dry run of revertApplication: the jobs with data whose image or command would go back. */
   30: optional list<JobKey> dataJobs
-  /** With UNCHANGED: the services that are failing, and have no available instance. */
+  /** With UNCHANGED: the services of which no instance works. */
   31: optional list<JobKey> downJobs
   /** From getRelease with withFile: ReleaseRequest.fileText, if it was kept. A revert has that of its target. */
   60: optional string fileText
@@ -2829,8 +2836,8 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
   /** Removes this cluster's off-site copies of a job or shared directory that is gone, and returns them. `truncated` asks for another call. */
   Response deleteVolumeBackups(1: JobKey job, 2: bool shared)
-  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. */
-  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse)
+  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. copiedMs is the copy's timeMs; without it, any copy but the newest counts as older than all migrations. */
+  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse, 16: i64 copiedMs)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared`, an unused directory: no id keeps it as a spare for a week, and the id "current" does not. */
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. With copyId, it sends that off-site copy, and the job need not exist. */

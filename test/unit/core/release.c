@@ -36,6 +36,7 @@ static struct small_cluster *m;
 static struct {
     const char *application, *task, *settings, *options; /* what the next files have */
     const char *cron;                                    /* the name of their cron job */
+    const char *broken;                                  /* a job whose tasks fail, whatever its version; or NULL */
 } with;
 
 static struct task_list tasks_in(uint32_t states)
@@ -50,7 +51,8 @@ static void end_tasks(struct small_cluster *cluster)
         const struct task *t = l.v[i];
         char mark = t->config->api->executor_config->data.p[0];
         int64_t age_ms = cluster->rig.now_ms - task_last_event_ms(t);
-        bool fails = mark == '!' || (mark == '~' && age_ms >= 10 * SECOND);
+        bool fails =
+            mark == '!' || str_eq(task_job(t)->name, str_c(with.broken)) || (mark == '~' && age_ms >= 10 * SECOND);
         if (age_ms < SECOND || mark == '?' || (t->config->api->is_service && !fails)) continue;
         rig_status(&cluster->rig, TEXT("%s", t->id.p), fails ? RIG_FAILED : RIG_FINISHED);
         return;
@@ -64,6 +66,7 @@ static int set_up(void **state)
     m->check = end_tasks;
     with.application = "store";
     with.cron = "nightly";
+    with.broken = NULL;
     with.task = with.options = "";
     with.settings = ",'rollbackOnFailure':true";
     return 0;
@@ -453,7 +456,6 @@ CASE(only_the_newest_release_waits)
     start(SHOP(2));
     small_run(m, 2 * SECOND);
     start(SHOP(3));
-    assert_int_equal(start(SHOP(1))->release->number, 1);
     assert_int_equal(result_of(send_file("startRelease", SHOP(3), ",'message':'again'"))->release->number, 3);
     EXPECT_STATE(2, REPLACED);
     EXPECT_IN(release(3)->waiting_for.p, "Release 1");
@@ -465,6 +467,31 @@ CASE(only_the_newest_release_waits)
     start(SHOP(4));
     assert_int_equal(run(SHOP(3))->number, 5);
     assert_string_equal(running(), RUNNING(3));
+}
+
+CASE(the_file_of_the_last_pipeline_runs_in_the_end)
+{
+    start(SHOP(1));
+    assert_int_equal(start(SHOP(1))->release->number, 1);
+    start(SHOP(2));
+    assert_int_equal(run(SHOP(1))->number, 3);
+    EXPECT_STATE(2, REPLACED);
+    assert_string_equal(running(), RUNNING(1));
+}
+
+CASE(a_revert_that_only_aborts_says_what_still_runs)
+{
+    run("migrate=1 web=1");
+    run("migrate=2 web=2");
+    start("migrate=3? web=3");
+    run_until("migrate=3");
+    EXPECT_IN(call("revertApplication", ""),
+              "Release 2 still runs. To leave release 2, run 'aurora app revert --to 1 role/prod/store'.");
+    assert_int_equal(finish()->reverts_to, 2);
+
+    start("migrate=5 web=5");
+    run_until("web=5");
+    assert_null(strstr(call("revertApplication", ""), "still runs"));
 }
 
 CASE(an_abort_rolls_back_and_is_no_problem)
@@ -582,6 +609,101 @@ CASE(a_revert_judges_an_unchanged_service_by_what_it_does_meanwhile)
     EXPECT_IN(finish()->summary.p, "at job db. It has not stayed available.");
 }
 
+/* ---------------- services that a release does not change ---------------- */
+
+CASE(a_release_that_breaks_an_unchanged_service_is_rolled_back)
+{
+    run("migrate=1 web=1 api=1");
+    start("migrate=2 web=2 api=1");
+    run_until("web=2");
+    with.broken = "api";
+    EXPECT_IN(finish()->summary.p, "at job api. It has not stayed available. The task failed. Rolled back: web.");
+
+    /* The migration is the only change, and its effect takes a moment. */
+    with.broken = NULL;
+    small_run(m, 10 * MINUTE);
+    start("migrate=3 web=1 api=1");
+    while (!release(3)->jobs[0].finished_ms) small_run(m, TICK);
+    small_run(m, 2 * SECOND);
+    with.broken = "api";
+    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
+}
+
+CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
+{
+    run("web=1 api=1 old=1");
+    with.broken = "api";
+    for (int version = 2; version <= 4; version++) {
+        /* The release may find the service between two crashes. */
+        small_run(m, MINUTE);
+        while (version == 3 && !job_named("api")->n_in[API_SCHEDULE_STATUS_RUNNING]) small_run(m, TICK);
+        send_file("startRelease", TEXT("web=%d api=1", version), ",'prune':true");
+        small_run(m, SECOND);
+        small_fail_over(m);
+
+        const struct api_release *r = finish();
+        assert_int_equal(r->state, API_RELEASE_STATE_FAILED);
+        assert_true(r->finished_ms - r->created_ms < 30 * SECOND);
+        EXPECT_IN(problem(), "at job api. It was down before the release, and still is.");
+        assert_string_equal(running(), TEXT("api=1 web=%d", version));
+    }
+    assert_int_equal(application()->release, 1);
+
+    /* A revert undoes the last change, however often its pipeline was retried, and so does the retry of the revert. */
+    send_file("startRelease", "web=4 api=1", ",'prune':true");
+    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(revert()->reverts_to, 3);
+        assert_string_equal(running(), "api=1 web=3");
+    }
+
+    /* The service does not sit out its penalty when a release has cured it. */
+    while (!job_named("api")->n_in[API_SCHEDULE_STATUS_THROTTLED]) small_run(m, TICK);
+    with.broken = NULL;
+    assert_int_equal(run("web=5 api=1")->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_null(problem());
+}
+
+CASE(an_unchanged_file_names_each_service_that_is_down)
+{
+    run("web=1 api=1");
+    with.broken = "api";
+    small_run(m, MINUTE);
+    while (!job_named("api")->n_in[API_SCHEDULE_STATUS_RUNNING]) small_run(m, TICK);
+    assert_int_equal(start("web=1 api=1")->n_down_jobs, 1);
+}
+
+CASE(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs)
+{
+    run("web=1 api=1");
+    start("web=2 api=1");
+    run_until("web=2");
+    with.broken = "api";
+    small_run(m, 8 * SECOND);
+    EXPECT_STATE(2, DEPLOYING);
+
+    start("web=2 api=2");
+    with.broken = NULL;
+    small_run(m, 2 * SECOND);
+    assert_int_equal(release(2)->replaced_by, 3);
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_string_equal(running(), "api=2 web=2");
+}
+
+CASE(the_first_line_of_a_failure_has_its_cause)
+{
+    start("migrate=1? web=1");
+    run_until("migrate=1");
+    small_run(m, 2 * SECOND);
+    rig_status_of(&m->rig, &(struct status_update){ .task_id = store_job_instance(job_named("migrate"), 0)->id,
+                                                    .state = RIG_FAILED,
+                                                    .message = STR("Memory limit exceeded"),
+                                                    .reason = -1,
+                                                    .timestamp_ms = -1 });
+    finish();
+    EXPECT_IN(problem(), "failed at job migrate. It ran out of memory");
+}
+
 CASE(a_job_that_will_stop_gives_its_room_early_and_only_if_that_helps)
 {
     run("other=1x76 web=1x3");
@@ -693,7 +815,8 @@ CASE(a_migration_without_room_ends_at_its_time_limit)
     run("web=1x80");
     with.task = ",'metadata':[{'key':'" OPTION_TIME_LIMIT "','value':'30000'}]";
     const struct api_release *r = run("migrate=2");
-    EXPECT_IN(r->summary.p, "could not start within its time_limit. Job migrate was stopped before it had started.");
+    EXPECT_IN(r->summary.p,
+              "time_limit. It lacks room, quota or a secret. Job migrate was stopped before it had started.");
     assert_in_range(r->finished_ms - r->created_ms, 30 * SECOND, 35 * SECOND);
 }
 
@@ -1012,6 +1135,13 @@ int main(void)
         TEST(a_killed_migration_is_no_success),
         TEST(a_deployment_of_another_command_stays),
         TEST(only_the_newest_release_waits),
+        TEST(the_file_of_the_last_pipeline_runs_in_the_end),
+        TEST(a_revert_that_only_aborts_says_what_still_runs),
+        TEST(a_release_that_breaks_an_unchanged_service_is_rolled_back),
+        TEST(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix),
+        TEST(an_unchanged_file_names_each_service_that_is_down),
+        TEST(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs),
+        TEST(the_first_line_of_a_failure_has_its_cause),
         TEST(an_abort_rolls_back_and_is_no_problem),
         TEST(a_migration_waits_for_one_that_is_being_stopped),
         TEST(a_revert_is_concurrent_and_never_returns_to_what_it_undid),
