@@ -129,6 +129,9 @@ CORE_BUGS = {
     "lock-is-never-dropped": (
         "releases", "ends", ("core/gate/outages.c", {"is_asking ? LOCK_QUEUED : LOCK_ABSENT": "c->claim.state"}),
     ),
+    "repair-waits-for-other-jobs": (
+        "releases", "repairs", ("core/operation/lock.c", {"return release->is_repair;": "return false;"}),
+    ),
     "checksum-ignored": ("causes", "data", (TRANSFER, {"sender->stream_sum != receiver->stream_sum": "false"})),
     "volume-not-switched": ("causes", "data", (TRANSFER, {"volume_put_first(s, target);": ""})),
     "revert-ignores-order": ("releases", "database", (ORDER, {"if (has_data) return HOLDS_ALL;": ""})),

@@ -27,6 +27,7 @@
  *
  * Each seed also plays a part of the table of pairs, whose rules are in lib/pairs.h. An argument selects one test. */
 #include "core/jobspec/jobspec.h"
+#include "core/record/record.h"
 #include "core/status/problems.h"
 #include "core/store/job_versions.h"
 #include "core/store/task.h"
@@ -682,6 +683,11 @@ static void play_team_round(struct team *t)
 {
     struct model *m = t->m;
     struct layout before = observe(t);
+
+    /* An instance that a restart of the last round has just stopped still belongs to the site. */
+    const struct job *web = store_job(m->rig.mirror, &(struct api_job_key){ STR("web"), STR("prod"), STR("j3") });
+    if (restart_running(web) && before.jobs[WEB].instances) before.jobs[WEB].instances = (int)job_present(web);
+
     t->is_disturbed = false;
     bool is_revert = t->newest > 1 && !model_draw(m, 0, 2) && team_reverts(t);
     if (!is_revert) {
@@ -952,8 +958,8 @@ static void an_application_is_released_as_one(void **state)
     assert_true(seeds < 60 || (t.ended[API_RELEASE_STATE_REPLACED] && t.reverts && t.lost && t.kept));
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 
-    /* A restart of the database meets a release. */
-    static const uint64_t once_failed[] = { 920620, 950287 };
+    /* A restart meets a release. */
+    static const uint64_t once_failed[] = { 920620, 950287, 127000123 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
@@ -966,6 +972,20 @@ static void any_two_operations_may_meet(void **state)
         "%u seeds: %u pairs of a table with %u, %u of them overlapping; %u operations succeeded, and %u did not\n",
         (unsigned)seeds, t.played, pairs_in_table(), t.overlapping, t.succeeded, t.failed);
     assert_true(t.played < pairs_in_table() || (2 * t.overlapping > t.played && t.succeeded > 2 * t.failed));
+
+    /* A scaling begins while a forced release restarts the job. */
+    static const uint64_t once_failed[] = { 127000806, 127001368 };
+    seeds_run_list(pairs_run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
+}
+
+static void no_repair_waits(void **state)
+{
+    (void)state;
+    struct repairs_totals t = { 0 };
+    uint64_t seeds = seeds_run(repairs_run_seed, &t);
+    print_message("%u seeds: %u incidents, %u of them beside another operation; %u repairs have begun\n",
+                  (unsigned)seeds, t.played, t.contested, t.begun);
+    assert_true(seeds < 50 || (2 * t.contested > seeds && 2 * t.begun > seeds));
 }
 
 int main(int argc, char **argv)
@@ -978,6 +998,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_move_waits_for_the_migration),
         cmocka_unit_test(an_application_is_released_as_one),
         cmocka_unit_test(any_two_operations_may_meet),
+        cmocka_unit_test(no_repair_waits),
     };
     if (getenv("PAIR")) cmocka_set_test_filter("any_two_operations_may_meet");
     if (argc > 1) cmocka_set_test_filter(argv[1]);

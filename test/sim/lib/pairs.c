@@ -1,63 +1,15 @@
 /* The operations of pairs.def on virtual time, and their judge. */
-#include "test/sim/lib/pairs.h"
+#include "test/sim/lib/pairs_impl.h"
 
 #include "core/status/problems.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/transfer/transfer.h"
-#include "test/sim/lib/pairs_shop.h"
 #include "test/sim/lib/scenario.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { SECOND = 1000, MINUTE = 60 * SECOND, PATIENCE_MS = 20 * MINUTE, RETURN_MS = 90 * SECOND };
-enum { DEPLOYS = 1, STOPS_DB = 2, STOPS_ALL = 4, ENDS_COPY = 8, REWINDS = 16 };
-
-/* What the command of an operation would exit with. */
-enum outcome {
-    NOT_BEGUN,
-    IN_PROGRESS,
-    SUCCEEDED,
-    FAILED,
-    REJECTED, /* with a reason, and without a change */
-};
-
-struct pair;
-struct action;
-
-/* Begins the action if its outcome is NOT_BEGUN, and otherwise looks at it. Returns its outcome. */
-typedef enum outcome operation_fn(struct pair *p, struct action *a);
-
-struct operation_row {
-    const char *name;
-    operation_fn *advance;
-    int seconds;
-    unsigned effects;
-};
-
-struct action {
-    const struct operation_row *row;
-    enum outcome outcome;
-    int64_t began_ms, ended_ms;
-    struct str why; /* of a failure */
-
-    int number;        /* of its release */
-    int version, code; /* that its release deploys */
-    bool must_fail, changes_db;
-    struct str id; /* of its transfer or restart */
-    int agent, n_dumps;
-    int64_t until_ms;
-};
-
-struct pair {
-    struct shop *shop;
-    struct model *m;
-    struct action actions[2];
-    int n_files, db_version;
-    int versions[SHOP_VERSIONS]; /* by the number of the release */
-};
 
 #define EACH_ACTION(p, a) for (struct action * (a) = (p)->actions; (a) < (p)->actions + 2; (a)++)
 #define RULE(p, rule, holds, fmt, ...)                                                                                 \
@@ -319,9 +271,7 @@ static enum outcome agent_loss(struct pair *p, struct action *a)
 }
 
 static const struct operation_row table[] = {
-#define BOTH(...) __VA_ARGS__,
-#define REAL(...)
-#define OPERATION(name, worlds, seconds, effects) worlds({ #name, name, seconds, effects })
+#define OPERATION(name, seconds, effects) { #name, name, seconds, effects },
 #include "test/sim/lib/pairs.def"
 };
 enum { ROWS = sizeof(table) / sizeof(*table) };
@@ -582,15 +532,30 @@ static void await_random_step(struct pair *p)
         tick(p);
 }
 
-static void play(uint64_t seed, unsigned first, unsigned second, char why[256], struct pairs_totals *totals)
+const struct operation_row *pair_row(const char *name)
+{
+    unsigned i = 0;
+    while (i < ROWS && strcmp(table[i].name, name) != 0) i++;
+    assert(i < ROWS);
+    return &table[i];
+}
+
+struct pair pair_open(uint64_t seed, const struct operation_row *first, const struct operation_row *second,
+                      char why[256])
 {
     struct pair p = { .shop = shop_open(seed, why),
-                      .actions = { { .row = &table[first] }, { .row = &table[second] } },
+                      .actions = { { .row = first }, { .row = second } },
                       .n_files = 2,
                       .db_version = 1,
                       .versions = { 0, 1, 2 } };
     p.m = p.shop->m;
-    model_trace(p.m, "== %s, and then %s", table[first].name, table[second].name);
+    model_trace(p.m, "== %s, and then %s", first->name, second->name);
+    return p;
+}
+
+static void play(uint64_t seed, unsigned first, unsigned second, char why[256], struct pairs_totals *totals)
+{
+    struct pair p = pair_open(seed, &table[first], &table[second], why);
     if (!*why) {
         advance(&p, &p.actions[0]);
         await_random_step(&p);

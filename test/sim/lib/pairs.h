@@ -5,6 +5,8 @@
  *   waits    queries, requests and operations fail or wait only where the manual says so
  *   success  status 0 is true a minute later: the named version runs and works
  *   ends     everything ends, or a problem names what it waits for
+ *   repairs  when the application is down, the operation that would repair it begins within ten seconds, whatever
+ *            else runs or waits (pairs_repairs.c)
  *
  * With PAIR=first,second a seed skips its other pairs. */
 #ifndef AURORA_SIM_PAIRS_H
@@ -21,5 +23,12 @@ struct pairs_totals {
 
 unsigned pairs_in_table(void);
 void pairs_run_seed(uint64_t seed, char why[256], void *totals);
+
+struct repairs_totals {
+    unsigned played, contested; /* incidents, and those whose repair has met another operation */
+    unsigned begun;             /* repairs; in the other incidents, something else has brought the application back */
+};
+/* Two operations meet, the application goes down, and a user asks for its repair. */
+void repairs_run_seed(uint64_t seed, char why[256], void *totals);
 
 #endif

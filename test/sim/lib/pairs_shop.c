@@ -1,6 +1,7 @@
 #include "test/sim/lib/pairs_shop.h"
 
 #include "core/jobspec/jobspec.h"
+#include "core/record/record.h"
 #include "core/store/task.h"
 #include "core/transfer/transfer.h"
 #include "test/sim/lib/scenario.h"
@@ -47,6 +48,7 @@ static void on_launch(void *observer, struct model_process *p, const struct task
     if (p->has_check) p->changes_ms = own->due_ms;
     if (p->job == SHOP_WORKER) p->shutdown_ms = model_draw(m, 0, 1) ? 200 : model_draw(m, SECOND, 40 * SECOND);
     if (p->job != SHOP_DB || own->is_neighbor) return;
+    if (own->version == shop->hanging_db_version) p->changes_ms = own->due_ms = NOT_YET;
 
     /* A restore that has loaded its dump first starts the database before the model has seen its end. */
     for (const struct model_transfer *x = m->transfers; x < m->transfers + m->n_transfers; x++) {
@@ -82,7 +84,7 @@ static void run_migration(struct shop *shop, struct model_process *p)
     struct model *m = shop->m;
     const struct model_process *db = shop_working(shop, SHOP_DB, false);
     if (!db) {
-        model_exit(m, p, RIG_FAILED);
+        if (!shop->migration_waits) model_exit(m, p, RIG_FAILED);
         return;
     }
 
@@ -109,9 +111,12 @@ static void run_process(struct shop *shop, struct model_process *p)
         return;
     }
 
+    /* Mesos kills a task that has not passed its check within the grace period. */
+    if (own->due_ms == NOT_YET && shop->m->rig.now_ms - p->launched_ms > 2 * MINUTE) model_exit(shop->m, p, RIG_FAILED);
+
     /* A service with a check decides just before it would pass that. */
     if (shop->m->rig.now_ms < own->due_ms) return;
-    bool lacks_database = p->job != SHOP_DB && !shop_working(shop, SHOP_DB, own->is_neighbor);
+    bool lacks_database = p->job != SHOP_DB && p->job != SHOP_ARCHIVE && !shop_working(shop, SHOP_DB, own->is_neighbor);
     if (lacks_database || (!own->is_neighbor && shop->broken_job[own->version] == p->job))
         model_exit(shop->m, p, RIG_FAILED);
     else if (p->job == SHOP_SMOKE)
@@ -237,9 +242,9 @@ int shop_send(struct shop *shop, int version, int db_version, bool is_forced)
                    "   data: {size: 100, backup: {cron: '0 0 29 2 *', dump: postgres, rehearse: true}}}\n"
                    "- {<<: *c, job: web/prod/j2, service: false, time_limit: 10m}\n"
                    "- {<<: *c, job: web/prod/j3, " HEALTH ", update: {watch: 15s, surge: 1, progress_deadline: 10m}}\n"
-                   "- {<<: *c, job: web/prod/j4, instances: %d, stop: 60s, update: {watch: 15s}}\n"
+                   "- {<<: *c, job: web/prod/j4, instances: %d, stop: 60s, update: {watch: 15s%s}}\n"
                    "- {<<: *c, job: web/prod/j5, service: false, time_limit: 10m}\n",
-                   version, db_version, SHOP_WORKERS);
+                   version, db_version, SHOP_WORKERS, shop->has_worker_surge ? ", surge: 1" : "");
     return send_text(shop->m, text, is_forced);
 }
 
@@ -273,6 +278,45 @@ static void await_release(struct shop *shop, const char *environment, int number
               r ? r->summary.p : "no release");
 }
 
+void shop_add_archive(struct shop *shop)
+{
+    (void)send_text(shop->m,
+                    STR("application: web/prod/archive\n"
+                        "jobs:\n"
+                        "- {job: web/prod/j6, command: '@1', cpus: 1, ram: 100, disk: 1, where: {rack: r1}, " HEALTH
+                        ",\n"
+                        "   data: {size: 5000}, update: {watch: 1s}}\n"),
+                    false);
+    for (int i = 0; i < 30 * SECOND / shop->m->tick_ms; i++) shop_tick(shop);
+    SHOP_RULE(shop, "waits", shop_working(shop, SHOP_ARCHIVE, false), "alone, the archive has not started");
+}
+
+void shop_begin_overdue_dump(struct shop *shop)
+{
+    enum { ABORTS = 3 };
+    struct model *m = shop->m;
+    (void)model_call(m, "backupVolume", "{" SHOP_JOB ",'instance':0}", SHOP_DB);
+    for (int aborts = 0; aborts <= ABORTS; aborts++) {
+        for (int i = 0; i < 2 * MINUTE / m->tick_ms && !dump_is_running(shop); i++) shop_tick(shop);
+        SHOP_RULE(shop, "ends", dump_is_running(shop), "after %d aborts, the dump has not begun", aborts);
+        if (aborts == ABORTS) return;
+
+        shop_run_batch(shop, SHOP_SMOKE);
+        for (int i = 0; i < MINUTE / m->tick_ms && dump_is_running(shop); i++) shop_tick(shop);
+    }
+}
+
+void shop_run_batch(struct shop *shop, enum shop_job job)
+{
+    struct model *m = shop->m;
+    struct api_job_key key = { STR("web"), STR("prod"), arena_strf(&m->arena, "j%d", job) };
+    struct api_job_configuration description = record_job(m->rig.s, record_load(m->rig.s, &key, &m->arena));
+    struct api_deploy_request request = { .description =
+                                              thrift_clone(&api_job_configuration_desc, &description, &m->arena) };
+    bool is_accepted = model_call_with(m, "applyJob", &(struct api_apply_job_args){ .request = &request }, key.name.p);
+    SHOP_RULE(shop, "waits", is_accepted, "a batch job is rejected: %s", rig_answer(&shop->m->rig, shop->m->rig.reply));
+}
+
 struct shop *shop_open(uint64_t seed, char why[256])
 {
     struct sched_config config;
@@ -282,6 +326,7 @@ struct shop *shop_open(uint64_t seed, char why[256])
 
     struct shop *shop = xcalloc(1, sizeof(*shop));
     struct model *m = shop->m = model_new_brisk(seed, &config, SHOP_AGENTS, CPUS, why);
+    shop->has_worker_surge = seed % 2;
     m->tick_ms = 250;
     m->rig.compares_seldom = true;
     m->max_kill_ms = 3 * SECOND;

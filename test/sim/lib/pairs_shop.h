@@ -13,7 +13,8 @@
 #define SHOP_JOB "'job':{'role':'web','environment':'prod','name':'j%d'}"
 #define SHOP_RULE(shop, rule, holds, ...) ((holds) ? (void)0 : seeds_violate((shop)->m->why, rule, __VA_ARGS__))
 
-enum shop_job { SHOP_DB = 1, SHOP_MIGRATE, SHOP_WEB, SHOP_WORKER, SHOP_SMOKE };
+/* The last one is a service with data that is not in the file. */
+enum shop_job { SHOP_DB = 1, SHOP_MIGRATE, SHOP_WEB, SHOP_WORKER, SHOP_SMOKE, SHOP_ARCHIVE };
 enum { SHOP_AGENTS = 6, SHOP_VERSIONS = 8, SHOP_WORKERS = 2, SHOP_RESTICS = 8 };
 
 /* What the shop knows of a process beyond the model. */
@@ -45,6 +46,9 @@ struct shop {
     int code, secret;
     int broken_job[SHOP_VERSIONS]; /* the job that fails in this version; 0: none */
     int dump_mb;
+    int hanging_db_version; /* with which the database never gets through its start; 0: none */
+    bool migration_waits;   /* for the database, instead of failing without it */
+    bool has_worker_surge;
 
     struct shop_data acknowledged, last_dump, restored; /* the last is what the restore in progress loads */
     int n_dumps;
@@ -57,6 +61,13 @@ struct shop *shop_open(uint64_t seed, char why[256]);
 void shop_close(struct shop *shop);
 /* Lets one tick pass. */
 void shop_tick(struct shop *shop);
+
+/* Starts SHOP_ARCHIVE, in an application of its own. */
+void shop_add_archive(struct shop *shop);
+/* Lets batch jobs abort a dump until it no longer gives way, and returns when it runs again. */
+void shop_begin_overdue_dump(struct shop *shop);
+/* Runs a batch job of the file outside a release. */
+void shop_run_batch(struct shop *shop, enum shop_job job);
 
 /* Sends production's file. Returns the number of its release; 0: it was rejected. */
 int shop_send(struct shop *shop, int version, int db_version, bool is_forced);
