@@ -364,9 +364,16 @@ class Application(TaskClientTest):
     def test_a_database_in_an_anonymous_volume(self):
         for image, volumes, path in (("postgres:16", [], "postgresql/data"), ("postgres", [], "postgresql"),
                                      ("postgres:17-alpine", ["a:/var/lib/postgresql"], "postgresql/data"),
+                                     ("pgvector/pgvector:pg17", [], "postgresql"),
+                                     ("timescale/timescaledb:latest-pg16", ["a:/var/lib/postgresql"], "postgresql"),
+                                     ("localhost/mirror/postgres:16", ["/var/lib/postgresql/data"], "postgresql/data"),
                                      ("mariadb", ["/var/lib/mysql"], "mysql")):
             self.load(db={"image": image, "volumes": volumes})
             self.assertEqual(self.jobs["db"]["data"]["mount"], f"/var/lib/{path}")
+        for volumes, path in ([], "/data/db"), (["a:/data"], "/data"):
+            self.load(db={"image": "mongo:8", "command": "mongod --auth", "volumes": volumes})
+            self.assertEqual((self.jobs["db"]["data"]["mount"], self.jobs["db"]["data"]["backup"]["while"]),
+                             (path, "stopped"))
 
         self.load(conf="PGDATA=/elsewhere", db=DB | {"env_file": "conf"})
         self.assertRegex(self.notes, r"\ABefore you run the file:\n.*at PGDATA")

@@ -245,15 +245,15 @@ class ImagesTest(ImagesCase):
 class RehearsedImagesTest(ImagesCase):
     """Small, ordinary databases whose dumps are hard to load. Rehearsals are on by default."""
 
-    def deploy_postgres(self, *args: str) -> None:
+    def deploy_postgres(self, *args: str, mount: str = "/var/lib/postgresql/data") -> None:
         add_postgres(self.engine, "localhost/database:1", Path(ROOT, "build/pg-cron"))
         self.c.start()
         variables = {"POSTGRES_USER": "the-owner", "POSTGRES_DB": "shop", "POSTGRES_PASSWORD_FILE": "/run/password",
                      "POSTGRES_INITDB_ARGS": "-E UTF8"}
-        self.aurora("job run @db", self.database(
+        self.job = self.database(
             5432, "pg_isready -t 0 -h 127.0.0.1", "", docker={"image": "localhost/database:1"}, env=variables,
-            args=["-c", "shared_buffers=16MB", *args], stop_signal="SIGINT",
-            data=backup("postgres", mount="/var/lib/postgresql/data")))
+            args=["-c", "shared_buffers=16MB", *args], stop_signal="SIGINT", data=backup("postgres", mount=mount))
+        self.aurora("job run @db", self.job)
 
     def await_rehearsal(self) -> str:
         """Of a new copy. Returns the loader's error."""
@@ -295,7 +295,7 @@ class RehearsedImagesTest(ImagesCase):
             create function is_zone(int) returns bool language sql as 'select $1 in (table public.zones)';
             create table addresses (n int constraint known check (is_zone(n))); insert into addresses values (1)""")
         self.assertIn("violates check constraint", self.await_rehearsal())
-        self.wait(lambda: "violates check" in str(self.c.rpc("getClusterStatus")), "the problem")
+        self.wait(lambda: "does not load" in str(self.c.rpc("getClusterStatus")), "the problem")
 
         self.psql("""create function tidy(text) returns text immutable language sql as 'select lower($1)';
             create function slug(text) returns text immutable language sql as 'select tidy($1)';
@@ -307,6 +307,48 @@ class RehearsedImagesTest(ImagesCase):
         self.shell("sed -i 's/select tidy/select public.tidy/; s/CONSTRAINT known CHECK .*/CHECK (true)/' db.sql")
         self.aurora("volume import --stop --yes @db/0 db.sql")
         self.assertEqual(self.psql("table orders; table addresses"), "Teapot|teapot\n1\n")
+
+    def test_the_database_and_the_password_that_the_job_names(self) -> None:
+        self.deploy_postgres()
+        self.psql("create table orders as select 7 as n")
+        self.aurora("volume backup @db/0")
+        self.assertNotIn("password", self.aurora(RESTORE))
+
+        self.psql("alter user \"the-owner\" password 'rotated'")
+        self.aurora("volume backup @db/0")
+        self.assertIn("the-owner now has the password of the job", self.aurora(RESTORE))
+
+        self.psql("\\c template1\nalter database shop rename to other")
+        self.aurora("volume backup @db/0")
+        task = self.running("db")
+        self.assertRegex(self.aurora(RESTORE, status=4), "database is shop, but the dump has only other, postgres.*RENAME")
+        self.assertEqual(self.running("db"), task)
+        self.aurora("volume export --offsite @db/0 db.sql")
+        self.shell(r"sed -i '$i \\\\connect template1\nALTER DATABASE other RENAME TO shop;' db.sql")
+        self.aurora("volume import --stop --yes @db/0 db.sql")
+        self.assertEqual(self.psql("table orders"), "7\n")
+
+    def test_the_same_for_mariadb(self) -> None:
+        self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})
+        self.mariadb("alter user shop identified by 'rotated'")
+        self.aurora("volume backup @db/0")
+        self.assertIn("shop now has the password of the job", self.aurora(RESTORE))
+        self.assertEqual(self.mariadb("select * from total", "shop", "own"), "1000\n")
+
+        self.mariadb("drop database shop")
+        self.aurora("volume backup @db/0")
+        self.assertIn("database is shop, but the dump has only gone", self.aurora(RESTORE, status=4))
+
+    def test_a_server_above_and_beside_its_volume(self) -> None:
+        self.deploy_postgres(mount="/var/lib/postgresql")
+        self.psql("create table orders as select 7 as n")
+        self.assertEqual(self.await_rehearsal(), "")
+        self.aurora(RESTORE)
+        self.aurora("job restart @db")
+        self.assertEqual(self.psql("table orders"), "7\n")
+
+        self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
+        self.assertIn("/var/lib/postgresql/data is not on the job's volume", self.aurora("volume backup @db/0", status=4))
 
     def test_stale_grants_and_the_settings_of_mysql(self) -> None:
         self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})

@@ -124,7 +124,8 @@ class CommandsTest(DumpCase):
         self.aurora("volume backup @db/0")
         old = self.current("db")
         for load, reason in (("cat >data/rows; echo bad row >&2; exit 3", "status 3: bad row"),
-                             ("head -c 5 >data/rows", "has not read the whole dump")):
+                             ("head -c 5 >data/rows", "has not read the whole dump"),
+                             ("cat >rows; head -c 999999 rows >data/rows", "now prints 999999")):
             script.write_text(load)
             self.assertIn(reason, self.aurora(RESTORE, status=4))
             self.assert_serves_from(old)
@@ -180,7 +181,7 @@ class CommandsTest(DumpCase):
         self.assertIn("one instance", self.aurora(f"{RESTORE} --job-file", store(instances=2), status=10))
 
         self.aurora(f"{RESTORE} --job-file", store(**version(2)))
-        self.wait(lambda: (self.files("db") / "versions").read_text() == "2\n2\n", "the new version starts")
+        self.wait(lambda: (self.files("db") / "versions").read_text() == "2\n2\n2\n", "the new version starts")
         self.assertEqual((self.directory(old) / "versions").read_text(), "1\n1\n")
         self.assertEqual((self.files("db") / "rows").read_bytes(), self.rows)
 
@@ -188,7 +189,7 @@ class CommandsTest(DumpCase):
         self.aurora("volume backup --live @db/0")
         self.assertIn("the copy has files", self.aurora(f"{RESTORE} --job-file", store(**version(3)), status=4))
         self.aurora(RESTORE)
-        self.wait(lambda: (self.files("db") / "versions").read_text() == "2\n2\n2\n", "it starts on the files")
+        self.wait(lambda: (self.files("db") / "versions").read_text() == "2\n2\n2\n2\n", "it starts on the files")
 
     def test_a_job_file_needs_the_permission_to_deploy(self) -> None:
         require_logins(self.c, users=USERS.replace("startJobUpdate", "restoreVolume"))
@@ -202,6 +203,49 @@ class CommandsTest(DumpCase):
 
 class DockerTest(DumpCase):
     needs_docker = True
+
+    def deploy_container(self, command: str, load: str, **fields: Any) -> None:
+        self.c.start()
+        dump = {"save": "echo header; cat /srv/rows || true", "load": f"read -r _; {load}"}
+        self.aurora("job run @db", service(command, docker={"image": BUSYBOX}, data=backup(dump, mount="/srv"), **fields))
+        (self.files("db") / "rows").write_text("a row of the table\n" * 3)
+        self.aurora("volume backup @db/0")
+
+    def await_rehearsal(self) -> Job:
+        self.wait(lambda: self.item("VOLUME").keys() & {"loadedMs", "loadError", "loadSkipped"}, "the rehearsal")
+        item: Job = self.item("VOLUME")
+        return item
+
+    def test_a_load_that_the_server_overwrites_at_its_stop_fails(self) -> None:
+        like_redis = "rows=$(cat /srv/rows); trap 'printf %s \"$rows\" >/srv/rows; exit' TERM; sleep 9999 & wait"
+        self.deploy_container(like_redis, "cat >/srv/rows")
+        task = self.running("db")
+        self.assertRegex(self.await_rehearsal()["loadError"], "after a restart.*now prints 7,")
+        self.assertIn("overwritten", self.aurora(RESTORE, status=4))
+        self.assertEqual(self.running("db"), task)
+
+    def test_no_dump_goes_into_a_temporary_server(self) -> None:
+        like_mongo = """trap exit TERM
+            if mkdir /srv/journal; then httpd -f -p 127.0.0.1:27017 & sleep 4; kill $!; wait; fi
+            touch /tmp/real; httpd -f -p 27017 & wait"""
+        self.deploy_container(like_mongo, "ls /tmp/real && cat >/srv/rows", ports={"db": {"container": 27017}})
+        (self.files("db") / "rows").write_text("teapot\n")
+        self.aurora("volume backup @db/0")
+        self.aurora(RESTORE)
+        self.assertEqual({path.name for path in self.files("db").iterdir()}, {"journal", "rows"})
+        self.assertEqual((self.files("db") / "rows").read_text(), "teapot\n")
+
+    def test_a_large_job_is_rehearsed_in_what_is_free(self) -> None:
+        # dd allocates its block.
+        load = "cat >/srv/rows; ! grep -q hungry /srv/rows || dd if=/dev/zero of=/dev/null bs=300M count=1"
+        self.deploy_container("trap exit TERM; sleep 9999 & wait", load, ram=4096 - 200)
+        self.assertIn("loadedMs", self.await_rehearsal())
+
+        (self.files("db") / "rows").write_text("hungry")
+        self.aurora("volume backup @db/0")
+        self.assertIn("no room", self.aurora("volume restore --rehearse @db/0", status=4))
+        self.wait(lambda: "loadSkipped" in self.item("VOLUME"), "the outcome")
+        self.assertNotIn("loadError", self.item("VOLUME"))
 
     def test_a_dump_outlasts_a_long_silence_but_not_the_loss_of_docker(self) -> None:
         self.c.start()

@@ -15,6 +15,7 @@ from schedules import NOT_DUE
 from test_dumps import RESTORE, DumpCase, Job, store
 from test_offsite import ITEM
 from tiers import in_ci
+from transfers import service
 
 TIER = "full"
 
@@ -38,8 +39,9 @@ class RehearsalTest(DumpCase):
         self.aurora("job run @db", rehearsed(store(save="echo rows", load=f". {script}")))
         task = self.running("db")
         self.aurora("volume backup @db/0")
-        self.wait(lambda: "bad row" in self.problems(), "the problem")
-        self.assertIn("never loaded; its dump does not load", self.aurora("volume list"))
+        self.wait(lambda: "does not load" in self.problems(), "the problem")
+        self.assertNotIn("bad row", self.problems())
+        self.assertRegex(self.aurora("volume list"), "never loaded; its dump does not load.*bad row")
         self.assertIn("bad row", self.aurora(RESTORE, status=4))
 
         script.write_text("cat >data/rows")
@@ -106,9 +108,82 @@ class RehearsalTest(DumpCase):
         self.assertRegex(self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1),
                          "Remove its .data.backup.rehearse")
 
+    def test_the_last_dump_that_has_loaded_is_marked_and_named(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(load="cat >data/rows && ! grep -q broken data/rows")))
+        (self.files("db") / "rows").write_text("good")
+        good = self.back_up()
+        self.wait(lambda: self.loaded_copy() == good, "the first rehearsal")
+        (self.files("db") / "rows").write_text("broken")
+        broken = self.back_up()
+        self.aurora("volume restore --rehearse @db/0", status=4)
+        self.wait(lambda: "does not load" in self.problems(), "the problem")
+
+        self.assertRegex(self.aurora("volume backups @db"), f"{broken[:8]} .* failing\n{good[:8]} .* loaded\n")
+        self.assertIn(f"--id {good[:8]}", self.aurora(RESTORE, status=4))
+
+    def test_dumps_that_are_not_loaded_become_a_problem(self) -> None:
+        def after(days: int) -> str:
+            restart_later(self.c.scheduler, days=days)
+            self.back_up()
+            return self.problems()
+
+        self.c.start()
+        job = store(save="echo rows")
+        self.aurora("job run @db", job)
+        self.back_up()
+        self.assertNotIn("No rehearsal", self.problems())
+        after(2)
+        self.wait(lambda: "No rehearsal has loaded a dump of instance 0 so far" in self.problems(), "the problem")
+        self.aurora("job run @db", rehearsed(job))
+        self.wait(lambda: self.loaded_copy() and "No rehearsal" not in self.problems(), "the problem ends")
+
+        self.aurora("job run @other", service(ram=4096 - 64 - 40))
+        self.assertNotIn("No rehearsal", after(12))
+        after(17)
+        self.wait(lambda: "for two weeks" in self.problems(), "the problem returns")
+        job["data"]["backup"]["rehearse"] = False
+        self.aurora("job run @db", job)
+        self.wait(lambda: "No rehearsal" not in self.problems(), "the confirmation")
+
+    def test_it_gives_its_room_to_any_task_and_transfer(self) -> None:
+        def await_load() -> None:
+            loading.unlink(missing_ok=True)
+            self.wait(loading.exists, "the rehearsal")
+
+        loading = Path(self.c.dir, "loading")
+        load = f"cat >data/rows; while touch {loading}; do sleep 0.2; done"
+        self.c.start()
+        self.aurora("job run www-data/test/web", service(ram=500) | {"data": {"size": 10}})
+        self.aurora("job run @db", rehearsed(store(save="echo rows", load=load, ram=2000)))
+        self.back_up()
+
+        # Neither a task that cannot start in any case, nor a small one, nor a backup ends it.
+        await_load()
+        (rehearsal,) = (t["id"] for t in self.listed("transfers") if t.get("rehearsal"))
+        self.c.rpc("applyJob", job="www-data/test/huge", command="true", ram=3000)
+        self.aurora("volume export --live www-data/test/web/0 web.tar")
+        self.assertEqual([t["phase"] for t in self.listed("transfers") if t["id"] == rehearsal], ["COPYING"])
+
+        self.aurora("job run www-data/test/migrate", {"command": "true", "service": False, "ram": 1000})
+        await_load()
+        self.aurora("job run www-data/test/web", service(ram=1000) | {"data": {"size": 10}})
+        await_load()
+        self.aurora("volume import --stop --yes www-data/test/web/0 web.tar")
+        self.assertNotIn("does not load", self.problems())
+
+    def test_its_sandbox_keeps_no_secret(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo rows", secrets={"KEY": "db"})))
+        self.back_up()
+        self.wait(self.loaded_copy, "the rehearsal")
+        (loader,) = Path(self.c.dir).glob("*/**/slaves/*/frameworks/*/executors/aurora-volume.load.*/runs/latest/stdout")
+        search = ["grep", "-rqF", PASSWORD, loader.parent.resolve()]
+        self.wait(lambda: subprocess.run(search, check=False).returncode == 1, "the secret is gone")
+
     def test_without_room_it_is_skipped_and_blames_no_dump(self) -> None:
         self.c.start()
-        self.aurora("job run @db", rehearsed(store(save="echo rows", ram=3000)))
+        self.aurora("job run @db", rehearsed(store(save="echo rows", ram=4096 - 64)))
         task = self.running("db")
         self.back_up()
         self.wait(lambda: "skipped: the agent has no room" in self.aurora("volume list"), "the reason")
@@ -165,8 +240,10 @@ class RehearsalTest(DumpCase):
         self.assertIn("may be edited", self.aurora("volume verify db.sql", status=6))
         self.shell("sed -i s/teapot/kettle/ db.sql; head -n -1 db.sql >cut.sql")
         self.assertIn("truncated", self.aurora("volume import --stop --yes @db/0 cut.sql", status=4))
-        self.aurora("volume import --stop --yes @db/0 db.sql")
-        self.assertTrue((self.files("db") / "rows").read_text().endswith("kettle\n"))
+        edited = Path(self.c.dir, "db.sql").read_bytes()
+        self.assertIn("CRLF", self.load("@db/0", edited.replace(b"\n", b"\r\n"), status=4))
+        self.load("@db/0", b"\xef\xbb\xbf" + edited + b"\n")
+        self.assertRegex((self.files("db") / "rows").read_text(), r"(?s)\A300001\n.*\nkettle\n\Z")
         self.assertIn("db/0 has no backup", self.aurora("volume list"))
         self.wait(lambda: len(self.repository.copies(ITEM)) == 2, "the next copy")
 
@@ -224,6 +301,7 @@ class RehearsalTest(DumpCase):
             "create database café encoding latin1 locale 'C' template template0", "create user reader password 'own'",
             "alter system set max_connections = 30", "alter system set search_path = a, public",
             "alter system set archive_command = 'true'"])
+        self.assertIn("shop now has the password of the job", said)
         self.assertRegex(said, "passwords of the copy: reader; these settings are left out: archive_command")
         self.assertEqual(self.ask("pg", "show max_connections; show search_path; "
                                         "select datname from pg_database where encoding = 8"), "30\na, public\ncafé\n")

@@ -82,6 +82,27 @@ static void a_dump_is_whole_only_with_every_byte(void **state)
     }
 }
 
+static enum archive_verdict verdict_of_text(const char *text, size_t n)
+{
+    memcpy(tar, text, n);
+    return verdict_of(n, TOTAL);
+}
+#define VERDICT(text) verdict_of_text(text, sizeof(text) - 1)
+#define EDITED DUMP_HEAD "a row" DUMP_TAIL "without checksum"
+
+static void an_edited_dump_survives_an_editor(void **state)
+{
+    (void)state;
+    assert_int_equal(VERDICT(EDITED), ARCHIVE_SUM_ABSENT);
+    assert_int_equal(VERDICT(DUMP_BYTE_ORDER_MARK EDITED " \r\n\n"), ARCHIVE_SUM_ABSENT);
+    assert_int_equal(VERDICT(EDITED "\nanother row\n"), ARCHIVE_SUM_NO_END);
+    assert_int_equal(VERDICT(DUMP_HEAD "a row" DUMP_TAIL "without checksu"), ARCHIVE_SUM_NO_END);
+
+    assert_int_equal(VERDICT("-- aurora dump 1\r\na row"), ARCHIVE_SUM_CONVERTED);
+    assert_int_equal(VERDICT(DUMP_BYTE_ORDER_MARK "-- aurora dump 1\r\na row"), ARCHIVE_SUM_CONVERTED);
+    assert_int_equal(verdict_of_text((const char *)u"\uFEFF-- aurora dump 1\r\n", 38), ARCHIVE_SUM_CONVERTED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -89,6 +110,7 @@ int main(void)
         cmocka_unit_test_setup(every_flipped_bit_is_found, make_archive),
         cmocka_unit_test_setup(every_missing_or_zeroed_end_is_found, make_archive),
         cmocka_unit_test(a_dump_is_whole_only_with_every_byte),
+        cmocka_unit_test(an_edited_dump_survives_an_editor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
