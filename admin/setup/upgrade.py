@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from . import (addresses, checks, client, edge, live_restore, mesos_checks, mesos_growth, mesos_zookeeper, server,
-               services, settings)
+from . import (addresses, checks, client, edge, hidden_data, live_restore, mesos_checks, mesos_growth, mesos_zookeeper,
+               server, services, settings)
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
 from .mesos_roster import Roster, present_port
@@ -184,6 +184,7 @@ def run(options: argparse.Namespace) -> None:
     if server.is_server(here):
         checks.require({here: [server.kernel(here), client.leader_problems(here)]})
         perform(one_server_steps(here), options.dry_run)
+        hidden_data.warn([here])
     else:
         cluster = Cluster()
         checks.require({here: [client.leader_problems(here)]})
@@ -192,6 +193,7 @@ def run(options: argparse.Namespace) -> None:
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster.servers(), edges, list(agents.values()))
         perform(cluster_steps(cluster, edges, agents, options.dry_run), options.dry_run)
+        hidden_data.warn(agents.values())
         if not options.dry_run and mesos_growth.has_group(cluster) and present_port(cluster) != CLIENT_PORT:
             say(f"\nWarning: the masters still use port {DEBIAN_PORT} of ZooKeeper, so a server that is installed anew "
                 f"could split them. Open port {CLIENT_PORT} of the servers to all machines, and run this again.")

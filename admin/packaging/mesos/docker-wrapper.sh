@@ -61,11 +61,109 @@ forget_deleted_volumes() {
   done
 }
 
+# ---------------- the VOLUMEs of images: image_volumes.sh ----------------
+
+# shellcheck disable=SC2034 # image_volumes.sh uses them
+engine=("$docker" "${@:1:2}") helper_options=()
+
+# A job's variables must not reach the programs that root runs here.
+forget_variables() {
+  local name
+  for name in $(compgen -e); do [[ $name == PATH ]] || export -n "${name?}"; done
+  export HOME=/nonexistent
+}
+
+# $1: the directory with the agent's records of a task.
+find_volume() {
+  for volume in "$volumes"/*/*; do
+    ! grep -qsF "${volume##*/}" "$1"/tasks/*/task.info || return 0
+  done
+  volume=
+}
+
+# The agent mounts the volume into the sandbox only while the task runs.
+# shellcheck disable=SC2004 # its keys are strings
+lead_mounts_to_volume() {
+  local target data=${sources[$in_sandbox]-}/data
+  for target in "${!sources[@]}"; do
+    [[ ! $volume || ${sources[$target]}/ != "$data"/* ]] || sources[$target]=$volume${sources[$target]#"$data"}
+  done
+}
+
+# Rescues the files of the container $1 if it is an earlier one, and has exited.
+rescue_earlier() (
+  [[ -L $earlier/$1 ]] || exit 0
+  forget_variables
+  exec {lock}<"$earlier" && flock "$lock" || exit
+  [[ -L $earlier/$1 ]] || exit 0
+
+  state=$("${engine[@]}" ps --all --filter "name=^/?$1\$" --format '{{.State}}') || exit
+  if [[ $state ]]; then
+    inspect_container "$1" || exit
+    [[ $state == exited || ${#anonymous[@]} == 0 ]] || exit 0
+    find_volume "$earlier/$1"
+    lead_mounts_to_volume
+    rescue_files "$1" || exit
+  fi
+  rm "$earlier/$1"
+)
+
+# Prints further options for `docker run`. $1: the container's name. $2: its image. The rest: its options.
+prepare_launch() (
+  [[ -d data || $* == */aurora-storage/* ]] || exit 0
+  forget_variables
+  for volume in "$volumes"/*/* ''; do [[ ! $volume -ef data ]] || break; done
+  [[ ! $volume ]] || stop_volume_users || exit
+
+  # The launch depends on the earlier container of its own volume. Any one without a volume may have its `storage`.
+  for link in "$earlier"/mesos-*; do
+    if [[ $volume ]] && grep -qsF "${volume##*/}" "$link"/tasks/*/task.info; then
+      rescue_earlier "${link##*/}" || exit
+    elif [[ $* == */aurora-storage/* ]]; then
+      rescue_earlier "${link##*/}"
+    fi
+  done
+
+  read_mounts "${@:3}"
+  lead_mounts_to_volume
+  prepare_mounts "$1" "$2" none
+)
+
+# The agent names the container just before the job's own options, and the image follows those.
+add_mount_options() {
+  local words=("$@") at=3 name found
+  while ((at < $#)) && [[ ${words[at]} != --name ]]; do ((++at)); done
+  ((at < $#)) || return 0
+  name=${words[at + 1]}
+  for ((at += 2; at < $#; at++)); do [[ ${words[at]} == --* ]] || break; done
+
+  found=$(prepare_launch "$name" "${words[at]}" "${@:4:at-3}") || return
+  options+=("--label=$placed_label=yes")
+  [[ ! $found ]] || mapfile -t -O ${#options[@]} options <<<"$found"
+}
+
+# The agent names the container last. It removes a container hours after its end.
+if [[ ${3-} == stop ]]; then
+  "$docker" "$@" || exit
+  rescue_earlier "${!#}"
+  release_pins "${!#}"
+  exit 0
+elif [[ ${3-} == rm ]]; then
+  name=$("${engine[@]}" container inspect --format '{{.Name}}' "${!#}" 2>/dev/null)
+  if [[ $name ]]; then
+    rescue_earlier "${name#/}" || exit
+    release_pins "${name#/}"
+  fi
+fi
+
+# ---------------- the call ----------------
+
 [[ ${3-} != inspect || ! -d $volumes ]] || note_owners 2>/dev/null
 [[ ${3-} == run ]] || exec "$docker" "$@"
 
 restore_owner "$@"
 forget_deleted_volumes
+add_mount_options "$@" || exit 125 # as Docker does if it cannot run a container
 
 # A job's own options come later, and win.
 if needs_log_limit "$@" 2>/dev/null; then options+=(--log-opt=max-size=1m --log-opt=max-file=2); fi

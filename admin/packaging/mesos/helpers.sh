@@ -22,15 +22,27 @@ exec ${HELPERS@Q}/mesos-io-switchboard "\$@"
 END
 }
 
+# An older version may have started the tasks that have not terminated yet. Each gets a link to its records, which is
+# named after its container. Only those have the present files of their volumes: Docker keeps terminated ones for hours.
+note_earlier_containers() {
+  local run
+  install -d -m 700 "$WORK_DIR/earlier-containers"
+  for run in "$1"/meta/slaves/latest/frameworks/*/executors/*/runs/*-*; do
+    [[ ! -d $run || -e $run/executor.sentinel ]] || ln -sfn "$(realpath "$run")" "$WORK_DIR/earlier-containers/mesos-${run##*/}"
+  done
+}
+
 # wrap_docker PROGRAM [OPTION...]: each `docker run` gets the options, and a limit on its log.
 wrap_docker() {
   local options=("${@:2}") agent_dir
   agent_dir=$(flag_value work_dir "$WORK_DIR/agent")
+  note_earlier_containers "$agent_dir"
   write_helper docker 755 <<END
 #!/bin/bash -p
 export PATH=${PATH@Q}
 docker=${1@Q} options=(${options[*]@Q}) TRIM_OUTPUT=$TRIM_OUTPUT
-volumes=${agent_dir@Q}/volumes/roles owners=${WORK_DIR@Q}/volume-owners
+volumes=${agent_dir@Q}/volumes/roles owners=${WORK_DIR@Q}/volume-owners earlier=${WORK_DIR@Q}/earlier-containers
+$(<"$here/image_volumes.sh")
 $(<"$here/docker-wrapper.sh")
 END
 }

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { PROCESS_POLL_MS = 2000, STATUS_KILLED = 137 };
+enum { PROCESS_POLL_MS = 2000, HIDDEN_POLL_MS = 100, STATUS_KILLED = 137 };
 
 const char *container_json_text(const cJSON *object, const char *name)
 {
@@ -50,6 +50,7 @@ static void on_closed(uv_handle_t *handle)
     buf_release(&c->failure);
     free(c->stop_signal);
     free(c->address);
+    free(c->image_id);
     free(c->image);
     free(c->name);
     free(c);
@@ -106,7 +107,15 @@ void container_remove(struct container *c)
         return;
     }
     container_enter(c, CONTAINER_REMOVING);
-    c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
+    if (!c->needs_careful_removal) {
+        c->step = container_call(c, "rm", "--force", "--volumes", on_removed);
+        return;
+    }
+
+    struct words call = { 0 };
+    WORDS_ADD(&call, "remove_container", c->name);
+    c->step = engine_call_on_volumes(c->config.engine, &call, ENGINE_RESCUE_TIMEOUT_MS, on_removed, c);
+    words_release(&call);
 }
 
 /* ---------------- watching ---------------- */
@@ -221,12 +230,9 @@ void container_note_state(struct container *c, const cJSON *inspection)
         c->config.on_running(c->config.arg);
 }
 
-void container_note_end(struct container *c)
+static void note_process_gone(struct container *c)
 {
-    assert(container_is_watched(c) && !c->attached && !c->detached);
-    uv_timer_stop(&c->kill_timer);
     uv_timer_stop(&c->poll_timer);
-    child_kill(c->signal); /* nothing is left to signal */
     first_process_close(&c->process);
     if (engine_keeps_containers(c->config.engine)) port_file_remove(c->name);
 
@@ -243,6 +249,38 @@ void container_note_end(struct container *c)
         return;
     }
     container_remove(c);
+}
+
+static void on_hidden_poll(uv_timer_t *timer)
+{
+    struct container *c = timer->data;
+    if (!first_process_is_alive(&c->process))
+        note_process_gone(c);
+    else if (c->order >= ORDER_KILL || uv_now(timer->loop) >= c->kill_hidden_ms)
+        (void)first_process_signal(&c->process, SIGKILL);
+}
+
+void container_note_end(struct container *c)
+{
+    assert(container_is_watched(c) && !c->attached && !c->detached);
+    uv_timer_stop(&c->kill_timer);
+    child_kill(c->signal); /* the engine has nothing left to signal */
+    if (!first_process_is_alive(&c->process)) {
+        note_process_gone(c);
+        return;
+    }
+
+    /* Stop it through the kernel, and wait: its successor may get the same volume. */
+    logline(LOG_WARN, "container-hidden", "name=%s pid=%d", c->name, (int)c->progress.pid);
+    container_enter(c, CONTAINER_HIDDEN);
+    if (!c->progress.is_signalled) {
+        (void)first_process_signal(&c->process, c->progress.stop_signal);
+        c->progress.is_signalled = true;
+        container_note_progress(c);
+    }
+    c->kill_hidden_ms = uv_now(c->config.engine->loop) + (uint64_t)c->config.grace_ms;
+    uv_timer_start(&c->poll_timer, on_hidden_poll, HIDDEN_POLL_MS, HIDDEN_POLL_MS);
+    if (c->order == ORDER_RUN && c->config.on_vanished) c->config.on_vanished(c->config.arg);
 }
 
 /* ---------------- the start ---------------- */
@@ -270,32 +308,80 @@ static void on_created(const struct child_result *result, void *arg)
     c->driver->start(c);
 }
 
-static void create(struct container *c, const char *image_id, struct container_request *request)
+static void release_request(struct container_request *request)
 {
+    words_release(&request->options);
+    words_release(&request->arguments);
+    words_release(&request->client_env);
+    buf_release(&request->variables);
+}
+
+static void create(struct container *c)
+{
+    struct container_request *request = &c->request;
     struct words argv = { 0 };
-    bool is_detached = c->config.engine->daemon && !needs_attached_client(&request->options);
-    c->driver = is_detached ? &detached_driver : &attached_driver;
-    engine_create_words(c->config.engine, c->name, is_detached, &argv);
+    engine_create_words(c->config.engine, c->name, container_is_detached(c), &argv);
     WORDS_ADD(&argv, "--env-file=/dev/stdin");
     words_add_list(&argv, (const char *const *)request->options.v, request->options.n);
-    WORDS_ADD(&argv, image_id);
+    WORDS_ADD(&argv, c->image_id);
     words_add_list(&argv, (const char *const *)request->arguments.v, request->arguments.n);
 
     struct child_config config = engine_call(c->config.engine, argv.v, on_created, c);
     config.input = str_c(buf_cstr(&request->variables));
     config.env = request->client_env.v;
+    c->step = child_start(&config);
+    words_release(&argv);
+    release_request(request);
+}
+
+static void on_mounts_prepared(const struct child_result *result, void *arg)
+{
+    struct container *c = arg;
+    c->step = NULL;
+    c->needs_careful_removal = result->status || *result->output;
+    if (result->status) buf_addf(&c->failure, "Failed to prepare the container's mounts: %s", result->error);
+    if (result->status || c->order != ORDER_RUN) {
+        release_request(&c->request);
+        container_remove(c);
+        return;
+    }
+
+    for (struct str lines = str_c(result->output); lines.n;) {
+        struct str option = str_cut(&lines, '\n');
+        words_addf(&c->request.options, "%.*s", STR_ARG(option));
+    }
+    create(c);
+}
+
+static void prepare_mounts(struct container *c)
+{
+    static const char *const trusted[] = { [TRUSTS_NONE] = "none", [TRUSTS_VOLUME] = "volume", [TRUSTS_ALL] = "all" };
+    struct words call = { 0 };
+    WORDS_ADD(&call, "prepare_container", c->name, c->image_id, trusted[c->request.trust]);
+    words_add_list(&call, (const char *const *)c->request.options.v, c->request.options.n);
+    c->step = engine_call_on_volumes(c->config.engine, &call, ENGINE_TIMEOUT_MS, on_mounts_prepared, c);
+    words_release(&call);
+}
+
+static void begin_creation(struct container *c, const char *image_id)
+{
+    bool is_detached = c->config.engine->daemon && !needs_attached_client(&c->request.options);
+    c->driver = is_detached ? &detached_driver : &attached_driver;
+    c->image_id = xstrdup(image_id);
     engine_touch_image(c->config.engine, image_id);
     container_enter(c, CONTAINER_CREATING);
     c->config.engine->containers++;
     container_note_progress(c);
-    c->step = child_start(&config);
-    words_release(&argv);
+
+    if (c->request.has_kept_files)
+        prepare_mounts(c);
+    else
+        create(c);
 }
 
 static void on_image(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
-    struct container_request request = { 0 };
     cJSON *image = container_parse_inspection(result);
     const char *id = container_json_text(image, "Id");
     c->step = NULL;
@@ -303,15 +389,12 @@ static void on_image(const struct child_result *result, void *arg)
     if (*id && c->config.on_image) c->config.on_image(id, c->config.arg);
 
     if (*id && c->order == ORDER_RUN &&
-        c->config.describe(cJSON_GetObjectItem(image, "Config"), &request, &c->failure, c->config.arg))
-        create(c, id, &request);
-    else
+        c->config.describe(cJSON_GetObjectItem(image, "Config"), &c->request, &c->failure, c->config.arg)) {
+        begin_creation(c, id);
+    } else {
+        release_request(&c->request);
         container_remove(c);
-
-    words_release(&request.options);
-    words_release(&request.arguments);
-    words_release(&request.client_env);
-    buf_release(&request.variables);
+    }
     cJSON_Delete(image);
 }
 
@@ -352,6 +435,7 @@ struct container *container_adopt(const struct container_config *config, const c
     c->progress = *progress;
     c->state = CONTAINER_STARTING;
     c->driver = &detached_driver;
+    c->needs_careful_removal = true;
     config->engine->containers++;
     WORDS_ADD(&config->engine->adopted, name);
 

@@ -1,6 +1,6 @@
 /* One container of the engine, from the pull of its image to its removal:
  *
- *   search for the engine ─ get the image ─ create ─ start and watch ─ remove ─ on_end
+ *   search for the engine ─ get the image ─ prepare mounts ─ create ─ start and watch ─ remove ─ on_end
  *
  * Under Docker, no process of ours stays with a container that runs (detached.c). The other steps are calls of the
  * engine's client. After a failure or a kill, only the steps that clean up follow. */
@@ -21,9 +21,14 @@ enum container_network {
     CONTAINER_ON_BRIDGE,
 };
 
+/* In which of its directories nobody can put a link while it is being created. image_volumes.sh has the words. */
+enum container_trust { TRUSTS_NONE, TRUSTS_VOLUME, TRUSTS_ALL };
+
 /* What to create. */
 struct container_request {
     enum container_network network; /* that which the options choose */
+    bool has_kept_files;            /* it may have `data` or `storage` that needs image_volumes.sh */
+    enum container_trust trust;
     struct words options;
     struct words arguments;  /* those that follow the image */
     struct buf variables;    /* lines NAME=value */
@@ -71,14 +76,15 @@ struct container_config {
     bool always_pull;
     bool has_login; /* registry_login_copy() */
     enum container_stop stop;
+    int64_t grace_ms;                            /* after its stop signal, if the engine loses it while it runs */
     const struct sandbox *sandbox;               /* receives the output; it outlives the container */
     void (*on_image)(const char *id, void *arg); /* optional: it will be created from this image */
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
     /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */
     void (*on_running)(void *arg);
-    void (*on_progress)(void *arg);    /* optional: it is about to be created, or its progress has changed */
-    void (*on_vanished)(void *arg);    /* optional: its process is gone while Docker is down; on_end waits for Docker */
+    void (*on_progress)(void *arg); /* optional: it is about to be created, or its progress has changed */
+    void (*on_vanished)(void *arg); /* optional: it no longer serves, but on_end must wait for Docker or its process */
     void (*on_memory_kill)(void *arg); /* optional: the kernel has killed processes of it, and it runs on */
     void (*on_exit)(void *arg);        /* optional: it has exited by itself, and now stays until container_kill() */
     /* The container has been removed, and is freed after the call. */

@@ -12,6 +12,7 @@ enum container_state {
     CONTAINER_STARTING, /* its driver watches it in this state and the next two. An adopted one begins here. */
     CONTAINER_RUNNING,  /* an inspection has shown that it has started */
     CONTAINER_EXITED,   /* its status is known, and the rest of its output is being copied */
+    CONTAINER_HIDDEN,   /* the engine has lost it or calls it ended, but the kernel still has its process */
     CONTAINER_KEPT,     /* it has exited by itself, and is removed only by container_kill() */
     CONTAINER_REMOVING,
     CONTAINER_REMOVED, /* on_end follows when the last call has ended */
@@ -48,6 +49,10 @@ struct container {
     uv_timer_t kill_timer; /* until it is given up after SIGKILL */
     uv_timer_t poll_timer; /* for looks at its process */
     uint64_t begun_ms;
+    uint64_t kill_hidden_ms;          /* when a hidden one gets SIGKILL */
+    struct container_request request; /* until it is created */
+    char *image_id;
+    bool needs_careful_removal;      /* it may have pins, or files to rescue: image_volumes.sh */
     struct docker_question question; /* after a failed launch */
     struct first_process process;
 
@@ -91,7 +96,7 @@ void container_note_progress(struct container *c);
 void container_note_state(struct container *c, const cJSON *inspection);
 /* For the time in which Docker cannot tell whether it has exited. */
 void container_look_at_process(struct container *c);
-/* Nothing more will be learned of it. Its removal follows. */
+/* The engine will say nothing more of it. Its removal follows when its process is gone. */
 void container_note_end(struct container *c);
 
 /* ---------------- detached.c, attached.c ---------------- */

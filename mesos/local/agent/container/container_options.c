@@ -395,10 +395,21 @@ bool options_are_confined(const struct runner_config *config, const struct engin
     return config->is_private && !engine->is_rootless;
 }
 
+/* Another task may be running on a shared directory, and a process of the host on a volume that is not sealed. */
+static enum container_trust trust_of(const struct translation *t)
+{
+    if (!t->is_confined) return TRUSTS_ALL;
+    const struct words *volumes = &t->run->volumes;
+    return volumes->n && volumes_is_sealed(t->run, volumes->v[1]) ? TRUSTS_VOLUME : TRUSTS_NONE;
+}
+
 bool options_of_run(const struct run *run, const struct engine *engine, const cJSON *image,
                     struct container_request *out, struct buf *err_text)
 {
     struct translation t = { run, run->info, engine, options_are_confined(run->config, engine), out, err_text };
+    bool has_image_volumes = cJSON_GetArraySize(cJSON_GetObjectItem(image, "Volumes")) > 0;
+    out->has_kept_files = task_info_image(t.info) && (run->volumes.n || has_image_volumes);
+    out->trust = trust_of(&t);
     add_limits(&t);
     if (task_info_image(t.info) && !mounts_add_options(run, t.is_confined, &out->options, err_text)) return false;
     if (!container_variables(run, t.is_confined, out, err_text)) return false;

@@ -72,12 +72,7 @@ static void on_kill_overdue(uv_timer_t *timer)
 {
     struct container *c = timer->data;
     logline(LOG_WARN, "container-kill-overdue", "name=%s", c->name);
-
-    /* A task that runs must not be reported as ended, and without Docker no removal would end it. */
-    if (container_is_alive(c) == ANSWER_YES && c->progress.pid && engine_is_down(c->config.engine))
-        uv_timer_start(timer, on_kill_overdue, KILL_WAIT_MS, 0);
-    else
-        container_abandon(c);
+    container_abandon(c);
 }
 
 /* Returns false if the engine has to send it. */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define LABEL "mesos-local.work-dir"
+#define VOLUME_FUNCTIONS SCRIPT_IMAGE_VOLUMES SCRIPT_VOLUME_CALLS
 
 /* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
 enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
@@ -22,7 +23,7 @@ enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
  * kind, its mode and its address. A client without a daemon counts only if no other engine works, and then with the
  * status SEARCH_FOUND_DEAD_DOCKER. */
 enum { SEARCH_FOUND_DEAD_DOCKER = 3 };
-static const char search_script[] = SCRIPT_LEFTOVERS
+static const char search_script[] = VOLUME_FUNCTIONS SCRIPT_LEFTOVERS
     "label=$1 prefix=$2 adopted=$3 left=; shift 3\n"
     "for program; do\n"
     "  command -v \"$program\" >/dev/null || continue\n"
@@ -41,10 +42,11 @@ static const char search_script[] = SCRIPT_LEFTOVERS
     "printf %s \"docker docker rootful $host\"; exit 3\n";
 
 /* An engine that has been uninstalled runs nothing. */
-static const char sweep_script[] = SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3 adopted=$4; shift 4; left=$*\n"
-                                                    "command -v \"$program\" || exit 0\n"
-                                                    "[ -n \"$left\" ] || stop_leftovers\n"
-                                                    "remove_leftovers\n";
+static const char sweep_script[] =
+    VOLUME_FUNCTIONS SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3 adopted=$4; shift 4; left=$*\n"
+                                      "command -v \"$program\" || exit 0\n"
+                                      "[ -n \"$left\" ] || stop_leftovers\n"
+                                      "remove_leftovers\n";
 
 static const char prune_script[] = SCRIPT_PULLED_IMAGES "program=$1; shift; prune_images \"$@\"\n";
 
@@ -152,7 +154,7 @@ static void add_ownership(const struct engine *e, struct words *argv)
 struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
 {
     struct words argv = { 0 };
-    WORDS_ADD(&argv, "/bin/sh", "-c", search_script, "search");
+    WORDS_ADD(&argv, "bash", "-c", search_script, "search");
     add_ownership(e, &argv);
     if (strcmp(e->wanted, "auto") == 0)
         WORDS_ADD(&argv, "docker", "podman");
@@ -185,12 +187,28 @@ struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg)
 {
     assert(engine_has_leftovers(e));
     struct words argv = { 0 };
-    WORDS_ADD(&argv, "/bin/sh", "-c", sweep_script, "sweep", e->last_program[0] ? e->last_program : e->program);
+    WORDS_ADD(&argv, "bash", "-c", sweep_script, "sweep", e->last_program[0] ? e->last_program : e->program);
     add_ownership(e, &argv);
     e->n_sweeping = e->last_program[0] ? 0 : e->left.n;
     words_add_list(&argv, (const char *const *)e->left.v, e->n_sweeping);
 
     struct child_config c = engine_call(e, argv.v, cb, arg);
+    c.timeout_ms = ENGINE_RESCUE_TIMEOUT_MS;
+    struct child *child = child_start(&c);
+    words_release(&argv);
+    return child;
+}
+
+struct child *engine_call_on_volumes(struct engine *e, const struct words *call, uint64_t timeout_ms,
+                                     engine_callback *cb, void *arg)
+{
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "bash", "-c", VOLUME_FUNCTIONS "program=$1 label=$2; \"${@:3}\"\n", "volumes", e->program);
+    words_addf(&argv, LABEL "=%s", e->work_dir);
+    words_add_list(&argv, (const char *const *)call->v, call->n);
+
+    struct child_config c = engine_call(e, argv.v, cb, arg);
+    c.timeout_ms = timeout_ms;
     struct child *child = child_start(&c);
     words_release(&argv);
     return child;
@@ -379,6 +397,7 @@ void engine_create_words(const struct engine *e, const char *name, bool is_detac
     WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--stop-timeout=0",
               "--security-opt=label=disable");
     words_addf(out, "--label=" LABEL "=%s", e->work_dir);
+    WORDS_ADD(out, "--label=aurora.image-volumes=yes"); /* image_volumes.sh */
 
     /* The log bridges the time in which mesos-local does not copy the output. */
     if (is_detached && engine_keeps_containers(e))

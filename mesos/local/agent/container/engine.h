@@ -18,6 +18,8 @@
 #define ENGINE_EMPTY_IMAGE "localhost/mesos-local-empty"
 
 enum { ENGINE_TIMEOUT_MS = 120000, ENGINE_PULL_TIMEOUT_MS = 3600000 };
+/* The removal of a container may first copy a database out of it. */
+enum { ENGINE_RESCUE_TIMEOUT_MS = 3600000 };
 /* A shorter outage is a restart. */
 enum { ENGINE_DEAD_MS = 20000 };
 
@@ -69,6 +71,9 @@ bool engine_has_leftovers(const struct engine *e);
 /* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. */
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);
 void engine_swept(struct engine *e);
+/* Calls a function of volume_calls.sh: `call` has its name and arguments. */
+struct child *engine_call_on_volumes(struct engine *e, const struct words *call, uint64_t timeout_ms,
+                                     engine_callback *cb, void *arg);
 
 /* The records of pulled_images.sh: whether pulls make them, a use of an image, its use by a job that may be reverted,
  * and prune_images. */

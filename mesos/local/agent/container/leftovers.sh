@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # the caller sets the variables
+# shellcheck shell=bash disable=SC2154 # the caller sets the variables
 # Leftovers are the containers with the label $label that are among the words $left, or else have neither the prefix
 # $prefix nor a name among the words $adopted. $program is the engine.
 
@@ -17,10 +17,14 @@ stop_leftovers() {
     list_leftovers | xargs -r "$program" stop >/dev/null
 }
 
-# Succeeds if none of them runs any more. One that has stopped, but cannot be removed, does no harm.
+# Succeeds if none of them runs any more. One that has stopped, but cannot be removed, does no harm, unless an older
+# version has started it: it may have the files of a volume.
 remove_leftovers() {
     found=$(list_leftovers --all) || return
     [ -n "$found" ] || return 0
-    echo "$found" | xargs "$program" rm --force --volumes >/dev/null
+    for name in $found; do
+        remove_container "$name" || "$program" ps --all --format '{{.Names}}' --filter "label=$placed_label" |
+            grep -qxF "$name" || return
+    done
     found=$(list_leftovers) && [ -z "$found" ]
 }

@@ -46,7 +46,7 @@ static void on_container_progress(void *arg)
     stored_run_update(arg);
 }
 
-/* It must not count as available while its end waits for Docker. */
+/* It must not count as available while its end waits. */
 static void on_container_vanished(void *arg)
 {
     run_stop_checks(arg);
@@ -122,6 +122,7 @@ static struct container_config container_config_of(struct run *run)
     if (task_info_is_docker(run->info)) stop = CONTAINER_STOP_AS_IMAGE;
     return (struct container_config){ .engine = &run->r->engine,
                                       .stop = stop,
+                                      .grace_ms = run_grace_ms(run),
                                       .sandbox = &run->sandbox,
                                       .on_image = on_container_image,
                                       .describe = describe_container,

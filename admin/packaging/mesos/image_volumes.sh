@@ -1,0 +1,292 @@
+# shellcheck shell=bash disable=SC2154 # the caller sets $engine, the words that call Docker or Podman
+# Keeps an image's VOLUME from hiding a task's `data` or `storage`, under mesos-local and on a Mesos agent.
+#
+# Docker mounts an anonymous volume at each VOLUME that has no mount of its own, and deletes it with the container. So a
+# VOLUME below such a mount gets the matching subdirectory, unless the image ships files in it.
+#
+# This runs as root in directories that a job writes. It changes only its current directory, which enter() has checked.
+
+# A container without this label was started by version 0.9.0 or older, and may have its files in anonymous volumes.
+placed_label=aurora.image-volumes
+# In a volume or a shared directory: the files of such containers, by the path of their VOLUME.
+rescued=.aurora-rescued
+pins=/run/aurora-pins
+in_sandbox=/mnt/mesos/sandbox
+
+# The container's mounts by their targets, and the directory of its persistent volume.
+declare -A sources=() read_only=() anonymous=()
+volume=
+
+complain() {
+  echo "$*" >&2
+  return 1
+}
+
+# enter BASE PATH: changes to BASE/PATH, and creates what is missing. It fails if a part of PATH is a link.
+enter() {
+  local expected name names
+  cd -P -- "$1" && expected=$(env pwd -P) || return
+  IFS=/ read -ra names <<<"$2"
+  for name in "${names[@]}"; do
+    [[ $name && $name != . ]] || continue
+    [[ -e $name || -L $name ]] || mkdir -m 755 -- "$name" 2>/dev/null
+    expected+=/$name
+    cd -P "./$name" && [[ $(env pwd -P) == "$expected" ]] || complain "$expected must be a directory" || return
+  done
+}
+
+# An image chooses its paths, which become parts of options.
+is_plain_path() {
+  [[ $1 == /?* && $1/ != */../* && $1 != *[[:cntrl:]:,]* ]]
+}
+
+# Sets `mount` to the innermost target at or above the path $1. If that is `data` or `storage`, succeeds, and sets
+# `base` and `below` to where the path lies on the host.
+locate() {
+  mount=$1
+  while [[ $mount && ! ${sources[$mount]-} ]]; do mount=${mount%/*}; done
+  [[ $mount ]] || return
+  base=${sources[$mount]} below=${1#"$mount"}
+  if [[ $volume && $base/ == "$volume"/* ]]; then
+    below=${base#"$volume"}$below base=$volume
+  else
+    [[ $base == */aurora-storage/?*/?*/?* ]]
+  fi
+}
+
+# with_helper IMAGE COMMAND...: runs the command with a container of the image in `helper`. That has `base` at /.base,
+# and is never started.
+with_helper() {
+  local helper status=0
+  helper=$("${engine[@]}" create --network=none --entrypoint=/none "--volume=$base:/.base" "${helper_options[@]}" "$1") ||
+    return
+  ("${@:2}") || status=$?
+  "${engine[@]}" rm --force --volumes "$helper" >/dev/null
+  return $status
+}
+
+# has_files CONTAINER PATH: whether the directory has more than directories.
+has_files() {
+  "${engine[@]}" cp "$1:$2" - 2>/dev/null | tar -tv 2>/dev/null | grep -qv '^d'
+}
+
+# ---------------- the files of a container that an older version has started ----------------
+
+# move_entries BASE FROM TO: merges one directory into another. An entry whose name is taken stays where it is.
+move_entries() (
+  shopt -s dotglob nullglob
+  enter "$1" "$2" && exec {from}<. && enter "$1" "$3" || exit
+  for entry in "/proc/self/fd/$from"/*; do
+    name=${entry##*/}
+    if [[ ! -e $name && ! -L $name ]]; then
+      mv -nT "$entry" "./$name" || exit
+    elif [[ -d $entry && ! -L $entry && -d $name && ! -L $name ]]; then
+      move_entries "$1" "$2/$name" "$3/$name" || exit
+      rmdir "$entry" 2>/dev/null || :
+    fi
+  done
+)
+
+# Moves the rescued files of the VOLUME $1 to their place below `base`. It may be interrupted and repeated.
+settle() (
+  [[ -d $base/$rescued$1 ]] || exit 0
+  enter "$base" "$rescued$1" && exec {files}<. && enter "$base" "$below" || exit
+  chown --reference="/proc/self/fd/$files" . && chmod --reference="/proc/self/fd/$files" .
+  move_entries "$base" "$rescued$1" "$below" && enter "$base" "$rescued${1%/*}" || exit
+
+  # What is left must not be merged again later.
+  rmdir -- "${1##*/}" 2>/dev/null || mv -T -- "${1##*/}" "${1##*/}.$(date +%s%N)" || exit
+  parent=$rescued${1%/*}
+  while [[ $parent == */* ]] && enter "$base" "${parent%/*}" && rmdir -- "${parent##*/}" 2>/dev/null; do
+    parent=${parent%/*}
+  done
+  rmdir "$base/$rescued" 2>/dev/null || :
+)
+
+# Two versions of a database must not mix, so what the anonymous volume has hidden in a volume gets another name.
+set_aside() (
+  enter "$base" "${1%/*}" || exit
+  [[ ! -e ${1##*/} ]] || rmdir -- "${1##*/}" 2>/dev/null || mv -T -- "${1##*/}" "${1##*/}.hidden.$(date +%s%N)"
+)
+
+# take_files CONTAINER PATH SOURCE: the anonymous volume at PATH becomes a directory below $rescued, whole or not at all.
+take_files() (
+  set -o pipefail
+  set_aside "$rescued$2" && enter "$base" "$rescued${2%/*}" || exit
+  if [[ -w ${3%/*} && $(stat -c %m "$3") == "$(stat -c %m .)" ]]; then
+    mv -T "$3" "./${2##*/}"
+    exit
+  fi
+
+  # The engine copies inside the container, where no link leads to the host.
+  keeps_owners=()
+  [[ $("${engine[@]}" --version) != [Pp]odman* ]] || keeps_owners=(--archive=false)
+  rm -rf .partial && mkdir .partial || exit
+  if "${engine[@]}" cp "$1:$2" - | "${engine[@]}" cp "${keeps_owners[@]}" - "$helper:/.base/$rescued${2%/*}/.partial"; then
+    enter . .partial && exec {partial}<. && sync -f . && enter "$base" "$rescued${2%/*}" || exit
+    mv -T "/proc/self/fd/$partial/${2##*/}" "./${2##*/}" && rmdir .partial
+  else
+    rm -rf .partial
+    exit 1
+  fi
+)
+
+# rescue_volume CONTAINER PATH SOURCE, with a helper.
+rescue_volume() {
+  # The older version has reset such a VOLUME at each start, and this one does too.
+  ! has_files "$helper" "$2" || return 0
+
+  if [[ ! -r ${3%/*} || -d $3 ]] && has_files "$1" "$2"; then
+    [[ $base != "$volume" || ! $below ]] || set_aside "$below" || return
+    take_files "$@" || return
+  fi
+  [[ ! $below ]] || settle "$2" || return
+  sync -f "$base"
+}
+
+# Sets `sources`, `image`, and `anonymous`, which has the sources of the anonymous volumes that may need a rescue.
+inspect_container() {
+  local lines type source target label
+  lines=$("${engine[@]}" container inspect --format "{{.Image}} {{index .Config.Labels \"$placed_label\"}}
+{{range .Mounts}}{{printf \"%s\\t%s\\t%s\\n\" .Type .Source .Destination}}{{end}}" "$1") || return
+  read -r image label <<<"$lines"
+  while IFS=$'\t' read -r type source target; do
+    if [[ $type == volume && $source =~ /[0-9a-f]{64}/_data$ ]]; then
+      if [[ $label != yes ]] && is_plain_path "$target"; then anonymous[$target]=$source; fi
+    elif [[ $target ]]; then
+      sources[$target]=$source
+    fi
+  done <<<"$lines"
+}
+
+# Precedes the removal of the container $1, after inspect_container. It saves the anonymous volumes below `data` and
+# `storage`, and all of them if `data` has stayed empty.
+rescue_files() {
+  local paths path mount base below is_empty=
+  ((${#anonymous[@]})) || return 0
+  "${engine[@]}" stop "$1" >/dev/null || return
+  [[ ! -d $volume || $(find "$volume" -path "$volume/$rescued" -prune -o ! -type d -print -quit 2>&1) ]] || is_empty=yes
+
+  # An outer directory comes before those in it.
+  mapfile -t paths < <(printf '%s\n' "${!anonymous[@]}" | LC_ALL=C sort)
+  for path in "${paths[@]}"; do
+    if ! locate "$path"; then
+      [[ $is_empty ]] || continue
+      base=$volume below=
+    fi
+    [[ -d $base ]] || continue
+    with_helper "$image" rescue_volume "$1" "$path" "${anonymous[$path]}" ||
+      complain "the files in $path of the container $1 cannot be moved to $base, so it is not removed" || return
+  done
+}
+
+# ---------------- a new container ----------------
+
+# The processes of containers that have the volume. Docker may have lost them, for example with its data-root.
+volume_users() {
+  local process
+  for process in /proc/[0-9]*; do
+    [[ ! $process/root$in_sandbox/data -ef $volume ]] || echo "${process##*/}"
+  done
+}
+
+stop_volume_users() {
+  local users second
+  for ((second = 0; second < 40; second++)); do
+    mapfile -t users < <(volume_users)
+    ((${#users[@]})) || return 0
+    ((second != 0)) || kill -TERM "${users[@]}"
+    ((second < 30)) || kill -KILL "${users[@]}"
+    sleep 1
+  done 2>/dev/null
+  complain "the process ${users[0]} of an earlier container still has the volume"
+}
+
+# Takes the mounts from the options of `docker run`.
+read_mounts() {
+  local word previous='' source target mode
+  for word; do
+    [[ $previous != -v ]] || word=--volume=$word
+    previous=$word target=
+    if [[ $word == --volume=*:* ]]; then
+      IFS=: read -r source target mode <<<"${word#*=}"
+    elif [[ $word == --tmpfs=* ]]; then
+      source=tmpfs mode='' target=${word#*=} target=${target%%:*}
+    elif [[ $word == --mount=* && ,${word#*=} =~ ,(target|dst|destination)=([^,]+) ]]; then
+      source=other mode='' target=${BASH_REMATCH[2]}
+      [[ ! $word =~ ^--mount=type=bind,source=([^,]+) ]] || source=${BASH_REMATCH[1]}
+      [[ $word != *,readonly ]] || mode=ro
+    fi
+    target=${target%/}
+    [[ $target ]] || continue
+    sources[$target]=$source
+    [[ $mode != ro ]] || read_only[$target]=:ro
+  done
+}
+
+# Gives a new directory the owner, mode and subdirectories that the VOLUME $1 has in the image, as Docker would.
+copy_directories() (
+  skeleton=$(mktemp -d) || exit
+  trap 'rm -rf "$skeleton"' EXIT
+  "${engine[@]}" cp "$helper:$1" - | tar -xp --numeric-owner -C "$skeleton" || exit
+  while IFS=' ' read -rd '' owner mode name; do
+    enter "$base" "$below/$name" || exit
+    if ((EUID == 0)); then chown "$owner" . && chmod "$mode" .; else chmod 777 .; fi || exit
+  done < <(find "$skeleton"/* -type d -printf '%U:%G %m %P\0')
+)
+
+# Prints a path to `below` that no job can replace with a link before the engine mounts it.
+fixed_source() (
+  enter "$base" "${below%/*}" || exit
+  [[ -d ${below##*/} && ! -L ${below##*/} ]] || complain "$base$below must be a directory" || exit
+  if [[ $2 == all || ($2 == volume && $base == "$volume") ]]; then
+    echo "$base$below"
+    exit
+  fi
+
+  enter "$base" "$below" && install -d -m 700 "$pins" "$pins/$1" && pin=$(mktemp -dp "$pins/$1") || exit
+  mount --no-canonicalize --bind . "$pin" && echo "$pin"
+)
+
+release_pins() {
+  local pin
+  [[ -d $pins/$1 ]] || return 0
+  for pin in "$pins/$1"/*; do
+    umount --lazy "$pin"
+    rmdir "$pin"
+  done 2>/dev/null
+  rmdir "$pins/$1"
+}
+
+# place_volume NAME TRUSTED PATH, with a helper. Prints the option for the VOLUME at PATH.
+place_volume() {
+  local source
+  ! has_files "$helper" "$3" || return 0
+  if [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
+    copy_directories "$3" || return
+  fi
+  source=$(fixed_source "$1" "$2") && echo "--volume=$source:$3${read_only[${mount:-/}]-}"
+}
+
+# Prints further options for the container $1 of the image $2, one in each line, after read_mounts.
+# $3: the directories in which nobody replaces anything during a launch: "all", "volume" or "none".
+prepare_mounts() {
+  local paths path mount base below
+  # shellcheck disable=SC2016 # the variables are those of the template
+  paths=$("${engine[@]}" image inspect --format '{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
+    return
+
+  while IFS= read -r path; do
+    path=${path%/}
+    is_plain_path "$path" || continue
+    if locate "$path"; then
+      settle "$path" || return
+      [[ $mount != "$path" ]] || continue
+    elif [[ $volume && -d $volume/$rescued$path && $mount != "$path" ]]; then
+      base=$volume below=/$rescued$path mount=
+    else
+      continue
+    fi
+    with_helper "$2" place_volume "$1" "$3" "$path" || complain "cannot mount the image's VOLUME $path" || return
+  done <<<"$paths"
+}
