@@ -3,14 +3,21 @@
 #ifndef AURORA_CORE_VOLUMES_VOLUME_USE_H
 #define AURORA_CORE_VOLUMES_VOLUME_USE_H
 
+#include "core/launch/output_status.h"
 #include "core/sched/sched.h"
 
 /* A volume is a problem from the first, until it is below the second. */
 enum { VOLUME_FULL_PERCENT = 80, VOLUME_RECOVERED_PERCENT = 78 };
+/* Three surveys of a cluster with 10,000 agents. */
+enum { VOLUME_REPORT_KEPT_MS = 15 * 60 * 1000 };
 
 /* -1 if there is no recent report. */
 int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_volume *v);
 /* Of its size; 0 if there is no recent report. */
 int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
+
+/* A running task of the job that writes outside its volume, if there is a recent report of one. Its id is unset otherwise.
+ * `job` is the key as text. */
+struct outside_line volume_outside_writer(const struct sched *s, struct str job);
 
 #endif

@@ -1,0 +1,291 @@
+"""An image's VOLUME never hides `data` or `storage`, and a volume has one writer whatever Docker says."""
+import json
+import os
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+
+import one_server
+from cluster import wait_until
+from container_agents import container_agents, give_helpers
+from debian_image import debian, install_build
+from engines import BUSYBOX, Engine
+from local_server import SupervisedServer
+from machines import Machines
+from official_images import add_postgres
+from production import Docker
+from releases import build_release
+from task_client import DEADLINE_S
+from test_local_server import Case
+from tiers import in_ci
+from transfers import FLAGS, TransferCase, install_on_agents, service
+
+TIER = "full"
+
+ON_MESOS = "TEST_MESOS_BIN" in os.environ
+RELEASE_0_9 = "2a6c8ca1"
+ENGINE = Engine("docker")
+IMAGE = "localhost/volumes:1"
+VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
+IDLE = "trap exit TERM; sleep 9999 & wait"
+# Each start adds a line to a file in each VOLUME.
+COUNTS = f"for d in {' '.join(VOLUMES)}; do echo start >>$d/log; done; {IDLE}"
+
+
+def setUpModule():
+    unittest.addModuleCleanup(ENGINE.start("--live-restore").stop)
+
+    # The image has files in /srv/modules, and only directories in /srv/db.
+    setup = """mkdir -p /srv/db/wal /srv/deep/er /srv/modules /srv-beside; echo code >/srv/modules/index.js
+        touch -t 202001010000 /srv/modules/index.js; chown -R 1234:1234 /srv/*; chmod 750 /srv/db"""
+    ENGINE.run("run", "--name=setup", "--network=none", BUSYBOX, "sh", "-c", setup)
+    ENGINE.run("commit", f"--change=VOLUME {json.dumps(VOLUMES)}", "setup", IMAGE)
+    ENGINE.run("rm", "setup")
+
+
+def inside(command):
+    """In the newest container."""
+    return ENGINE.run("exec", ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()[0], "sh", "-c", command)
+
+
+def starts():
+    """As each VOLUME has counted them."""
+    wait_until(lambda: inside("cat /srv-beside/log || true"), DEADLINE_S)
+    return [inside(f"cat {path}/log").count("start") for path in VOLUMES]
+
+
+def problems(cluster):
+    found = cluster.rpc("getClusterStatus")["result"]["clusterStatusResult"].get("problems", [])
+    return " ".join(json.dumps(problem) for problem in found if "data_outside_volume" in json.dumps(problem))
+
+
+class AgentTest(TransferCase):
+    """On mesos-local, and on a real agent."""
+
+    def setUp(self):
+        self.prepare(agents=1, flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
+        os.chmod(self.c.dir, 0o755)
+        self.storage = Path(self.c.dir, "shared/aurora-storage")
+        self.storage.mkdir(parents=True)
+        self.c.scheduler.argv.append(f"-shared_storage={self.storage.parent}")
+        if ON_MESOS:
+            self.addCleanup(lambda: [ENGINE.run("rm", "--force", "--volumes", left) for left in ENGINE.containers()])
+            self.enterContext(container_agents(self.c, ENGINE, []))
+            install_on_agents(self.c)
+        else:
+            self.c.master.argv.remove("--no-switch-user")
+
+    def start(self):
+        if ON_MESOS:
+            give_helpers(self.c)
+        self.c.start()
+
+    def run_job(self, name="db", **fields):
+        job = service(COUNTS, **{"docker": {"image": IMAGE}, "data": {"size": 50, "mount": "/srv"}} | fields)
+        self.aurora(f"job run @{name}", {field: value for field, value in job.items() if value is not None})
+
+    @in_ci
+    def test_a_volume_below_data_lies_on_it(self):
+        self.start()
+        self.run_job()
+        self.aurora("job restart @db")
+        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(inside("cat /srv/modules/index.js; stat -c '%u:%g %a' /srv/db /srv/db/wal"),
+                         "code\n1234:1234 750\n1234:1234 755\n")
+        self.assertEqual((self.files("db") / "deep/er/log").read_text(), "start\n" * 2)
+
+    def test_below_one_of_several_mounts_and_below_storage(self):
+        self.start()
+        self.run_job(data={"size": 50, "mounts": {"all": "/srv"}})
+        self.aurora("job restart @db")
+        self.assertEqual((self.files("db") / "all/db/log").read_text(), "start\n" * 2)
+
+        self.aurora("job killall @db")
+        self.run_job("web", data=None, storage={"up": "/srv"})
+        self.aurora("job restart @web")
+        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual((self.storage / "www-data/prod/up/db/log").read_text(), "start\n" * 2)
+        self.aurora("job killall @web")
+        self.wait(lambda: "aurora-pins" not in Path("/proc/self/mounts").read_text(), "no mount is left")
+
+    def test_a_link_in_the_volume_is_not_followed(self):
+        self.start()
+        self.run_job()
+        self.aurora("job stop @db")
+        elsewhere = Path(self.c.dir, "elsewhere")
+        elsewhere.mkdir()
+        (self.files("db") / "deep").rename(self.files("db") / "old")
+        (self.files("db") / "deep").symlink_to(elsewhere)
+
+        self.aurora("job start --detach @db")
+        self.wait(lambda: self.c.tasks(jobName="db", statuses=["FAILED"]), "the launch fails")
+        self.assertEqual(list(elsewhere.iterdir()), [])
+
+    def test_a_container_that_has_the_volume_is_stopped_first(self):
+        self.start()
+        self.run_job()
+        self.aurora("job stop @db")
+        ENGINE.run("run", "--detach", "--name=lost", "--network=none",
+                   f"--volume={self.files('db')}:/mnt/mesos/sandbox/data", BUSYBOX, "sh", "-c",
+                   "trap 'sleep 2; echo stop >>/mnt/mesos/sandbox/data/db/log; exit' TERM; sleep 9999 & wait")
+        self.addCleanup(ENGINE.run, "rm", "--force", "lost")
+        self.aurora("job start @db")
+        starts()
+        self.assertEqual(inside("cat /srv/db/log").split(), ["start", "stop", "start"])
+
+    @unittest.skipUnless(ON_MESOS, "ServerTest has the upgrade of mesos-local")
+    def test_an_agent_gets_the_wrapper_while_the_task_runs(self):
+        self.c.start()
+        self.run_job()
+        self.aurora("job restart @db")
+        self.assertEqual(starts(), [1, 1, 1, 1])
+        inside("echo row >/srv/db/wal/rows")
+
+        (agent,) = self.c.master.agents
+        agent.kill9()
+        give_helpers(self.c)
+        agent.start()
+        self.aurora("job restart @db")
+        self.assertEqual(starts(), [2, 2, 1, 1])
+
+        # The agent removes the containers much later. The first one has files too, which are out of date.
+        (wrapper,) = (word.partition("=")[2] for word in agent.argv if word.startswith("--docker="))
+        for container in ENGINE.run("ps", "--quiet", "--filter=status=exited").split():
+            subprocess.run([wrapper, "-H", "unix:///run/docker.sock", "rm", "-v", container], check=True)
+        self.assertEqual((starts(), inside("cat /srv/db/wal/rows")), ([2, 2, 1, 1], "row\n"))
+
+
+@unittest.skipIf(ON_MESOS, "it is about mesos-local")
+class ServerTest(Case):
+    def setUp(self):
+        self.c = SupervisedServer()
+        self.addCleanup(self.c.close)
+        self.program = self.c.programs / "mesos-local.once"
+        self.present = self.program.read_text()
+
+    def start_under_0_9(self, command=COUNTS, **fields):
+        self.program.write_text(self.present.replace(str(self.c.build), build_release(RELEASE_0_9)))
+        self.c.start()
+        self.deploy("db", command, docker={"image": IMAGE}, **fields)
+        wait_until(lambda: inside("find /srv/db /srv-beside -name log"), DEADLINE_S)
+
+    def upgrade(self):
+        with self.c.mesos_down(signal.SIGHUP):
+            self.program.write_text(self.present)
+
+    def restart(self):
+        self.aurora("job", "restart", f"{self.ROLE}/prod/db")
+
+    def volume(self):
+        (path,) = self.c.work_dir.glob("volumes/*/roles/*/*")
+        return path.resolve()
+
+    def test_the_files_of_an_older_task_are_reported_and_rescued(self):
+        self.start_under_0_9(data={"size": 50, "mount": "/srv"})
+        inside("echo row >/srv/db/wal/rows; chown 77:78 /srv/db/wal/rows")
+        (self.volume() / "db/stale").touch()
+        self.upgrade()
+        self.assertIn("/srv/d", wait_until(lambda: problems(self.c), DEADLINE_S))
+
+        self.restart()
+        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(inside("ls /srv/db; stat -c '%u:%g %a' /srv/db /srv/db/wal/rows"),
+                         "log\nwal\n1234:1234 750\n77:78 644\n")
+        self.assertEqual(len(list(self.volume().glob("db.hidden.*/stale"))), 1)
+        wait_until(lambda: not problems(self.c), DEADLINE_S)
+
+    def test_storage_is_merged(self):
+        self.start_under_0_9(storage={"up": "/srv"})
+        inside("echo row >/srv/db/wal/rows")
+        (shared,) = self.c.work_dir.glob("storage/aurora-storage/*/prod/up")
+        (shared / "db/wal").mkdir()
+        (shared / "db/wal/other").write_text("other\n")
+        self.upgrade()
+        wait_until(lambda: problems(self.c), DEADLINE_S)
+        self.restart()
+        wait_until(lambda: inside("cat /srv/db/wal/* || true") == "other\nrow\n", DEADLINE_S)
+
+    def test_a_rescue_after_a_reboot_waits_for_disk(self):
+        self.start_under_0_9(data={"size": 50, "mount": "/srv"})
+        inside("head -c 3000000 /dev/urandom >/srv/db/rows")
+        rows, volume = inside("md5sum /srv/db/rows"), self.volume()
+        with self.c.mesos_down(signal.SIGKILL):
+            ENGINE.run("kill", *ENGINE.containers())
+            for stored in (self.c.work_dir / "tasks").iterdir():
+                stored.unlink()
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", volume], check=True)
+            self.addCleanup(subprocess.run, ["umount", "--lazy", volume], check=True)
+            self.program.write_text(self.present)
+
+        wait_until(lambda: "containers-not-removed" in self.c.mesos_log, DEADLINE_S)
+        self.assertEqual(ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}"), "")
+        subprocess.run(["mount", "-o", "remount,size=9m", volume], check=True)
+        wait_until(lambda: ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}"), 3 * DEADLINE_S)
+        self.assertEqual(inside("md5sum /srv/db/rows"), rows)
+
+    def test_a_mount_that_misses_the_volume(self):
+        writes = f"echo start >>/srv-beside/log; {IDLE}"
+        self.start_under_0_9(writes, data={"size": 50, "mount": "/data"})
+        self.upgrade()
+        self.assertRegex(wait_until(lambda: problems(self.c), DEADLINE_S), "is empty.* /srv-beside")
+        for n in 2, 3:
+            self.restart()
+            wait_until(lambda n=n: inside("cat /srv-beside/log") == "start\n" * n, DEADLINE_S)
+
+        # The files follow when the mount is corrected.
+        self.aurora("job", "killall", f"{self.ROLE}/prod/db")
+        self.deploy("db", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/srv-beside"})
+        wait_until(lambda: inside("cat /srv-beside/log") == "start\n" * 4, DEADLINE_S)
+
+        self.deploy("new", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/data"})
+        wait_until(lambda: "prod/new" in problems(self.c), DEADLINE_S)
+
+    def test_a_container_that_docker_has_lost_stops_before_its_task_ends(self):
+        self.c.start()
+        log = "/mnt/mesos/sandbox/data/log"
+        command = f"trap 'sleep 3; echo stop >>{log}; exit' INT; echo start >>{log}; while :; do sleep 0.1; done"
+        image = ENGINE.run("commit", ENGINE.run("create", "--name=it", "--stop-signal=INT", BUSYBOX).strip()).strip()
+        ENGINE.run("rm", "it")
+        task = self.deploy("db", command, docker={"image": image}, data={"size": 10}, stop="1m")
+        wait_until((self.volume() / "log").exists, DEADLINE_S)
+
+        (container,) = ENGINE.run("ps", "--quiet", "--no-trunc", f"--filter=ancestor={image}").split()
+        ENGINE.daemon.terminate()
+        ENGINE.daemon.wait(DEADLINE_S)
+        try:
+            Path("/run/docker-data/containers", container, "config.v2.json").unlink()
+        finally:
+            ENGINE.start_docker("--live-restore")
+
+        wait_until(lambda: self.c.tasks(taskIds=[task], statuses=["LOST"]), DEADLINE_S, pause=0.1)
+        self.assertEqual((self.volume() / "log").read_text().split()[:2], ["start", "stop"])
+
+
+@unittest.skipIf(ON_MESOS, "it is about one server")
+class PackagesTest(one_server.ServerTest):
+    def test_an_upgrade_from_0_9_names_the_database_and_loses_no_row(self):
+        self.server = self.enterContext(Machines()).add("server", one_server.SERVER, debian())
+        install_build(self.server, Path(build_release(RELEASE_0_9)))
+        self.type("sudo aurora-setup init && aurora secret set shop/prod/db <<<barley")
+        add_postgres(Docker(self.server), "localhost/postgres:17")
+        self.save("db.json", json.dumps({
+            "job": "shop/prod/db", "docker": {"image": "localhost/postgres:17"}, "ram": 256,
+            "secrets": {"POSTGRES_PASSWORD": "db"}, "data": {"size": 200, "mount": "/var/lib/postgresql"},
+            "health": {"command": "pg_isready -h 127.0.0.1", "every": "2s", "timeout": "1m", "grace": "5m"},
+            "stop_signal": "SIGINT", "stop": "1m", "update": {"watch": "0s"}}))
+        psql = "aurora task exec shop/prod/db/0 -- psql -U postgres -Atc"
+        self.type(f"aurora job run db.json && {psql} 'create table orders as select generate_series(1, 500)'")
+
+        install_build(self.server)
+        for option in "--dry-run", "":
+            self.assertRegex(self.type(f"sudo aurora-setup upgrade {option}"), "shop-prod-db-0.* /var/lib/postgresql/data")
+        self.until("the problem", lambda: "/var/lib/postgresql/data" in self.type("aurora status", None))
+        for _ in range(2):
+            self.type("aurora job restart shop/prod/db")
+            self.assertEqual(self.type(f"{psql} 'select count(*) from orders'").strip(), "500")
+        self.assertNotIn("/var/lib/postgresql", self.type("sudo aurora-setup upgrade; aurora status", None))
+
+
+if __name__ == "__main__":
+    unittest.main()
