@@ -120,7 +120,10 @@ static void add_blocks(struct archive_sum *s, const uint8_t *blocks, size_t n)
 
 void archive_sum_add(struct archive_sum *s, const void *bytes, size_t n)
 {
-    if (!s->bytes && !s->n_partial) s->is_dump = dump_begins(bytes, n);
+    if (!s->bytes && !s->n_partial) {
+        s->is_dump = dump_begins(bytes, n);
+        s->is_converted = dump_is_converted(bytes, n);
+    }
     if (s->is_dump) {
         dump_sum_add(&s->dump, bytes, n);
         s->bytes += (int64_t)n;
@@ -145,6 +148,7 @@ void archive_sum_add(struct archive_sum *s, const void *bytes, size_t n)
 
 enum archive_verdict archive_sum_verdict(const struct archive_sum *s)
 {
+    if (s->is_converted) return ARCHIVE_SUM_CONVERTED;
     if (s->is_dump && !dump_sum_has_tail(&s->dump)) return ARCHIVE_SUM_NO_END;
     if (s->is_dump && dump_sum_is_editable(&s->dump)) return ARCHIVE_SUM_ABSENT;
     if (s->is_dump) return dump_sum_matches(&s->dump) ? ARCHIVE_SUM_MATCHES : ARCHIVE_SUM_DIFFERS;
@@ -171,6 +175,7 @@ const char *archive_verdict_problem(enum archive_verdict verdict)
 {
     static const char *const problems[] = {
         [ARCHIVE_SUM_NOT_TAR] = "the input is empty, truncated or no tar archive; decompress a compressed one",
+        [ARCHIVE_SUM_CONVERTED] = "the dump has CRLF line endings or is UTF-16; save it with LF, and as UTF-8",
         [ARCHIVE_SUM_NO_END] = "the archive is truncated, or its end was overwritten or appended to",
         [ARCHIVE_SUM_DIFFERS] = "the archive is corrupt, or was changed after its export: its checksum differs",
     };

@@ -17,14 +17,15 @@ enum { TAR_BLOCK_BYTES = 512, TAR_END_BYTES = 2 * TAR_BLOCK_BYTES };
 
 /* A zeroed one is at the start of an archive. */
 struct archive_sum {
-    int64_t bytes;       /* in whole blocks */
-    int64_t content_end; /* of the last block that is not all zeros */
-    bool has_files;      /* some entry is no directory; also known without a checksum */
-    bool is_promised;    /* the first header says that there is a checksum */
-    bool is_dump;        /* and no tar archive; `bytes` is then exact */
+    int64_t bytes;        /* in whole blocks */
+    int64_t content_end;  /* of the last block that is not all zeros */
+    bool has_files;       /* some entry is no directory; also known without a checksum */
+    bool is_promised;     /* the first header says that there is a checksum */
+    bool is_dump;         /* and no tar archive; `bytes` is then exact */
+    bool is_converted;    /* dump_is_converted() */
+    struct dump_sum dump; /* with is_dump */
 
     /* private */
-    struct dump_sum dump;
     bool is_tar;
     int64_t next_header; /* until has_files */
     uint64_t crc, crc_before_last;
@@ -37,6 +38,7 @@ enum archive_verdict {
     ARCHIVE_SUM_MATCHES,
     ARCHIVE_SUM_ABSENT, /* an editable dump, or a whole tar archive of release 0.6.0 or of another program */
     ARCHIVE_SUM_NOT_TAR,
+    ARCHIVE_SUM_CONVERTED,
     ARCHIVE_SUM_NO_END,
     ARCHIVE_SUM_DIFFERS,
 };

@@ -16,20 +16,30 @@
 /* The tail ends with 16 digits and a newline. */
 enum { DUMP_HEAD_BYTES = sizeof(DUMP_HEAD) - 1, DUMP_TAIL_BYTES = sizeof(DUMP_TAIL) - 1 + 16 + 1 };
 
+/* An editor may put a byte order mark before the head, and white space in place of the last newline. */
+#define DUMP_BYTE_ORDER_MARK "\xef\xbb\xbf"
+enum { DUMP_LONGEST_TAIL_BYTES = DUMP_TAIL_BYTES + 64 };
+
 /* A zeroed one is at the start of a dump. */
 struct dump_sum {
     uint64_t crc; /* of all before `last` */
-    uint8_t last[DUMP_TAIL_BYTES];
+    uint8_t last[DUMP_LONGEST_TAIL_BYTES];
     size_t n_last;
 };
 
 /* Whether a stream with this first piece, which may be shorter than the head, is a dump. */
 bool dump_begins(const void *piece, size_t n);
+/* The bytes up to the end of the head, of a dump that begins with this byte. */
+size_t dump_head_bytes(uint8_t first);
+/* Whether it was a dump before an editor gave it CRLF line endings or UTF-16. Those would change its rows too. */
+bool dump_is_converted(const void *piece, size_t n);
 void dump_sum_add(struct dump_sum *s, const void *bytes, size_t n);
 /* For a reader, after the last byte: whether there was a tail, whether it lacks a CRC, and whether that is right. */
 bool dump_sum_has_tail(const struct dump_sum *s);
 bool dump_sum_is_editable(const struct dump_sum *s);
 bool dump_sum_matches(const struct dump_sum *s);
+/* The bytes of the tail, if there was one. */
+size_t dump_sum_tail_bytes(const struct dump_sum *s);
 /* For the writer: the tail that follows the bytes so far, with a NUL. */
 void dump_sum_make_tail(const struct dump_sum *s, char ret[DUMP_TAIL_BYTES + 1]);
 

@@ -71,17 +71,20 @@ static bool frame_output(const struct session *s, int fd, struct buf *pending, s
 static bool feed_input(const struct session *s, int fd, struct buf *pending, struct copy_result *r)
 {
     struct archive_sum sum = { 0 };
-    size_t head = DUMP_HEAD_BYTES;
+    size_t head = 0;
     for (size_t known = 0; read_more(fd, pending); known = pending->len) {
+        if (!sum.bytes) head = dump_head_bytes(pending->data[0]);
         archive_sum_add(&sum, pending->data + known, pending->len - known);
-        if (pending->len <= head + DUMP_TAIL_BYTES) continue;
-        if (!write_all(s->input, pending->data + head, pending->len - head - DUMP_TAIL_BYTES)) return false;
+        if (pending->len <= head + DUMP_LONGEST_TAIL_BYTES) continue;
+        if (!write_all(s->input, pending->data + head, pending->len - head - DUMP_LONGEST_TAIL_BYTES)) return false;
         head = 0;
-        keep_last(pending, DUMP_TAIL_BYTES);
+        keep_last(pending, DUMP_LONGEST_TAIL_BYTES);
     }
     const char *damage = archive_verdict_problem(archive_sum_verdict(&sum));
     if (damage) return copy_fail(r, "%s", damage);
 
+    size_t frame = head + dump_sum_tail_bytes(&sum.dump);
+    if (pending->len > frame && !write_all(s->input, pending->data + head, pending->len - frame)) return false;
     close(s->input);
     buf_reset(pending);
     while (read_more(s->output, pending)) keep_last(pending, SUCCESS_BYTES);

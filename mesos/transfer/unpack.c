@@ -53,6 +53,7 @@ static la_ssize_t read_input(struct archive *tar, void *unpacker, const void **r
 
 static bool fail_to_read(struct unpacker *u)
 {
+    if (u->sum.is_converted) return copy_fail(u->result, "%s", archive_verdict_problem(ARCHIVE_SUM_CONVERTED));
     if (!u->n_entries) return copy_fail(u->result, "%s", archive_verdict_problem(ARCHIVE_SUM_NOT_TAR));
     if (u->is_at_eof)
         return copy_fail(u->result, "the archive is truncated after %lld bytes", (long long)u->read_bytes);
