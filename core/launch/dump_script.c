@@ -14,6 +14,8 @@
 
 /* A server has more to write after a load than at a usual stop. */
 enum { LEAST_STOP_SECS = 120, HEALTH_ATTEMPTS = 60 };
+/* For how long a port on the loopback may be that of a temporary server. Nobody could reach a mapped port there. */
+enum { TEMPORARY_SECS = 60, TEMPORARY_MAPPED_SECS = 600 };
 
 static double stop_secs(const struct launch_plan *plan)
 {
@@ -72,24 +74,69 @@ static bool has_tcp_port(const struct launch_plan *plan)
     return false;
 }
 
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
+/* Also defines aurora_check. */
+static struct buf begin_loader_script(const struct launch_plan *plan, const struct api_dump_method *dump,
+                                      struct loader_options options)
 {
-    const struct api_command_task *command = launch_command(plan);
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
-    if (!plan->in_docker) add_shell_word(&script, "aurora_start_server " READY_FILE " ", command->command);
-    if (has_tcp_port(plan) || is_official_image(plan, dump)) buf_adds(&script, "\naurora_await_port");
+    if (dump->kind == API_DUMP_KIND_COMMANDS) buf_adds(&script, SCRIPT_DUMP_COMMANDS);
+    if (options.ram_mb) buf_adds(&script, "trap 'aurora_report_kill \"" DUMP_NO_MEMORY "\"' EXIT\n");
+    return script;
+}
 
-    /* Load the dump even if the check keeps failing: it may need the data. A preset asks its server itself. */
+static int temporary_secs(const struct launch_plan *plan, const struct api_dump_method *dump, bool is_first_start)
+{
+    /* The temporary servers of the presets' images open no port. */
+    if (!is_first_start || !plan->in_docker || dump->kind != API_DUMP_KIND_COMMANDS) return 0;
+    return command_task_maps_ports(launch_command(plan)) ? TEMPORARY_MAPPED_SECS : TEMPORARY_SECS;
+}
+
+static void add_start(struct buf *script, const struct launch_plan *plan, const struct api_dump_method *dump,
+                      bool is_first_start)
+{
+    const struct api_command_task *command = launch_command(plan);
+    if (!plan->in_docker) add_shell_word(script, "aurora_start_server " READY_FILE " ", command->command);
+    if (has_tcp_port(plan) || is_official_image(plan, dump))
+        buf_addf(script, "\naurora_await_port %d", temporary_secs(plan, dump, is_first_start));
+
+    /* Go on even if the check keeps failing: it may need the data, or a network. A preset asks its server itself. */
     if (dump->kind == API_DUMP_KIND_COMMANDS && command->health_check && command->health_check->command.p) {
-        buf_addf(&script, "\naurora_retry %d", HEALTH_ATTEMPTS);
-        add_shell_word(&script, " /bin/sh -c -- ", command->health_check->command);
+        buf_addf(script, "\naurora_retry %d", HEALTH_ATTEMPTS);
+        add_shell_word(script, " /bin/sh -c -- ", command->health_check->command);
     }
-    buf_adds(&script, "\naurora_run_load\n");
+    buf_addc(script, '\n');
+}
 
+static void add_stop(struct buf *script, const struct launch_plan *plan)
+{
     int signal = plan->stop_signal ? plan->stop_signal->number : STOP_SIGNAL_TERM;
-    if (!plan->in_docker) buf_addf(&script, "aurora_stop_server %d %.0f\n", signal, stop_secs(plan));
+    buf_addf(script, "aurora_stop_server %d %.0f\n", signal, stop_secs(plan));
+}
+
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump,
+                            struct loader_options options, struct arena *a)
+{
+    struct buf script = begin_loader_script(plan, dump, options);
+    add_start(&script, plan, dump, true);
+    buf_adds(&script, dump->kind == API_DUMP_KIND_COMMANDS ? "aurora_run_measured_load\n" : "aurora_run_load\n");
+    if (!plan->in_docker) {
+        add_stop(&script, plan);
+        add_start(&script, plan, dump, false);
+        buf_adds(&script, "(aurora_check) >/dev/null || exit\n");
+        add_stop(&script, plan);
+    }
     buf_adds(&script, "aurora_sync");
+    return finish_script(&script, plan, a);
+}
+
+struct str dump_check_script(const struct launch_plan *plan, const struct api_dump_method *dump,
+                             struct loader_options options, struct arena *a)
+{
+    assert(plan->in_docker);
+    struct buf script = begin_loader_script(plan, dump, options);
+    add_start(&script, plan, dump, false);
+    buf_adds(&script, "(aurora_check) </dev/null >/dev/null && aurora_sync && echo checked");
     return finish_script(&script, plan, a);
 }
 
@@ -129,7 +176,18 @@ static void lower_weight(struct api_task_config *task)
         if (r->has_num_cpus && r->num_cpus > least_cpus) r->num_cpus = fmax(r->num_cpus / 10, least_cpus);
 }
 
-const struct api_task_config *dump_loader_config(const struct launch_plan *plan, bool is_rehearsal, struct arena *a)
+static void limit_memory(struct api_task_config *task, struct api_command_task *command, int64_t ram_mb,
+                         struct arena *a)
+{
+    for (struct api_resource *r = task->resources; r < task->resources + task->n_resources; r++)
+        if (r->has_ram_mb) r->ram_mb = ram_mb;
+    if (!command->limits || !command->limits->has_ram_mb) return;
+    command->limits = thrift_clone(&api_resource_limits_desc, command->limits, a);
+    command->limits->ram_mb = ram_mb;
+}
+
+const struct api_task_config *dump_loader_config(const struct launch_plan *plan, struct loader_options options,
+                                                 struct arena *a)
 {
     assert(launch_runs_command(plan));
     struct api_task_config *task = thrift_clone(&api_task_config_desc, plan->task, a);
@@ -141,17 +199,16 @@ const struct api_task_config *dump_loader_config(const struct launch_plan *plan,
      * the command. */
     if (plan->in_docker) {
         remove_network(task->container->docker);
-        THRIFT_SET(&command, kill_grace_secs, stop_secs(plan));
+        if (!options.is_restarted) THRIFT_SET(&command, kill_grace_secs, stop_secs(plan));
     } else {
         command.command = STR(": >" READY_FILE "; while command -p sleep 1; do :; done");
         THRIFT_SET(&command, kill_grace_secs, 1);
     }
 
-    /* Nothing needs the files of a rehearsal, and a release may be waiting for its end. */
-    if (is_rehearsal) {
-        lower_weight(task);
-        THRIFT_SET(&command, kill_grace_secs, 1);
-    }
+    /* Nothing needs the files of a rehearsal once they have been checked. */
+    if (options.is_rehearsal && options.is_restarted) THRIFT_SET(&command, kill_grace_secs, 1);
+    if (options.is_rehearsal) lower_weight(task);
+    if (options.ram_mb) limit_memory(task, &command, options.ram_mb, a);
 
     struct buf json = { 0 };
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);

@@ -10,15 +10,31 @@
 #define DUMP_WARNING "aurora-dump-warning: "
 /* A part of the error of a load that was ended for lack of disk, which says nothing about its dump. */
 #define DUMP_NO_SPACE "the agent's disk has too little free space"
+/* Likewise, of a loader with less memory than its job, if the kernel has killed one of its processes. */
+#define DUMP_NO_MEMORY "a process was killed for memory"
 
 /* Writes the dump to standard output. It gives up when its input ends. */
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
-/* Reads the dump from standard input. `plan` is that of the job, not of its loader. */
-struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
+
+/* How a loader differs from its job, besides its isolation. */
+struct loader_options {
+    bool is_rehearsal;
+    bool is_restarted; /* the dump has been loaded, and is now checked */
+    int64_t ram_mb;    /* less than the job's; 0: the job's */
+};
+
+/* Reads the dump from standard input. Without Docker, it also restarts the job's command, and checks the data. `plan`
+ * is that of the job, not of its loader. */
+struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump,
+                            struct loader_options options, struct arena *a);
+/* Checks the data in a container that has been restarted. It is run like a script that saves. */
+struct str dump_check_script(const struct launch_plan *plan, const struct api_dump_method *dump,
+                             struct loader_options options, struct arena *a);
 /* For a task on a volume. It exits with DUMP_NO_SPACE_STATUS if the volume's disk has less free. */
 struct str dump_space_script(int64_t needed_bytes, struct arena *a);
 #define DUMP_NO_SPACE_STATUS "75"
 /* The job without all that could reach others, or be reached by them. In a rehearsal it has a low weight. */
-const struct api_task_config *dump_loader_config(const struct launch_plan *plan, bool is_rehearsal, struct arena *a);
+const struct api_task_config *dump_loader_config(const struct launch_plan *plan, struct loader_options options,
+                                                 struct arena *a);
 
 #endif

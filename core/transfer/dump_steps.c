@@ -1,7 +1,6 @@
 /* The steps that only a dump has: README.md. */
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/launch/dump_script.h"
 #include "core/launch/script.h"
 #include "core/store/new_tasks.h"
 #include "core/tasks/downloads.h"
@@ -178,19 +177,41 @@ static void choose_ports(const struct launch_plan *plan, struct api_assigned_tas
 
 static const struct api_task_config *loader_config(const struct transfer *t, struct arena *a)
 {
-    return dump_loader_config(config_plan(t->wish.config), t->listed.api.rehearsal, a);
+    return dump_loader_config(config_plan(t->wish.config), t->load.options, a);
+}
+
+/* The most memory below the job's with which the loader fits, and leaves room for the task of a backup. 0: too little. */
+static int64_t find_smaller_ram_mb(struct sched *s, const struct transfer *t)
+{
+    enum { LEAST_MB = 32, FOR_BACKUP_MB = 32 };
+    struct loader_options options = t->load.options;
+    int64_t fits_mb = LEAST_MB - 1, too_much_mb = t->wish.config->usage.ram_mb;
+    while (too_much_mb - fits_mb > 1) {
+        int64_t mb = (fits_mb + too_much_mb) / 2;
+        options.ram_mb = mb + FOR_BACKUP_MB;
+        const struct api_task_config *loader =
+            dump_loader_config(config_plan(t->wish.config), options, &s->step.scratch);
+        if (copy_loader_fits(s, target_of(s, &t->listed.op), loader))
+            fits_mb = mb;
+        else
+            too_much_mb = mb;
+    }
+    return fits_mb < LEAST_MB ? 0 : fits_mb;
 }
 
 bool dump_fits_beside(struct sched *s, struct operation *op)
 {
-    const struct transfer *t = transfer_of(op);
+    struct transfer *t = transfer_of(op);
     const struct api_persistent_volume *target = target_of(s, op);
     if (!transfer_can_load_beside(t->wish.config->api, &s->step.scratch)) return false;
 
     /* On another agent, nothing would keep the loader's room for the instance while that stops. */
     const struct task *writer = transfer_writer(s, target->job, target->instance);
     if (!t->listed.api.rehearsal && !(writer && str_eq(writer->slave_id, target->agent_id))) return false;
-    return copy_loader_fits(s, target, loader_config(t, &s->step.scratch));
+    if (copy_loader_fits(s, target, loader_config(t, &s->step.scratch))) return true;
+
+    if (t->listed.api.rehearsal) t->load.options.ram_mb = find_smaller_ram_mb(s, t);
+    return t->load.options.ram_mb != 0;
 }
 
 /* NULL if its config is too large. */
@@ -203,6 +224,7 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
 
     /* The id is also in the URLs of its files, so each launch gets another one. */
     struct str id = arena_strf(a, LOADER_TASK_PREFIX "%s", t->listed.api.id.p);
+    if (t->load.options.is_restarted) id = arena_strf(a, "%s-again", id.p);
     if (t->n_rejections) id = arena_strf(a, "%s-%u", id.p, t->n_rejections);
 
     /* A server that listens on its host's name must find that in a network that has only loopback. */
@@ -260,8 +282,52 @@ bool dump_await_loader(struct sched *s, struct operation *op)
     return transfer_of(op)->load.is_running || operation_wait(op, "the job is starting on the new volume");
 }
 
+static bool has_words(struct str text, const char *words)
+{
+    return text.n && memmem(text.p, text.n, words, strlen(words));
+}
+
+/* A kill at a limit below the job's says nothing about the dump. Returns whether it has failed the transfer. */
+static bool fail_if_too_small(struct sched *s, struct operation *op, bool was_killed)
+{
+    long long mb = transfer_of(op)->load.options.ram_mb;
+    if (!mb || !was_killed) return false;
+    struct str why = arena_strf(
+        &s->step.scratch, "the agent has no room for the job, which needs more than the %lld MB that are free", mb);
+    (void)operation_fail(s, op, why.p);
+    return true;
+}
+
+void dump_fail_script(struct sched *s, struct operation *op, struct str text)
+{
+    /* A script that dies with its container reports only its status. */
+    if (fail_if_too_small(s, op, has_words(text, DUMP_NO_MEMORY) || has_words(text, "exited with status 137"))) return;
+
+    struct transfer *t = transfer_of(op);
+    t->blames_dump = !has_words(text, DUMP_NO_SPACE);
+    const char *when = t->load.options.is_restarted ? "after a restart on the new volume, " : "";
+    (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%s%.*s", when, STR_ARG(text)).p);
+}
+
+void dump_dismiss_loader(struct sched *s, struct operation *op)
+{
+    enum { GRACE_MS = 1000 };
+    const struct task *loader = transfer_of(op)->load.loader;
+    if (!loader || !op->record.n_tasks || !s->connected) return;
+
+    struct effect *e = step_effect(&s->step, EFFECT_KILL);
+    e->kill.task_id = arena_str(&s->step.update->arena, loader->id);
+    e->kill.agent_id = arena_str(&s->step.update->arena, loader->slave_id);
+    e->kill.grace_ms = GRACE_MS;
+}
+
 void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u)
 {
+    /* On cgroups v2, Docker does not always know that it was the kernel. */
+    bool was_killed =
+        str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY")) || has_words(u->message, "status 137");
+    if (fail_if_too_small(s, op, was_killed)) return;
+
     struct str reason = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
     struct str why = arena_strf(
         &s->step.scratch, "the job has terminated on the new volume (%.*s); its output is in the sandbox %.*s on %s",
@@ -277,7 +343,7 @@ bool dump_launch_receiver(struct sched *s, struct operation *op)
     const struct transfer *t = transfer_of(op);
     struct arena *a = &s->step.scratch;
     const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
-    struct str script = dump_load_script(config_plan(t->wish.config), dump, a);
+    struct str script = dump_load_script(config_plan(t->wish.config), dump, t->load.options, a);
     return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_RECEIVER, script);
 }
 
@@ -286,4 +352,45 @@ bool dump_stop_loader(struct sched *s, struct operation *op)
 {
     operation_kill_tasks(s, op, 0);
     return volume_was_offered(s, target_of(s, op)) || operation_wait(op, "the job is stopping on the new volume");
+}
+
+/* ---------------- checking ---------------- */
+
+void dump_renew_loader(struct sched *s, struct operation *op)
+{
+    struct load_work *w = &transfer_of(op)->load;
+    assert(!op->record.n_tasks);
+    sched_timer_cancel(s, &op->kill_timer);
+    op->killed_ms = 0;
+    op->needed_host = op->record.transfer->target_host;
+
+    (void)download_of_secrets_take(s, w->loader->id);
+    task_unref(w->loader);
+    w->loader = NULL;
+    w->is_running = false;
+    w->options.is_restarted = true;
+}
+
+bool dump_launch_checker(struct sched *s, struct operation *op)
+{
+    const struct transfer *t = transfer_of(op);
+    struct arena *a = &s->step.scratch;
+    const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
+    struct str script = dump_check_script(config_plan(t->wish.config), dump, t->load.options, a);
+    return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_SENDER, script);
+}
+
+bool dump_await_checker(struct sched *s, struct operation *op)
+{
+    (void)s;
+    return transfer_of(op)->load.checker.state != SIDE_ABSENT || operation_wait(op, "the loaded data is being checked");
+}
+
+bool dump_await_check(struct sched *s, struct operation *op)
+{
+    const struct side *checker = &transfer_of(op)->load.checker;
+    if (checker->state == SIDE_DONE) return true;
+    if (s->mono_ms - checker->heard_ms > SILENCE_MS)
+        return operation_fail(s, op, "the task that checks the loaded data has fallen silent");
+    return operation_wait(op, "the loaded data is being checked");
 }

@@ -4,7 +4,6 @@
 #include "core/base/text.h"
 #include "core/base/uuid.h"
 #include "core/gate/gate.h"
-#include "core/launch/dump_script.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/fit.h"
 #include "core/placement/placement.h"
@@ -23,8 +22,8 @@
 #include <assert.h>
 
 enum {
-    SILENCE_MS = 20 * 1000, /* each side makes a request every few seconds */
-    RETURN_MS = 20 * 1000,  /* enough for an agent's process to restart */
+    RETURN_MS = 20 * 1000, /* enough for an agent's process to restart */
+    REOFFER_MS = 2 * 1000, /* until Mesos offers the room of a task that has terminated */
     LET_GO_MS = 10 * 1000,
     OFFER_MS = 30 * 1000,
     START_MS = 2 * 60 * 1000,
@@ -119,6 +118,7 @@ static const char *side_name(const struct api_volume_transfer *api, enum transfe
 /* The receiver of a volume stays after its work, because it holds the instance's room. */
 static bool side_is_needed(const struct transfer *t, enum transfer_side side)
 {
+    if (t->load.options.is_restarted) return false;
     if (side == SIDE_RECEIVER && !t->listed.api.shared) return !t->listed.op.killed_ms;
     return t->sides[side].state != SIDE_DONE;
 }
@@ -144,6 +144,7 @@ static const char *find_obstacle_to_rehearsal(struct sched *s, struct transfer *
     if (!t->new_job && !transfer_next_config(s, api->job, api->instance)) return "the job is gone";
 
     struct str other = transfer_rehearsal_obstacle(s, api->job);
+    if (!other.p) other = rehearsal_room_wanted_by(s, t);
     if (!other.p && !t->listed.op.claim.must_give_way) return NULL;
     t->has_given_way = true;
     return arena_strf(&s->step.scratch, "it has given way to %s", other.p ? other.p : "a deployment").p;
@@ -328,6 +329,13 @@ static bool make_room_for_loader(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     const struct api_volume_transfer *api = &t->listed.api;
     bool is_stopping = t->listed.blocks_launch;
+
+    /* A rehearsal that is giving way must not cost the instance an outage. */
+    if (!is_stopping && !api->rehearsal && rehearsal_takes_room(s, store_volume(s->store, api->id)->agent_id))
+        t->load.vacated_ms = s->mono_ms;
+    if (t->load.vacated_ms && s->mono_ms - t->load.vacated_ms < REOFFER_MS)
+        return operation_wait(op, "a rehearsal is giving way");
+
     t->load.is_beside = !is_stopping && dump_fits_beside(s, op);
     if (t->load.is_beside) return true;
     if (api->rehearsal) return operation_fail(s, op, "the agent has no room for a second instance of the job");
@@ -405,6 +413,7 @@ static bool deploy_new_job(struct sched *s, struct operation *op)
 }
 
 static bool choose_steps(struct sched *s, struct operation *op);
+static bool restart_loader(struct sched *s, struct operation *op);
 
 /* The instance is stopped as late as possible. */
 /* clang-format off */
@@ -492,7 +501,7 @@ static const struct operation_step download_steps[5] = {
 };
 
 /* A database may work for hours without reading or writing its dump. A backup has a time limit of its own. */
-static const struct operation_step dump_steps[][16] = {
+static const struct operation_step dump_steps[][17] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(await_receiver, PREPARING, SILENCE_MS),
         STEP(transfer_await_lock, PREPARING, 0),
@@ -514,12 +523,45 @@ static const struct operation_step dump_steps[][16] = {
         STEP(await_delivery, COPYING, VERIFY_MS),
         STEP(verify, COPYING, VERIFY_MS),
         STEP(dump_stop_loader, VERIFYING, STALL_MS),
+        STEP(restart_loader, VERIFYING, STALL_MS),
         STEP(stop_after_load, STOPPING, STALL_MS),
         STEP(deploy_new_job, VERIFYING, 0),
         STEP(switch_volume, VERIFYING, 0),
     },
 };
+
+/* The rest of the import of a dump into a container. */
+static const struct operation_step check_steps[12] = {
+    STEP(restart_loader, VERIFYING, STALL_MS),
+    STEP(dump_read_secrets, VERIFYING, START_MS),
+    STEP(dump_launch_loader, VERIFYING, START_MS),
+    STEP(dump_await_loader, VERIFYING, STALL_MS),
+    STEP(dump_launch_checker, VERIFYING, OFFER_MS),
+    STEP(dump_await_checker, VERIFYING, START_MS),
+    STEP(dump_await_check, VERIFYING, VERIFY_MS),
+    STEP(dump_stop_loader, VERIFYING, STALL_MS),
+    STEP(stop_after_load, STOPPING, STALL_MS),
+    STEP(deploy_new_job, VERIFYING, 0),
+    STEP(switch_volume, VERIFYING, 0),
+};
 /* clang-format on */
+
+/* Only a new container shows what is on the volume. Without Docker, the script has restarted the command itself. */
+static bool restart_loader(struct sched *s, struct operation *op)
+{
+    if (!config_plan(transfer_of(op)->wish.config)->in_docker) return true;
+    if (op->record.n_tasks) return operation_wait(op, "the job is stopping on the new volume");
+    dump_renew_loader(s, op);
+    op->step = check_steps;
+    return true;
+}
+
+bool transfer_awaits_room(const struct sched *s, const struct operation *op)
+{
+    bool launches = op->step->run == launch_sender || op->step->run == dump_launch_sender ||
+                    op->step->run == directory_prepare || op->step->run == directory_launch_side;
+    return launches && s->mono_ms - op->progress_ms > REOFFER_MS;
+}
 
 /* A job with dumps may also have copies of its files, so the first bytes decide how its import goes on. */
 static bool choose_steps(struct sched *s, struct operation *op)
@@ -602,6 +644,7 @@ static void on_end(struct sched *s, struct operation *op)
     gate_withdraw(s, gate_waiting(s, transfer_writer(s, api->job, api->instance), PARTY_TRANSFER));
     if (t->load.loader) (void)download_of_secrets_take(s, t->load.loader->id);
     t->has_given_way |= op->claim.must_give_way && op->record.state == API_OPERATION_STATE_FAILED;
+    if (api->rehearsal) dump_dismiss_loader(s, op);
     dump_release(&t->load);
     config_unref(t->wish.config);
     t->wish.config = NULL;
@@ -652,7 +695,8 @@ static void undo_launch(struct sched *s, struct operation *op)
 
 static bool awaits_launch(const struct operation_step *step)
 {
-    return step->run == await_sender || step->run == await_receiver || step->run == dump_await_loader;
+    return step->run == await_sender || step->run == await_receiver || step->run == dump_await_loader ||
+           step->run == dump_await_checker;
 }
 
 /* Returns whether the task will be launched again. Mesos rejects a launch whose offer it has just withdrawn. */
@@ -697,6 +741,10 @@ static void on_task_exit(struct sched *s, struct operation *op, const struct sta
     struct arena *a = &s->step.scratch;
     bool is_sender = str_eq(u->task_id, transfer_task_id(op->record.id, SIDE_SENDER, a));
     enum transfer_side side = is_sender ? SIDE_SENDER : SIDE_RECEIVER;
+    const struct load_work *load = &transfer_of(op)->load;
+    if (is_sender && load->options.is_restarted && load->checker.state != SIDE_DONE)
+        (void)operation_fail(
+            s, op, arena_strf(a, "the task that checks the loaded data has terminated: %s", explain_exit(u, a)).p);
     if (!side_is_needed(transfer_of(op), side)) return;
 
     transfer_of(op)->receiver_has_failed = !is_sender && u->state == MESOS_FAILED;
@@ -771,6 +819,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->may_stop = order->may_stop;
     t->is_expendable = order->is_expendable;
     t->can_load = order->can_load;
+    t->load.options.is_rehearsal = api->rehearsal;
     if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
     t->deploy = order->deploy;
     t->on_end = order->on_end;
@@ -838,6 +887,27 @@ static void inherit_transfers(struct sched *s)
 
 /* ---------------- events ---------------- */
 
+static void add_warning(struct sched *s, struct operation *op, struct str text)
+{
+    struct api_volume_transfer *api = op->record.transfer;
+    if (text.n && api->warning.n) text = arena_strf(&s->step.scratch, "%s; %.*s", api->warning.p, STR_ARG(text));
+    if (text.n) api->warning = arena_str(&op->arena, text);
+}
+
+static void on_checker_report(struct sched *s, struct operation *op, enum report_kind kind, struct str text)
+{
+    struct side *checker = &transfer_of(op)->load.checker;
+    if (checker->state == SIDE_DONE) return;
+    if (kind == REPORT_FAILED) {
+        dump_fail_script(s, op, text);
+        return;
+    }
+    checker->heard_ms = s->mono_ms;
+    checker->state = kind == REPORT_DONE ? SIDE_DONE : SIDE_CONNECTED;
+    add_warning(s, op, text);
+    operation_wake(s, op);
+}
+
 static void on_report(struct sched *s, const struct transfer_report *r)
 {
     struct operation *op = operation_find(s, r->id);
@@ -848,12 +918,17 @@ static void on_report(struct sched *s, const struct transfer_report *r)
 
     /* A receiver that is being killed has done its work, whatever it says now. */
     bool is_dismissed = api->shared && !transfer_side_is_client(api, r->side) && !side_is_needed(t, r->side);
-    if (op->killed_ms || is_dismissed) return;
+    if (op->killed_ms || is_dismissed || r->is_of_checker != t->load.options.is_restarted) return;
+    if (r->is_of_checker) {
+        on_checker_report(s, op, r->kind, text);
+        return;
+    }
     if (r->kind == REPORT_FAILED) {
         t->receiver_has_failed = r->side == SIDE_RECEIVER;
-        bool lacks_space = text.n && memmem(text.p, text.n, DUMP_NO_SPACE, strlen(DUMP_NO_SPACE));
-        t->blames_dump = api->dump && t->receiver_has_failed && !lacks_space;
-        (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%.*s", STR_ARG(text)).p);
+        if (api->dump && api->kind == API_TRANSFER_KIND_IMPORT && t->receiver_has_failed)
+            dump_fail_script(s, op, text);
+        else
+            (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%.*s", STR_ARG(text)).p);
         return;
     }
 
@@ -870,8 +945,7 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     side->state = r->kind == REPORT_DONE ? SIDE_DONE : SIDE_CONNECTED;
     side->stream_sum = r->stream_sum;
     side->files_sum = r->files_sum;
-    if (text.n && api->warning.n) text = arena_strf(&s->step.scratch, "%s; %.*s", api->warning.p, STR_ARG(text));
-    if (text.n) api->warning = arena_str(&op->arena, text);
+    add_warning(s, op, text);
     operation_wake(s, op);
 }
 

@@ -27,6 +27,7 @@ struct transfer_report {
     int64_t expected_bytes;        /* 0: unknown */
     int64_t stream_sum, files_sum; /* with REPORT_DONE */
     struct str text;               /* with REPORT_DONE a warning, which may be empty; with REPORT_FAILED the reason */
+    bool is_of_checker;            /* the task that checks a loaded dump has made it, and `side` means nothing */
     bool is_delivered;             /* the receiver has taken the whole archive */
 };
 

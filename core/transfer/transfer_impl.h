@@ -2,12 +2,16 @@
 #ifndef AURORA_CORE_TRANSFER_TRANSFER_IMPL_H
 #define AURORA_CORE_TRANSFER_TRANSFER_IMPL_H
 
+#include "core/launch/dump_script.h"
 #include "core/placement/queue/secrets.h"
 #include "core/placement/volumes/transfer_tasks.h"
 #include "core/transfer/transfer.h"
 #include "core/volumes/copies.h"
 
 #include <assert.h>
+
+/* Each side makes a request every few seconds. */
+enum { SILENCE_MS = 20 * 1000 };
 
 /* A request that has been checked. */
 struct transfer_order {
@@ -53,8 +57,11 @@ struct load_work {
     struct arena arena;         /* of the secrets */
     const struct task *loader;  /* a counted reference, or NULL */
     int64_t created_ms;         /* when the volume was last requested */
+    int64_t vacated_ms;         /* when a rehearsal was last seen on the agent; 0: never */
     int64_t needed_bytes;       /* of the disk */
     enum { SPACE_UNCHECKED, SPACE_CHECKING, SPACE_CHECKED } space;
+    struct loader_options options;
+    struct side checker; /* the task that runs dump_check_script(), under the id and the ticket of a sender */
     bool is_running;
     bool is_beside; /* the instance runs meanwhile */
 };
@@ -113,6 +120,13 @@ bool transfer_displaces(struct sched *s, const struct api_volume_transfer *api, 
 /* To be called before the switch to the target, which may have older data: migrations_undo_since(). */
 void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct api_persistent_volume *target);
 
+/* ---- rehearsal_room.c ---- */
+
+/* What needs the room of this rehearsal, in the step's scratch memory; unset: nothing. */
+struct str rehearsal_room_wanted_by(struct sched *s, const struct transfer *rehearsal);
+/* Whether a rehearsal still has tasks on the agent. */
+bool rehearsal_takes_room(const struct sched *s, struct str agent_id);
+
 /* ---- directory_steps.c ---- */
 
 bool directory_check_users(struct sched *s, struct operation *op);
@@ -134,13 +148,23 @@ bool dump_launch_sender(struct sched *s, struct operation *op);
 bool dump_read_secrets(struct sched *s, struct operation *op);
 /* Waits for the new volume, and fails the transfer if the dump is unlikely to fit on its disk. */
 bool dump_check_space(struct sched *s, struct operation *op);
-/* Whether the new volume's agent has room for the loader beside the instance, which runs there. */
+/* Whether the new volume's agent has room for the loader beside the instance, which runs there. The loader of a
+ * rehearsal gets less memory than its job if that makes it fit. */
 bool dump_fits_beside(struct sched *s, struct operation *op);
 bool dump_launch_loader(struct sched *s, struct operation *op);
 bool dump_await_loader(struct sched *s, struct operation *op);
 bool dump_launch_receiver(struct sched *s, struct operation *op);
 bool dump_stop_loader(struct sched *s, struct operation *op);
+/* Lets the steps that have launched the loader do so again. Its last tasks must be gone. */
+void dump_renew_loader(struct sched *s, struct operation *op);
+bool dump_launch_checker(struct sched *s, struct operation *op);
+bool dump_await_checker(struct sched *s, struct operation *op);
+bool dump_await_check(struct sched *s, struct operation *op);
 
+/* Fails the import because a script in its loader has failed with this text. */
+void dump_fail_script(struct sched *s, struct operation *op, struct str text);
+/* Kills the loader of a rehearsal that has failed, without its time to stop. */
+void dump_dismiss_loader(struct sched *s, struct operation *op);
 void dump_on_status(struct sched *s, const struct status_update *u);
 void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u);
 void dump_on_check_exit(struct sched *s, struct operation *op, const struct status_update *u);
@@ -151,6 +175,8 @@ void dump_release(struct load_work *w);
 /* Copies the order, and takes a reference of its own to the config. */
 const struct api_volume_transfer *transfer_begin(struct sched *s, const struct transfer_order *order);
 
+/* Whether its present step launches a task that only reads, and has been waiting for a while. */
+bool transfer_awaits_room(const struct sched *s, const struct operation *op);
 /* The instance's task, if that is on its volume; else NULL. */
 const struct task *transfer_writer(const struct sched *s, const struct api_job_key *job, int32_t instance);
 /* Why the role may not have this further volume; NULL: it may. */

@@ -324,7 +324,9 @@ class RehearsedImagesTest(ImagesCase):
         self.assertRegex(self.aurora(RESTORE, status=4), "database is shop, but the dump has only other, postgres.*RENAME")
         self.assertEqual(self.running("db"), task)
         self.aurora("volume export --offsite @db/0 db.sql")
-        self.shell(r"sed -i '$i \\\\connect template1\nALTER DATABASE other RENAME TO shop;' db.sql")
+        dump, end = Path(self.c.dir, "db.sql"), "-- end of aurora dump"
+        rename = "\\connect template1\nALTER DATABASE other RENAME TO shop;\n"
+        dump.write_text(dump.read_text().replace(end, rename + end))
         self.aurora("volume import --stop --yes @db/0 db.sql")
         self.assertEqual(self.psql("table orders"), "7\n")
 

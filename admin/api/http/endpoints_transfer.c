@@ -14,6 +14,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#define SECOND_PROCESS "a second process has used the ticket of its task"
+
 enum { QUEUED_PIECES = 2, LONGEST_WAIT_MS = 2000 };
 enum action { ACTION_PING, ACTION_PUT, ACTION_GET, ACTION_DONE, ACTION_FAIL, ACTIONS };
 
@@ -31,6 +33,7 @@ struct relay {
     struct buf pieces[QUEUED_PIECES];
     uint32_t n_pieces;
     enum transfer_content content;
+    struct str checker_session;
     bool is_sent; /* no further piece will come */
     struct arena arena;
     struct relay *next;
@@ -173,7 +176,7 @@ static const char *find_violation(const struct page *p, struct relay *r, enum tr
     /* Other users of an agent may see a task's variables, so a ticket admits one process. */
     struct relay_side *side = &r->sides[which];
     if (!side->session.p) side->session = arena_str(&r->arena, session);
-    if (!is_same_secret(session, side->session)) return "a second process has used the ticket of its task";
+    if (!is_same_secret(session, side->session)) return SECOND_PROCESS;
 
     if (action == ACTION_FAIL) return NULL;
     if (side->x.request || page_number(p, "offset", -1, INT64_MAX) != side->offset)
@@ -241,6 +244,30 @@ static void serve_side(struct page *p, const struct api_volume_transfer *t, enum
     while (accept_piece(r) || deliver_piece(r)) continue;
 }
 
+/* The task that checks a loaded dump acts as a sender, but only its outcome counts. */
+static void serve_checker(struct page *p, const struct api_volume_transfer *t, struct str session, struct arena *a)
+{
+    enum action action = read_action(p, SIDE_SENDER, a);
+    if (action == ACTIONS || transfer_has_ended(t)) {
+        respond_with_outcome(p->request, t, action);
+        return;
+    }
+
+    struct relay *r = relay_of(p->site, t->id);
+    struct transfer_report report = { .id = r->id, .is_of_checker = true, .text = STR("") };
+    if (action == ACTION_DONE || action == ACTION_FAIL) {
+        report.kind = action == ACTION_DONE ? REPORT_DONE : REPORT_FAILED;
+        report.text = p->request->body;
+    }
+    if (!r->checker_session.p) r->checker_session = arena_str(&r->arena, session);
+    if (!is_same_secret(session, r->checker_session)) {
+        report.kind = REPORT_FAILED;
+        report.text = STR(SECOND_PROCESS);
+    }
+    p->site->c.report_transfer(&report, p->site->c.arg);
+    exchange_reply_text(p->request, report.kind == REPORT_FAILED ? RELAY_FAILED : RELAY_OK, "");
+}
+
 /* The call that began the transfer has been authorized and audited. */
 void page_transfer(struct page *p)
 {
@@ -273,8 +300,11 @@ void page_task_transfer(struct page *p)
 
     enum transfer_side side = 0;
     while (t && side < TRANSFER_SIDES && !is_same_secret(ticket, transfer_ticket(key, t->id, side, &a))) side++;
-    if (t && side < TRANSFER_SIDES)
-        serve_side(p, t, side, http_request_header(p->request, RELAY_SESSION_HEADER), &a);
+    struct str session = http_request_header(p->request, RELAY_SESSION_HEADER);
+    if (t && side == SIDE_SENDER && t->kind == API_TRANSFER_KIND_IMPORT)
+        serve_checker(p, t, session, &a);
+    else if (t && side < TRANSFER_SIDES)
+        serve_side(p, t, side, session, &a);
     else
         exchange_reply_text(p->request, 404, "Not Found\n");
     arena_release(&a);

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# What saving and loading a dump have in common. It runs inside a task, and needs only a POSIX shell and sleep(1).
+# What saving and loading a dump have in common. It runs inside a task, and needs only a POSIX shell and
+# a few standard programs.
 
 aurora_fail() {
     echo "$*" >&2
@@ -15,14 +16,28 @@ aurora_setting() {
     done
 }
 
-# Whether a TCP port of this network is open. The temporary server with which an image fills a new volume opens none.
+# Whether a TCP port of this network is open. With $1, one that is bound to the loopback does not count.
 aurora_listens() {
     for aurora_table in /proc/net/tcp /proc/net/tcp6; do
-        while read -r _ _ _ aurora_state _; do
+        while read -r _ aurora_local _ aurora_state _; do
+            case ${1:+$aurora_local} in *7F:* | 00000000000000000000000001000000:*) continue ;; esac
             [ "$aurora_state" != 0A ] || return 0
         done <$aurora_table
     done 2>/dev/null
     return 1
+}
+
+# Fails unless the server's directory $1 is on the job's volume. A mount may show any directory of that under any path.
+# shellcheck disable=SC3013 # dash, ash and bash have -ef
+aurora_require_volume() {
+    aurora_rest=$(cd -P "$1" 2>/dev/null && pwd -P || printf %s "${1%/}")/
+    while [ -n "$aurora_rest" ]; do
+        aurora_rest=${aurora_rest#*/}
+        for aurora_top in "$MESOS_SANDBOX/data" "$MESOS_SANDBOX"/data/* "$MESOS_SANDBOX/data/.aurora-rescued"; do
+            [ ! "$1" -ef "$aurora_top/$aurora_rest" ] || return 0
+        done
+    done
+    aurora_fail "the server's directory ${1%/} is not on the job's volume; see 'aurora status', or mount \"data\" there"
 }
 
 # Tries a command once a second, up to $1 times. Only the last attempt shows its errors.

@@ -51,14 +51,15 @@ aurora_connect() {
     export MYSQL_PWD
     unset MYSQL_HOST
     aurora_retry "$1" aurora_find_server || exit
-    ! aurora_ask 'do 0' 2>/dev/null || return 0
 
     # Settle for the job's user only if the job cannot know root's password. A wrong one must fail.
-    if [ -n "$(aurora_setting MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD MARIADB_ROOT_PASSWORD_HASH)" ]; then
+    if ! aurora_ask 'do 0' 2>/dev/null &&
+        [ -n "$(aurora_setting MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD MARIADB_ROOT_PASSWORD_HASH)" ]; then
         aurora_login=$(aurora_setting MARIADB_USER MYSQL_USER) MYSQL_PWD=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
         [ -n "$aurora_login" ] || aurora_fail "root's password is unknown, and the job has no MYSQL_USER"
     fi
-    aurora_ask 'do 0' || exit
+    aurora_directory=$(aurora_ask 'select @@datadir') || exit
+    aurora_require_volume "$aurora_directory"
 }
 
 # MariaDB lists roles among the users, but has other statements for them.
@@ -190,25 +191,62 @@ aurora_set_password() {
         'prepare change_passwords from @change; execute change_passwords;'
 }
 
-# Prints the statements that follow a whole dump: the job's accounts get their present passwords, and the others are
-# listed. The job's user is created as the images do, since another environment may have had another one.
+# Prints the statements that follow a whole dump: root gets its present password, and the other accounts are listed. The
+# job's user is created as the images do, since another environment may have had another one.
 aurora_adapt_accounts() {
-    aurora_user=$(aurora_setting MARIADB_USER MYSQL_USER) aurora_own=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
     printf '\n%s\n' "set names utf8mb4, sql_mode = '', group_concat_max_len = 1000000;"
     # shellcheck disable=SC2016 # the backquotes are SQL's
-    aurora_database=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE | sed 's/`/``/g; s/_/\\_/g')
-    if [ -n "$aurora_user" ] && [ -n "$aurora_own" ] && [ -n "$aurora_database" ]; then
-        aurora_grant="grant all on \`$aurora_database\`.* to $(aurora_quote "$aurora_user")"
+    aurora_pattern=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE | sed 's/`/``/g; s/_/\\_/g')
+    if [ -n "$aurora_user" ] && [ -n "$aurora_own" ] && [ -n "$aurora_pattern" ]; then
+        aurora_create="create user $(aurora_quote "$aurora_user") identified by $(aurora_quote "$aurora_own")"
+        aurora_grant="grant all on \`$aurora_pattern\`.* to $(aurora_quote "$aurora_user")"
         printf '%s\n' "select count(*) = 0 into @is_new from mysql.user where user = $(aurora_quote "$aurora_user");" \
-            "set @create = if(@is_new, $(aurora_quote "create user $(aurora_quote "$aurora_user")"), 'do 0');" \
+            "set @create = if(@is_new, $(aurora_quote "$aurora_create"), 'do 0');" \
             "set @grant = if(@is_new, $(aurora_quote "$aurora_grant"), 'do 0');" \
             'prepare new_user from @create; execute new_user; prepare new_user from @grant; execute new_user;'
     fi
-    aurora_set_password "$aurora_user" "$aurora_own"
     aurora_set_password root "$MYSQL_PWD"
     printf '%s\n' "select concat('$aurora_warning', 'these accounts have the passwords of the copy: '," \
         "left(group_concat(distinct user separator ', '), 90)) $aurora_accounts and not ($aurora_is_role)" \
         "and user not in ('root', $(aurora_quote "$aurora_user")) and authentication_string not in ('', 'invalid');"
+}
+
+# shellcheck disable=SC2030 # only this login is the user's
+aurora_admits_user() {
+    (aurora_login=$aurora_user MYSQL_PWD=$aurora_own && aurora_ask 'do 0' 2>/dev/null)
+}
+
+# Gives the job's user its present password. Prints a note if that changes it.
+aurora_adapt_user() {
+    [ -n "$aurora_user" ] && [ -n "$aurora_own" ] || return 0
+    aurora_admits_user && aurora_admitted=yes || aurora_admitted=
+    aurora_set_password "$aurora_user" "$aurora_own" | aurora_sql >/dev/null || exit
+    [ -n "$aurora_admitted" ] || ! aurora_admits_user ||
+        echo "$aurora_user now has the password of the job, and had another one in the copy"
+}
+
+# Prints each database, and each of its tables.
+aurora_list() {
+    aurora_ask "select '-'; select schema_name $aurora_databases order by 1; select concat(table_schema, '.', table_name)" \
+        "from information_schema.tables where table_schema in (select schema_name $aurora_databases) order by 1"
+}
+
+aurora_has_database() {
+    [ -n "$(aurora_ask "select 1 from information_schema.schemata where schema_name = $(aurora_quote "$1")")" ]
+}
+
+# The application would find the database that the job's first start has created to be gone.
+aurora_require_database() {
+    ! aurora_has_database "$1" || return 0
+    aurora_names=$(aurora_ask "select left(group_concat(schema_name separator ', '), 70) $aurora_databases")
+    aurora_fail "the job's database is $1, but the dump has only $aurora_names. Name one of those in the job's" \
+        "variable, or rename one: 'aurora volume export --offsite' the dump, replace the name wherever it stands in" \
+        "backquotes, and import it"
+}
+
+aurora_check() {
+    aurora_connect 600
+    aurora_check_tables "$aurora_directory"
 }
 
 # Reads the comments of aurora_save_settings, and leaves the next line in aurora_next.
@@ -233,9 +271,14 @@ aurora_load_settings() {
     done
 }
 
+# shellcheck disable=SC2031 # it keeps its own login
 aurora_load() {
+    aurora_given=${MYSQL_PWD-}
     aurora_connect 600 "$(sed -n 's/.*GENERATED ROOT PASSWORD: //p' "$MESOS_SANDBOX/stdout" 2>/dev/null)"
     aurora_find_dialect
+    aurora_user=$(aurora_setting MARIADB_USER MYSQL_USER) aurora_own=$(aurora_setting MARIADB_PASSWORD MYSQL_PASSWORD)
+    aurora_database=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE)
+    aurora_has_database "$aurora_database" || aurora_database=
     read -r aurora_line
     aurora_read_settings
     [ "$aurora_line" != "$aurora_whole" ] || aurora_clear
@@ -254,8 +297,15 @@ aurora_load() {
     aurora_output=$({ printf '%s\n' "$aurora_next" && cat && printf '%s\n' "$aurora_end"; } | aurora_sql 2>&1) ||
         aurora_fail "$(printf '%s\n' "$aurora_output" | tail -n 1)"
 
-    aurora_notes=$(printf '%s\n' "$aurora_output" | sed -n "s/^$aurora_warning//p")
+    [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
+    aurora_notes=
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_notes=$(aurora_adapt_user) || exit
+    aurora_others=$(printf '%s\n' "$aurora_output" | sed -n "s/^$aurora_warning//p")
+    [ -z "$aurora_others" ] || aurora_notes="${aurora_notes:+$aurora_notes; }$aurora_others"
     aurora_omitted=$(aurora_load_settings)
+
+    # After the restart, a generated password is unknown. So the list is that of the account which will check it.
+    (MYSQL_PWD=$aurora_given && aurora_connect 30 && aurora_note_tables "$aurora_directory") || exit
     [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
     [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }

@@ -33,6 +33,7 @@ aurora_connect() {
     export PGUSER PGPASSWORD
     unset PGDATABASE PGHOSTADDR PGSERVICE
     aurora_retry "$1" aurora_find_server || exit
+    aurora_require_volume "${aurora_lock%/*}"
 
     # The socket may admit only the server's own account.
     aurora_psql -d template1 -c '' </dev/null 2>/dev/null || PGHOST=${aurora_address:-$PGHOST}
@@ -73,6 +74,7 @@ aurora_clear() {
 
 # Passes the dump on, without the statements that must fail for the role $1, which loads it, and for the first role $2.
 # So every other error can end the load. $1 keeps its present password. $3: the oid of the database postgres.
+# The dump's statement on $1 goes to descriptor 5.
 aurora_adapt() {
     aurora_last=
     while :; do
@@ -89,6 +91,7 @@ aurora_adapt() {
     case $aurora_line in '\connect template1') aurora_close "datname = 'postgres'" ;; esac
     cat || echo 'the dump is cut off;'
 
+    printf '%s\n' "$aurora_last" >&5
     [ -z "$PGPASSWORD" ] || case $aurora_last in *" PASSWORD '"*)
         aurora_last="${aurora_last%% PASSWORD \'*}${aurora_last#* PASSWORD \'*\'}" ;;
     esac
@@ -120,15 +123,75 @@ aurora_load_settings() {
     done
 }
 
+# Prints each database, and each of its tables.
+aurora_list() (
+    PGCLIENTENCODING=SQL_ASCII
+    export PGCLIENTENCODING
+    aurora_names=$(aurora_psql -d template1 -c 'select datname from pg_database where datallowconn order by 1') || exit
+    printf '%s\n' "$aurora_names" | while IFS= read -r aurora_name; do
+        printf '%s\n' "$aurora_name"
+        PGDATABASE=$aurora_name aurora_psql -c "select current_database() || '.' || oid::regclass from pg_class
+            where relkind in ('r', 'p') and relpersistence <> 't' and oid >= 16384 order by 1" </dev/null || exit
+    done
+)
+
+aurora_has_database() {
+    [ -n "$(echo "select 1 from pg_database where datname = :'name'" | aurora_psql -d template1 -v "name=$1")" ]
+}
+
+# The application would find the database that the job's first start has created to be gone.
+aurora_require_database() {
+    ! aurora_has_database "$1" || return 0
+    aurora_names=$(aurora_psql -d template1 -c "select left(string_agg(datname, ', ' order by datname), 70)
+        from pg_database where not datistemplate" </dev/null)
+    aurora_fail "the job's database is $1, but the dump has only $aurora_names. Set POSTGRES_DB to one of those, or" \
+        "rename one: 'aurora volume export --offsite' the dump, put the lines '\\connect template1' and" \
+        "'ALTER DATABASE ... RENAME TO $1;' before its last line, and import it"
+}
+
+# Prints a note if the line $1 of the dump gives the job's role another password than the job. The official images trust
+# every local login, so this repeats the computation of a SCRAM or MD5 verifier.
+aurora_compare_password() {
+    case $1 in *" PASSWORD '"*) ;; *) return ;; esac
+    aurora_verifier=${1#* PASSWORD \'}
+    aurora_psql -d template1 -v "verifier=${aurora_verifier%%\'*}" <<'END'
+set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic;
+\set password `printf %s "$PGPASSWORD"`
+create function pg_temp.bits(b bytea) returns varbit language sql as $$select ('x' || encode(b, 'hex'))::varbit$$;
+create function pg_temp.pad(key bytea, byte text) returns bytea language sql as $$select substr(varbit_send(
+    pg_temp.bits(case when length(key) > 64 then sha256(key) else key end)::bit(512) #
+    ('x' || repeat(byte, 64))::bit(512)), 5)$$;
+with recursive parts as (select regexp_split_to_array(:'verifier', '[$:]') p, convert_to(:'password', 'UTF8') key),
+pads as materialized (select p, pg_temp.pad(key, '36') i, pg_temp.pad(key, '5c') o from parts where p[1] like 'SCRAM%'),
+rounds(n, u, salted) as (select 0, decode(p[3], 'base64') || '\x00000001'::bytea, 0::bit(256)::varbit from pads union all
+    select n + 1, next, (salted # pg_temp.bits(next))::varbit from rounds, pads, sha256(o || sha256(i || u)) next
+    where n < p[2]::int),
+last as (select substr(varbit_send(salted), 5) key from rounds order by n desc limit 1)
+select current_user || ' now has the password of the job, and had another one in the copy'
+where :'verifier' <> 'md5' || md5(:'password' || current_user) and not exists (select from last, pads
+    where decode(p[5], 'base64') = sha256(pg_temp.pad(key, '5c') || sha256(pg_temp.pad(key, '36') || 'Server Key')));
+END
+}
+
+aurora_check() {
+    aurora_connect 600
+    aurora_check_tables "${aurora_lock%/*}"
+}
+
 aurora_load() {
     aurora_connect 600
+    aurora_database=$(aurora_setting POSTGRES_DB POSTGRES_USER)
+    aurora_has_database "$aurora_database" || aurora_database=
     aurora_own=$(aurora_psql -d template1 -c 'select quote_ident(current_user)' </dev/null) || exit
     aurora_first=$(aurora_psql -d template1 -c 'select 10::regrole' </dev/null) || exit
     aurora_clear || exit
     aurora_oid=$(aurora_psql -d template1 -c "select oid from pg_database where datname = 'postgres'" </dev/null) || exit
     export PGOPTIONS='-c default_transaction_read_only=off'
     aurora_read_settings
-    aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres || exit
+    aurora_role=$({ aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres >/dev/null; } 5>&1) ||
+        exit
+    [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
+    aurora_note_tables "${aurora_lock%/*}" </dev/null || exit
 
     # A dump has no statistics, without which the first queries would be slow. Autovacuum makes up for a failure.
     vacuumdb -w --all --analyze-only </dev/null 2>/dev/null || :
@@ -136,7 +199,9 @@ aurora_load() {
     aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
         from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
     aurora_omitted=$(aurora_load_settings)
-    aurora_notes=${aurora_others:+"these accounts have the passwords of the copy: $aurora_others"}
+    aurora_notes=${PGPASSWORD:+$(aurora_compare_password "$aurora_role" 2>/dev/null)}
+    [ -z "$aurora_others" ] ||
+        aurora_notes="${aurora_notes:+$aurora_notes; }these accounts have the passwords of the copy: $aurora_others"
     [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
     [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }

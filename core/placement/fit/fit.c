@@ -8,6 +8,7 @@
 #include "core/placement/placement_impl.h"
 #include "core/placement/preemption/victims.h"
 #include "core/placement/volumes/storage_checks.h"
+#include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -227,13 +228,34 @@ static void count_present(struct room *r, const struct task *t)
         if (r->q->request->total[k] > r->own[k]) r->answer->free[k] -= r->own[k];
 }
 
-/* The tasks of operations give way to no one, but they are part of the agent's size. */
+/* The tasks of operations are part of the agent's size. */
 static void count_operations(const struct sched *s, struct fit_answer *a)
 {
     struct usage used = operations_usage(s, a->agent.id);
     a->size[RES_CPUS] += used.cpus;
     a->size[RES_RAM_MB] += used.ram_mb * MILLI;
     a->size[RES_DISK_MB] += used.disk_mb * MILLI;
+}
+
+/* A rehearsal gives its tasks and its volume up as soon as anything waits for them. Returns whether there is one. */
+static bool free_rehearsals(const struct sched *s, struct fit_answer *a)
+{
+    bool found = false;
+    for (const struct operation *op = NULL; (op = operation_next(s, op));) {
+        const struct api_volume_transfer *t = op->record.transfer;
+        const struct api_persistent_volume *v = t && t->rehearsal ? store_volume(s->store, t->id) : NULL;
+        if (!v || !str_eq(v->agent_id, a->agent.id) || (!operation_is_active(op) && !op->record.n_tasks)) continue;
+
+        found = true;
+        a->free[RES_DISK_MB] += v->size_mb * MILLI;
+        for (const struct api_operation_task *task = op->record.tasks; task < op->record.tasks + op->record.n_tasks;
+             task++) {
+            a->free[RES_CPUS] += task->milli_cpus;
+            a->free[RES_RAM_MB] += task->ram_mb * MILLI;
+            a->free[RES_DISK_MB] += task->disk_mb * MILLI;
+        }
+    }
+    return found;
 }
 
 /* Visits the agent's other tasks only if the answer depends on them. Returns whether there are enough resources. */
@@ -261,6 +283,9 @@ static bool measure_room(struct room *r)
     }
     a->needs_stops |= !is_enough;
     if (compute_spare(r)) return true;
+    a->needs_rehearsals_room = q->horizon == FIT_SETTLED && free_rehearsals(r->s, a);
+    a->needs_stops |= a->needs_rehearsals_room;
+    if (a->needs_rehearsals_room && compute_spare(r)) return true;
     if (a->port.is_unseen) return false;
 
     for (int k = 0; k < RES_KINDS; k++) a->free[k] += r->victims[k];

@@ -93,6 +93,7 @@ struct fit_answer {
     bool force_would_help;
     bool fits_in_place;          /* the instance needs no more than its present task has there */
     bool needs_stops;            /* with FIT_YES: tasks that are stopping must terminate first */
+    bool needs_rehearsals_room;  /* with needs_stops: the rest is not enough, so a rehearsal must give way */
     bool needs_preemption;       /* with FIT_YES */
     bool needs_offer;            /* with FIT_YES, for a wait: no offer has confirmed all of the room yet */
     bool can_collect;            /* a wait that does not fit will fit once the batch tasks there have terminated */

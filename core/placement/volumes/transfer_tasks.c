@@ -238,7 +238,8 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
         if (kind != RES_PORTS)
             raise_to(&r, kind, of_instance.total[kind], bag_available(&o->bag, kind, r.revocable, &s->config));
     raise_to(&r, RES_CPUS, TASK_CPUS, spare_for_task(s, o, v, RES_CPUS, r.revocable));
-    raise_to(&r, RES_RAM_MB, TASK_RAM, spare_for_task(s, o, v, RES_RAM_MB, r.revocable));
+    bool is_rehearsal = owner->record.transfer && owner->record.transfer->rehearsal; /* it leaves room for backups */
+    raise_to(&r, RES_RAM_MB, is_rehearsal ? LEAST_RAM : TASK_RAM, spare_for_task(s, o, v, RES_RAM_MB, r.revocable));
 
     struct carves taken, of_executor;
     bag_take(&o->bag, &r, ports, n_ports, &s->config, a, &taken, &of_executor);
