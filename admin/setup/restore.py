@@ -209,9 +209,12 @@ def report(plan: Plan, missing: list[str], unavailable: dict[str, str]) -> None:
         return
 
     lines = ["this data is not back, and its tasks wait:"]
+    loaded = restore_plan.loaded_copies(plan)
     for name in missing:
         why = "its import has failed; correct that, and run this again" if plan.data.get(name) else "it has no copy"
         lines.append(f"  {title(name)}: {why}")
+        if name in loaded:
+            lines.append(f"    {restore_plan.advice_on_dump(name, loaded[name])}")
     lines.append("`aurora volume import` takes a copy of your own. After `aurora volume delete`, tasks start empty.")
     raise Failure("\n".join(lines))
 

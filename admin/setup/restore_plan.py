@@ -136,6 +136,24 @@ def show_newer_than_data(plan: Plan) -> None:
         say(f"For the state from before these changes, give --state-at {earlier[-1].time:%FT%T%z}")
 
 
+def loaded_copies(plan: Plan) -> dict[str, Copy | None]:
+    """For each volume whose dumps have failed their last rehearsal, the last one that has passed."""
+    found = {}
+    for volume in plan.summary["unloadable"]:
+        chosen = plan.data.get(volume["name"])
+        loaded = next((copy for copy in plan.copies if copy.id.startswith(volume.get("loaded", "none"))), None)
+        if chosen and chosen != loaded:
+            found[volume["name"]] = loaded
+    return found
+
+
+def advice_on_dump(name: str, loaded: Copy | None) -> str:
+    if not loaded:
+        return f"None of its dumps is known to load. `aurora volume export --offsite {name} FILE` gets one to edit."
+    return (f"The last dump that has loaded is from {loaded.time:%F %T %z}: "
+            f"`aurora volume restore --id {loaded.id[:8]} {name}`.")
+
+
 def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
     parts: dict[str, Copy | None] = {"state (already restored)" if plan.is_resumed else "state and settings": plan.copy}
     parts |= {title(name): copy for name, copy in plan.data.items()}
@@ -148,6 +166,9 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
 
     show_passed_over(plan)
     show_newer_than_data(plan)
+    for name, loaded in loaded_copies(plan).items():
+        say(f"WARNING: a dump of the {title(name)} has failed its last rehearsal, so the newest may not load either.")
+        say(f"  {advice_on_dump(name, loaded)}")
     if runs := plan.summary["active_runs"]:
         say(f"These jobs had a run in progress, which is not repeated: {', '.join(sorted(runs))}.")
     if None in plan.data.values():

@@ -144,6 +144,23 @@ static void add_changes(struct buf *out, const struct store *state)
     arena_release(&a);
 }
 
+/* The volumes whose dumps have failed their last rehearsal. `loaded` is the last copy that has passed one, if any. */
+static void add_unloadable(struct buf *out, const struct store *state)
+{
+    struct arena a = { 0 };
+    json_begin_array_field(out, "unloadable");
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(state, API_RECORD_KIND_OFFSITE, r));) {
+        const struct api_offsite_item *item = r->offsite_item ? r->offsite_item->item : NULL;
+        if (!item || !item->load_error.p || !job_key_valid(item->job)) continue;
+        json_begin_object_element(out);
+        json_add_string_field(out, "name", arena_strf(&a, "%s/%d", job_key_text(item->job, &a).p, item->instance));
+        if (item->loaded_copy_id.p) json_add_string_field(out, "loaded", item->loaded_copy_id);
+        json_end_object(out);
+    }
+    json_end_array(out);
+    arena_release(&a);
+}
+
 /* What a restore onto new machines would wait for. It changes the state. */
 static void add_data(struct buf *out, struct store *state)
 {
@@ -175,6 +192,7 @@ enum logtool_status logtool_verify_backup(struct logtool *t)
     add_contents(&t->line, state);
     add_jobs(&t->line, state);
     add_changes(&t->line, state);
+    add_unloadable(&t->line, state);
     add_data(&t->line, state);
     json_end_object(&t->line);
     logtool_print(t);

@@ -128,6 +128,21 @@ void cmd_backup_offsite(struct command *c)
 
 /* ---------------- lists of copies ---------------- */
 
+/* Adds what rehearsals have found. The record of lost data still has that. */
+static void mark_rehearsed(struct command *c, const struct offsite_work *work, struct api_offsite_copies *list)
+{
+    for (struct api_offsite_copy *copy = list->copies; copy < list->copies + list->n_copies; copy++) {
+        struct str key = work->item.p ? work->item : arena_strf(c->a, "volume/%s/%d", work->job.p, copy->instance);
+        const struct api_feature_record *r = store_record(c->s->store, API_RECORD_KIND_OFFSITE, key);
+        const struct api_offsite_item *item = r && r->offsite_item ? r->offsite_item->item : NULL;
+        if (!item) continue;
+
+        if (item->loaded_copy_id.n && str_has_prefix(copy->id, item->loaded_copy_id.p)) THRIFT_SET(copy, loads, true);
+        if (item->load_error.p && item->copy_id.n && str_has_prefix(copy->id, item->copy_id.p))
+            THRIFT_SET(copy, loads, false);
+    }
+}
+
 static void answer_first_listing(struct sched *s, const struct offsite_result *result)
 {
     struct offsite *all = s->offsite;
@@ -140,6 +155,7 @@ static void answer_first_listing(struct sched *s, const struct offsite_result *r
         struct api_offsite_copies list = result->list;
         list.cluster_id = offsite_repository(s)->cluster_id;
         command_result(&c)->offsite_copies = thrift_clone(&api_offsite_copies_desc, &list, c.a);
+        mark_rehearsed(&c, all->listings[0].work, c.response->result->offsite_copies);
     }
     command_answer(&c);
 

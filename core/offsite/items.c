@@ -104,6 +104,11 @@ static void examine_volume(struct sched *s, struct item *it)
 
     /* Only a rehearsal would end such a problem. */
     if (!it->api->rehearsed) it->api->load_error = it->api->load_skipped = (struct str){ 0 };
+
+    /* Record since when a load has been owed, also for a job that cannot be rehearsed until its file allows that. */
+    bool owes_load = policy && policy->dump && !is_declined && it->api->dump;
+    if (!owes_load) it->stored.dumped_since_ms = 0;
+    if (owes_load && !it->stored.dumped_since_ms) THRIFT_SET(&it->stored, dumped_since_ms, s->wall_ms);
     if (!policy) return;
 
     it->policy = *policy;
@@ -168,9 +173,9 @@ static void follow_schedule(const struct sched *s, struct item *it)
 static void clamp_times(const struct sched *s, struct item *it)
 {
     struct api_stored_offsite_item *r = &it->stored;
-    int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,         &r->requested_ms,
-                         &r->failed_ms,          &r->verify_attempt_ms, &r->uncopied_run_ms,
-                         &it->api->copied_ms,    &r->replaced_ms,       &r->extra_due_ms };
+    int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,       &r->requested_ms,    &r->failed_ms,
+                         &r->verify_attempt_ms,  &r->uncopied_run_ms, &it->api->copied_ms, &r->replaced_ms,
+                         &r->extra_due_ms,       &r->dumped_since_ms, &it->api->loaded_ms };
     for (size_t i = 0; i < sizeof(times) / sizeof(*times); i++)
         if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
 }
@@ -180,7 +185,7 @@ void offsite_forget_copy(struct item *it)
     it->api->copy_id = it->api->warning = it->api->verify_error = it->stored.series = (struct str){ 0 };
     it->api->copied_ms = it->api->bytes = it->api->verified_ms = it->stored.verify_attempt_ms = 0;
     it->api->loaded_copy_id = it->api->load_error = it->api->load_skipped = (struct str){ 0 };
-    it->api->loaded_ms = it->api->load_duration_ms = 0;
+    it->api->loaded_ms = it->api->load_duration_ms = it->stored.dumped_since_ms = 0;
     it->api->dump = it->stored.needs_retention = false;
 }
 

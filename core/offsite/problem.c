@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 #define RUN_PATIENCE_MS (6 * HOUR_MS)
+#define FIRST_LOAD_PATIENCE_MS DAY_MS
+#define LOAD_PATIENCE_MS (14 * DAY_MS)
 #define RIVAL_SILENCE_MS (2 * HOUR_MS)    /* a cluster that runs copies its state each hour */
 #define CLEANUP_PATIENCE_MS (2 * HOUR_MS) /* by then a killed leader's lock has expired */
 
@@ -82,6 +84,30 @@ static struct str why_overdue(const struct sched *s, const struct item *it, stru
     return arena_strf(a, "The newest off-site copy of %s is %lld h old.", name_of(it, a), hours);
 }
 
+/* Keeps the errors of a job's data out of its problems: they may name a file or quote a row, and all users and the
+ * receivers of notifications can read problems. */
+static const char *public_error(const struct item *it, struct str error)
+{
+    return it->api->job ? "'aurora volume list' shows why" : error.p;
+}
+
+/* Reports dumps that no rehearsal has loaded for too long, whatever has prevented that. */
+static void note_unloaded(struct sched *s, const struct item *it, struct str subject)
+{
+    if (!it->stored.dumped_since_ms || it->api->load_error.p) return;
+    int64_t since_ms = it->stored.dumped_since_ms + FIRST_LOAD_PATIENCE_MS;
+    if (it->api->loaded_copy_id.p && since_ms < it->api->loaded_ms + LOAD_PATIENCE_MS)
+        since_ms = it->api->loaded_ms + LOAD_PATIENCE_MS;
+    if (since_ms > s->wall_ms) return;
+
+    const char *advice = "Set data.backup.rehearse to true, or to false to do without.";
+    if (it->api->rehearsed) advice = "See 'aurora volume list', and try 'aurora volume restore --rehearse'.";
+    const char *when = it->api->loaded_copy_id.p ? "for two weeks" : "so far";
+    struct arena *a = &s->step.scratch;
+    report(s, PROBLEM_VOLUME_BACKUP_OVERDUE, subject, since_ms,
+           arena_strf(a, "No rehearsal has loaded a dump of %s %s. %s", name_of(it, a), when, advice));
+}
+
 /* The words by which `aurora volume backup` names the item. */
 static const char *argument_for(const struct item *it, struct arena *a)
 {
@@ -148,20 +174,20 @@ void offsite_note_problems(struct sched *s, const struct item *it)
         return;
     }
 
-    /* Keep the error of a transfer out of the problem: it may name a file, and all users can read problems. */
-    const char *why = it->api->job ? "'aurora volume list' shows why" : it->api->error.p;
-
     /* Report a failed backup only if the item has a schedule. Otherwise no later backup would end the problem. */
     if (it->api->error.p && it->api->scheduled)
         report(s, failing, subject, it->stored.failing_since_ms,
-               arena_strf(a, "The backup of %s has failed: %s.", name_of(it, a), why));
+               arena_strf(a, "The backup of %s has failed: %s.", name_of(it, a), public_error(it, it->api->error)));
     if (it->api->verify_error.p)
         report(s, failing, subject, it->stored.verify_attempt_ms,
-               arena_strf(a, "The copy of %s cannot be read back: %s.", name_of(it, a), it->api->verify_error.p));
+               arena_strf(a, "The copy of %s cannot be read back: %s.", name_of(it, a),
+                          public_error(it, it->api->verify_error)));
     if (it->api->load_error.p)
-        report(s, failing, subject, it->api->copied_ms,
-               arena_strf(a, "The dump of %s does not load: %s.", name_of(it, a), it->api->load_error.p));
+        report(
+            s, failing, subject, it->api->copied_ms,
+            arena_strf(a, "The dump of %s does not load: %s.", name_of(it, a), public_error(it, it->api->load_error)));
     if (since_ms <= s->wall_ms) report(s, overdue, subject, since_ms, why_overdue(s, it, a));
+    if (is_volume) note_unloaded(s, it, subject);
     if (is_volume) note_end(s, it, subject);
     note_shrinkage(s, it, is_volume ? PROBLEM_VOLUME_BACKUP_SHRUNK : PROBLEM_OFFSITE_SHRUNK, subject);
 }

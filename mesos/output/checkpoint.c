@@ -4,7 +4,7 @@
 #include "mesos/output/paths.h"
 #include "mesos/proto.h"
 
-#include "core/launch/task_members.h"
+#include "core/launch/transfer_task.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -81,8 +81,9 @@ static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, 
     c->tasks[c->n_tasks++] = id.p;
     c->disk_bytes += sandbox_disk(task->resources, task->n_resources);
 
+    /* The id of a loader has dots too, and its sandbox has a job's secrets. */
     (void)member_id_split(id, &sidecar);
-    if (sidecar.p) return;
+    if (sidecar.p && !str_has_prefix(id, LOADER_TASK_PREFIX)) return;
     c->main_task = id.p;
     c->job = arena_str(&c->arena, str_c(task->name));
 

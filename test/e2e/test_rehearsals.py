@@ -10,8 +10,10 @@ from pathlib import Path
 import numbered_rows
 from browser import Browser
 from clock import restart_later
+from command_line import run_aurora
 from numbered_rows import PASSWORD, query
 from schedules import NOT_DUE
+from secured import require_logins
 from test_dumps import RESTORE, DumpCase, Job, store
 from test_offsite import ITEM
 from tiers import in_ci
@@ -171,6 +173,20 @@ class RehearsalTest(DumpCase):
         await_load()
         self.aurora("volume import --stop --yes www-data/test/web/0 web.tar")
         self.assertNotIn("does not load", self.problems())
+
+    def test_its_error_is_hidden_from_other_tokens(self) -> None:
+        require_logins(self.c)
+        Path(self.c.dir, ".netrc").write_text("machine 127.0.0.1 login root password pw-root\n")
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo alice", load="cat >&2; false")))
+        self.aurora("volume backup @db/0")
+        self.wait(lambda: "alice" in self.aurora("volume list") and "not load" in self.problems(), "the error")
+
+        token = self.aurora("token create --deploy blog/staging ci").split()[0]
+        for command in ["status"], ["volume", "list", "--json"]:
+            shown = run_aurora(*command, env=self.env() | {"AURORA_TOKEN": token}, status=None).stdout
+            self.assertIn("db", shown)
+            self.assertNotIn("alice", shown)
 
     def test_its_sandbox_keeps_no_secret(self) -> None:
         self.c.start()

@@ -68,6 +68,25 @@ class RightCopiesTest(unittest.TestCase):
     def rows(self, server: PlainServer) -> list[str]:
         return eventually(server, f"{IN_STORE} 'cat data/rows'").split()
 
+    def test_the_last_dump_that_has_loaded_is_named(self) -> None:
+        dump = "{save: cat data/rows, load: 'cat >data/rows && ! grep -q broken data/rows'}"
+        self.deploy(self.old, "{job: shop/prod/db, command: exec sleep 9999, cpus: 0.1, update: {watch: 0s}, "
+                              f"data: {{size: 50, backup: {{cron: 0 3 29 2 *, rehearse: true, dump: {dump}}}}}}}")
+        for rows in "good", "broken":
+            eventually(self.old, f"{IN_STORE} 'echo {rows} >data/rows'")
+            self.old.run("aurora volume backup shop/prod/db/0")
+            self.old.run("aurora volume restore --rehearse shop/prod/db/0", check=rows == "good")
+        self.old.run("aurora_admin offsite_backup_now")
+        self.old.close()
+
+        new = self.new_server("new")
+        plan, _, outcome = new.run(RESTORE, check=False).stdout.partition("new: ")
+        self.assertIn("has failed its last rehearsal", plan)
+        command = outcome.rpartition("The last dump that has loaded")[2].split("`")[1]
+        self.assertRegex(new.run("aurora volume backups shop/prod/db").stdout, f"{command.split()[4]} .* loaded")
+        new.run(f"{command} --yes")
+        self.assertEqual(self.rows(new), ["good"])
+
     def test_accounts_owners_runs_and_a_server_that_comes_back(self) -> None:
         self.deploy(self.old, STORE.replace("12 GB", "10 MB") + OTHERS)
         self.old.run(f"""set -e

@@ -91,12 +91,15 @@ static const void *filter_transfer(const struct read_filter *f, const struct api
 
 static const void *filter_backup(const struct read_filter *f, const struct api_offsite_item *item, struct arena *a)
 {
-    if (!item->error.p && !item->warning.p && !item->verify_error.p) return item;
+    if (!item->error.p && !item->warning.p && !item->verify_error.p && !item->load_error.p && !item->load_skipped.p)
+        return item;
     if (sees_file_names(f, item->job, item->kind == API_OFFSITE_KIND_DIRECTORY)) return item;
     struct api_offsite_item *copy = shallow_copy(item, sizeof(*item), a);
     hide_details(&copy->error);
     hide_details(&copy->warning);
     hide_details(&copy->verify_error);
+    hide_details(&copy->load_error);
+    hide_details(&copy->load_skipped);
     return copy;
 }
 

@@ -173,15 +173,26 @@ static enum status ask_copies(const struct transfer_watch *w, struct api_offsite
     return STATUS_OK;
 }
 
+static const char *rehearsal_text(const struct api_offsite_copy *copy)
+{
+    if (!copy->has_loads) return "-";
+    return copy->loads ? "loaded" : "failing";
+}
+
 static void print_copies(const struct api_offsite_copies *all)
 {
     struct table_out t = { 0 };
-    table_row(&t, "ID", "INSTANCE", "TIME", "AGE", "SIZE", "CLUSTER", "VOLUME", NULL);
+    bool has_marks = false;
+    for (uint32_t i = 0; i < all->n_copies; i++) has_marks |= all->copies[i].has_loads;
+
+    /* A NULL ends a row, so the last column exists only if it has a mark. */
+    table_row(&t, "ID", "INSTANCE", "TIME", "AGE", "SIZE", "CLUSTER", "VOLUME", has_marks ? "REHEARSAL" : NULL, NULL);
     for (const struct api_offsite_copy *c = all->copies; c < all->copies + all->n_copies; c++) {
         const char *instance = c->has_instance ? arena_strf(&client.arena, "%d", c->instance).p : "-";
         const char *cluster = str_eq(c->cluster_id, all->cluster_id) ? "this" : short_id(c->cluster_id);
         table_row(&t, short_id(c->id), instance, time_text(c->time_ms), age_text(c->time_ms),
-                  transfer_bytes_text(c->bytes), cluster, c->has_instance ? short_id(c->series) : "-", NULL);
+                  transfer_bytes_text(c->bytes), cluster, c->has_instance ? short_id(c->series) : "-",
+                  has_marks ? rehearsal_text(c) : NULL, NULL);
     }
     table_print(&t);
     table_out_release(&t);
@@ -309,6 +320,15 @@ static void name_passed_over(const struct api_offsite_copies *all, const struct 
     }
 }
 
+static void warn_of_failed_rehearsal(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen)
+{
+    if (!chosen->has_loads || chosen->loads) return;
+    warn("The last rehearsal has failed, so this dump may not load.");
+    for (const struct api_offsite_copy *c = all->copies; c < all->copies + all->n_copies; c++)
+        if (c->loads)
+            say("The last dump that has loaded is from %s: --id %s.", zoned_time_text(c->time_ms), short_id(c->id));
+}
+
 enum status backups_choose(const struct verb *v, const struct transfer_watch *source, struct copy_choice choice,
                            struct str *ret_id)
 {
@@ -326,6 +346,7 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
     if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
     name_passed_over(&all, copy, choice);
+    warn_of_failed_rehearsal(&all, copy);
     *ret_id = copy->id;
     o.copied_ms = copy->time_ms;
     return STATUS_OK;

@@ -953,6 +953,8 @@ struct OffsiteCopy {
   5: string series
   /** Roughly; 0: unknown. */
   6: i64 bytes
+  /** True for the last dump that a rehearsal has loaded, and false for the newest one while dumps do not load. */
+  7: optional bool loads
 }
 
 struct OffsiteCopies {

@@ -231,6 +231,8 @@ struct StoredOffsiteItem {
   19: optional i64 extraDueMs
   /** When the next rehearsal is due. 0: now. */
   20: optional i64 rehearsalDueMs
+  /** Since when it has had dumps that must be rehearsed. */
+  21: optional i64 dumpedSinceMs
 }
 
 /** See core/certificates/README.md. */
