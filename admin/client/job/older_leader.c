@@ -21,6 +21,18 @@ bool leader_is_older(struct cluster *c)
     return is_older;
 }
 
+enum status leader_require_safety_nets(struct cluster *c, const char *what, const char *advice)
+{
+    struct buf methods = { 0 };
+    long http = 0;
+    enum status st = rpc_get(c, "/api/v1", &methods, &http);
+    bool has_them = http == 200 && strstr(buf_cstr(&methods), "\"restoreSecret\"");
+    buf_release(&methods);
+    if (st || has_them) return st;
+    return fail(STATUS_REFUSED, "Nothing was deleted: %s needs version 0.9.0 or later on the leading scheduler. %s",
+                what, advice);
+}
+
 /* ---- the progress deadline ---- */
 
 static bool has_progressed(const struct stall *w, const struct api_job_status_result *status, bool is_rolling_back)

@@ -1,4 +1,5 @@
-/* What the client decides itself while a release before 0.4.0 leads. Later leaders decide both: core/status/deadline.h
+/* What the client decides itself while an older release leads. From 0.4.0 on, leaders decide deadlines and quotas:
+ * core/status/deadline.h
  * and core/deploy/plan.c. */
 #ifndef AURORA_ADMIN_CLIENT_JOB_OLDER_LEADER_H
 #define AURORA_ADMIN_CLIENT_JOB_OLDER_LEADER_H
@@ -7,6 +8,9 @@
 
 /* Asks the leader. False if it does not respond. */
 bool leader_is_older(struct cluster *c);
+
+/* Fails unless the leader keeps something of what it deletes, as 0.9.0 and later do. `advice` ends the message. */
+enum status leader_require_safety_nets(struct cluster *c, const char *what, const char *advice);
 
 /* The progress of one wait. All but the first two fields start as zero. */
 struct stall {
