@@ -22,7 +22,7 @@ static bool runs_client(const struct service *s)
     if (!program || !program->text.n) return false;
 
     struct str rest = program->text, word = next_word(&rest, " \n");
-    return word.p[0] != '-' && !name_ends_in(word, "postgres mysqld mariadbd docker-entrypoint.sh");
+    return word.p[0] != '-' && !name_ends_in(word, "postgres mysqld mariadbd mongod docker-entrypoint.sh");
 }
 
 /* The preset of `dump` for the service, or NULL. */
@@ -70,24 +70,44 @@ static struct str rabbitmq_volume_path(const struct service *s)
     return STR("/var/lib/rabbitmq");
 }
 
-struct str database_volume_path(const struct service *s)
+static bool has_pgdata(const struct service *s)
 {
-    if (service_is_rabbitmq(s)) return rabbitmq_volume_path(s);
+    return item_find(item_find(s->from, STR("environment")), STR("PGDATA")) != NULL;
+}
 
-    const struct item *image = item_find(s->from, STR("image"));
-    if (!image || runs_client(s)) return (struct str){ 0 };
-
-    struct str tag = image->text;
+/* Earlier imports have mounted these official images exactly at their VOLUME. With a mount further up, the same project
+ * would no longer find the files that it has there. */
+static struct str official_volume_path(const struct service *s, struct str tag)
+{
     if (str_has_prefix(tag, "docker.io/")) (void)str_cut(&tag, '/');
     if (str_has_prefix(tag, "library/")) (void)str_cut(&tag, '/');
     struct str name = str_cut(&tag, ':');
     if (is_listed(name, "mysql mariadb")) return STR(MYSQL_HOME);
-    if (!is_listed(name, "postgres postgis/postgis") ||
-        item_find(item_find(s->from, STR("environment")), STR("PGDATA")))
-        return (struct str){ 0 };
+    if (!is_listed(name, "postgres postgis/postgis") || has_pgdata(s)) return (struct str){ 0 };
 
     long version = strtol(tag.p, NULL, 10);
     return version && version < POSTGRES_WITH_VOLUME_AT_HOME ? STR(POSTGRES_HOME "/data") : STR(POSTGRES_HOME);
+}
+
+/* Any version's VOLUME is at or below these paths, and so lies on a mount there. */
+static struct str variant_volume_path(const struct service *s, struct str image)
+{
+    if (strstr(image.p, "bitnami") || strstr(image.p, "linuxserver/") || has_pgdata(s)) return (struct str){ 0 };
+    if (service_has_image(s, "postgres postgis pgvector timescaledb")) return STR(POSTGRES_HOME);
+    if (service_has_image(s, "timescaledb-ha")) return STR("/home/postgres/pgdata");
+    if (service_has_image(s, "mysql mariadb")) return STR(MYSQL_HOME);
+    return service_has_image(s, "mongo") ? STR("/data/db") : (struct str){ 0 };
+}
+
+struct database_volume database_volume_of(const struct service *s)
+{
+    if (service_is_rabbitmq(s)) return (struct database_volume){ rabbitmq_volume_path(s), true };
+
+    const struct item *image = item_find(s->from, STR("image"));
+    if (!image || !image->text.p || runs_client(s)) return (struct database_volume){ 0 };
+    struct str exact = official_volume_path(s, image->text);
+    if (exact.p) return (struct database_volume){ exact, true };
+    return (struct database_volume){ variant_volume_path(s, image->text), false };
 }
 
 /* ---------------- the field ---------------- */

@@ -549,12 +549,13 @@ void count_mounts(struct project *p, const struct service *s, uint32_t n)
 /* Docker keeps a database in an anonymous volume unless one is mounted at its VOLUME. A task would lose that. */
 static void keep_database_files(struct service *s)
 {
-    struct str path = database_volume_path(s);
+    struct database_volume volume = database_volume_of(s);
+    struct str path = volume.path;
     if (!path.p || item_find(s->from, STR("volumes_from"))) return;
     struct item *in_memory = item_find(s->from, STR("tmpfs"));
     if (in_memory) item_make_list(in_memory);
     EACH_ITEM (entry, in_memory)
-        if (str_has_prefix(entry->text, "/var/lib/")) return;
+        if (str_has_prefix(entry->text, "/var/lib/") || paths_overlap(entry->text, path)) return;
 
     /* An inner mount counts before one around it. */
     struct mount *found = NULL;
@@ -563,10 +564,10 @@ static void keep_database_files(struct service *s)
             found = mount;
     if (!found) {
         found = &s->mounts[s->n_mounts++];
-        *found = (struct mount){ .at = s->from, .kind = MOUNT_ANONYMOUS };
+        *found = (struct mount){ .at = s->from, .kind = MOUNT_ANONYMOUS, .target = path };
     }
 
-    if (found->target.n < path.n) found->target = path;
+    if (volume.is_exact && found->target.n < path.n) found->target = path;
     if (found->kind != MOUNT_ANONYMOUS) return;
     found->kind = MOUNT_NAMED;
     found->source = arena_strf(&client.arena, "%s-files", s->from->name.p);

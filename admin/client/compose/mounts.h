@@ -44,8 +44,12 @@ struct item *mounted_texts(struct project *p, const struct service *s, const cha
 /* mounts.c: a map of the paths at which the service mounts anything. A file or directory of the host is ITEM_TEXT. */
 struct item *mounted_paths(struct project *p, const struct service *s);
 
-/* backups.c: the VOLUME of the official image of a database or of RabbitMQ; unset for any other service. */
-struct str database_volume_path(const struct service *s);
+struct database_volume {
+    struct str path; /* unset: the service is no known database, and not RabbitMQ */
+    bool is_exact;   /* a mount above the path is moved there */
+};
+/* backups.c: where the service's image keeps its files. */
+struct database_volume database_volume_of(const struct service *s);
 
 /* sharing.c: adds the mounts of `volumes_from`, once each service has its own. */
 void inherit_mounts(struct project *p, struct service *s);
