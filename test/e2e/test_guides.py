@@ -100,6 +100,7 @@ class DatabaseTest(Case):
     def test_a_database_and_its_new_password(self):
         add_postgres(self.engine, "postgres:17")
         add_postgres(self.engine, "postgres:18")
+        add_redis(self.engine, "redis:7")
         self.follow("database")
         login = "aurora task exec shop/test/counter/0 -- psql postgres://postgres:$(cat password)@db/postgres -c ''"
         self.assertIn("authentication failed", self.shell(login).stdout)

@@ -7,7 +7,7 @@ import unittest
 
 from debian_image import install_build
 from machines import Machine, Machines
-from official_images import add_postgres
+from official_images import add_postgres, add_redis
 from one_server import OUTSIDE, SERVER
 from production import ACME, TRUSTED, Docker, ProductionTest, enable_docker, feed
 from schedules import NOT_DUE
@@ -107,10 +107,12 @@ class NewcomerTest(GuideCase):
         self.outside.run(f'hosts=$(sed {moved} /etc/hosts) && echo "$hosts" >/etc/hosts')
         for image in ("postgres:17", "postgres:18"):
             add_postgres(Docker(self.server), image)
+        add_redis(Docker(self.server), "redis:7")
 
     def test_the_first_guides_in_their_order(self) -> None:
         one_server, _, database, secrets, recovery = map(read, FIRST_STEPS)
         add_postgres(Docker(self.server), "postgres:18")
+        add_redis(Docker(self.server), "redis:7")
         self.follow_on_server(read("README.md").partition("## Put it on a server")[2])
         self.follow_on_server(one_server)
         self.follow_the_guide()
