@@ -364,6 +364,9 @@ void dump_renew_loader(struct sched *s, struct operation *op)
     op->killed_ms = 0;
     op->needed_host = op->record.transfer->target_host;
 
+    /* A container's processes end with it, so the second start need not lengthen an outage by -volume_reuse_delay. */
+    volume_note_unused(s, target_of(s, op));
+
     (void)download_of_secrets_take(s, w->loader->id);
     task_unref(w->loader);
     w->loader = NULL;

@@ -63,6 +63,12 @@ int64_t volume_busy_ms(const struct sched *s, const struct api_persistent_volume
     return idle && idle->usable_ms > s->mono_ms ? idle->usable_ms - s->mono_ms : 0;
 }
 
+void volume_note_unused(struct sched *s, const struct api_persistent_volume *v)
+{
+    struct idle_volume *idle = (struct idle_volume *)map_find(&s->volumes->idle, v->id);
+    if (idle) idle->usable_ms = s->mono_ms;
+}
+
 /* ---------------- records ---------------- */
 
 static void sweep_later(struct sched *s)

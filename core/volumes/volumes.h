@@ -47,6 +47,8 @@ void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v)
 void volumes_on_offer(struct sched *s, const struct offer *o);
 /* For how much longer processes of its last task may be left on a volume that is offered; 0: there are none. */
 int64_t volume_busy_ms(const struct sched *s, const struct api_persistent_volume *v);
+/* Ends that wait, for a volume whose last task is known to have left no process. */
+void volume_note_unused(struct sched *s, const struct api_persistent_volume *v);
 /* Whether Mesos has offered the volume since its last launch, so that no task holds it. */
 bool volume_was_offered(const struct sched *s, const struct api_persistent_volume *v);
 /* The entry of the offer that is this volume; NULL: none. */
