@@ -213,7 +213,7 @@ aurora_adapt_accounts() {
 
 # shellcheck disable=SC2030 # only this login is the user's
 aurora_admits_user() {
-    (aurora_login=$aurora_user MYSQL_PWD=$aurora_own && aurora_ask 'do 0' 2>/dev/null)
+    (aurora_login=$aurora_user MYSQL_PWD=$aurora_own aurora_session='' && aurora_ask 'do 0' 2>/dev/null)
 }
 
 # Gives the job's user its present password. Prints a note if that changes it.
@@ -305,7 +305,7 @@ aurora_load() {
     aurora_omitted=$(aurora_load_settings)
 
     # After the restart, a generated password is unknown. So the list is that of the account which will check it.
-    (MYSQL_PWD=$aurora_given && aurora_connect 30 && aurora_note_tables "$aurora_directory") || exit
+    (MYSQL_PWD=$aurora_given aurora_session='' && aurora_connect 30 && aurora_note_tables "$aurora_directory") || exit
     [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
     [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }
