@@ -236,11 +236,13 @@ bool volumes_record_container(const struct run *run, struct buf *err_text)
 
 /* ---------------- tasks ---------------- */
 
+enum { NEW_MODE = 0750 };
+
 /* An agent sets the mode only once. */
 static bool make_volume(char *path)
 {
     if (exists(path)) return true;
-    return make_folders(path) == 0 && chmod(path, 0750) == 0;
+    return make_folders(path) == 0 && chmod(path, NEW_MODE) == 0;
 }
 
 /* A Docker task keeps the owner that its image has given the volume, as under admin/packaging/mesos/docker-wrapper.sh.
@@ -252,6 +254,14 @@ static bool keeps_owner(const struct run *run, const char *path)
 
     struct stat st;
     return stat(path, &st) == 0 && (st.st_uid != 0 || (st.st_gid != 0 && st.st_gid != VOLUME_GID));
+}
+
+/* Lets the image's user pass through, as in a sealed volume, unless the job has chosen a mode of its own. */
+static bool open_for_image_user(const struct run *run, const char *path)
+{
+    struct stat st;
+    if (run->config->is_private || !task_info_is_docker(run->info)) return true;
+    return stat(path, &st) == 0 && ((st.st_mode & ALLPERMS) != NEW_MODE || chmod(path, NEW_MODE | S_IXOTH) == 0);
 }
 
 /* Returns the directory of the volume, which now belongs to the owner of the sandbox, unless it keeps its own. NULL on
@@ -269,8 +279,10 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
         return sealed;
     }
 
-    if (!make_volume(path) || (s->has_user && !keeps_owner(run, path) && chown(path, s->uid, s->gid))) return NULL;
-    return path;
+    if (!make_volume(path)) return NULL;
+    if (keeps_owner(run, path)) return path;
+    if (s->has_user && chown(path, s->uid, s->gid)) return NULL;
+    return open_for_image_user(run, path) ? path : NULL;
 }
 
 static bool add_to_sandbox(const struct run *run, const char *name, const char *directory, struct arena *a)
