@@ -149,11 +149,9 @@ if [[ ${3-} == stop ]]; then
   release_pins "${!#}"
   exit 0
 elif [[ ${3-} == rm ]]; then
-  name=$("${engine[@]}" container inspect --format '{{.Name}}' "${!#}" 2>/dev/null)
-  if [[ $name ]]; then
-    rescue_earlier "${name#/}" || exit
-    release_pins "${name#/}"
-  fi
+  name=$("${engine[@]}" container inspect --format '{{.Name}}' "${!#}" 2>/dev/null) || name=${!#}
+  rescue_earlier "${name#/}" || exit
+  release_pins "${name#/}"
 fi
 
 # ---------------- the call ----------------
