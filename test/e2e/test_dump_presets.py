@@ -10,6 +10,7 @@ from typing import Any
 
 import numbered_rows
 import test_docs
+from container_agents import give_helpers
 from numbered_rows import PASSWORD
 from official_images import add_mariadb, add_postgres
 from real_mesos import has_container_exec
@@ -342,6 +343,8 @@ class RehearsedImagesTest(ImagesCase):
         self.assertIn("database is shop, but the dump has only gone", self.aurora(RESTORE, status=4))
 
     def test_a_server_above_and_beside_its_volume(self) -> None:
+        if "TEST_MESOS_BIN" in os.environ:
+            give_helpers(self.c)
         self.deploy_postgres(mount="/var/lib/postgresql")
         self.psql("create table orders as select 7 as n")
         self.assertEqual(self.await_rehearsal(), "")

@@ -235,6 +235,17 @@ class DockerTest(DumpCase):
         self.assertEqual({path.name for path in self.files("db").iterdir()}, {"journal", "rows"})
         self.assertEqual((self.files("db") / "rows").read_text(), "teapot\n")
 
+    def test_the_sandboxes_of_a_rehearsal_keep_no_secret(self) -> None:
+        self.deploy_container("trap exit TERM; sleep 9999 & wait", "cat >/srv/rows", secrets={"KEY": "db"})
+        self.assertIn("loadedMs", self.await_rehearsal())
+
+        def with_secret(executors: str) -> list[str]:
+            found = self.shell(f"grep -rlsF {PASSWORD} --exclude-dir=meta . || true").stdout
+            return [path for path in found.splitlines() if f"/executors/{executors}" in path]
+
+        self.wait(lambda: not with_secret("aurora-volume.load."), "the secret is gone")
+        self.assertTrue(with_secret("www-data-prod-db-"))
+
     def test_a_large_job_is_rehearsed_in_what_is_free(self) -> None:
         # dd allocates its block.
         load = "cat >/srv/rows; ! grep -q hungry /srv/rows || dd if=/dev/zero of=/dev/null bs=300M count=1"

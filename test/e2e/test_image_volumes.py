@@ -107,7 +107,7 @@ class AgentTest(TransferCase):
         self.assertEqual(starts(), [2, 2, 1, 1])
         self.assertEqual((self.storage / "www-data/prod/up/db/log").read_text(), "start\n" * 2)
         self.aurora("job killall @web")
-        self.wait(lambda: "aurora-pins" not in Path("/proc/self/mounts").read_text(), "no mount is left")
+        self.wait(lambda: "/prod/up/db " not in Path("/proc/self/mountinfo").read_text(), "no mount is left")
 
     def test_a_link_in_the_volume_is_not_followed(self):
         self.start()
@@ -140,12 +140,12 @@ class AgentTest(TransferCase):
         self.run_job()
         self.aurora("job restart @db")
         self.assertEqual(starts(), [1, 1, 1, 1])
-        inside("echo row >/srv/db/wal/rows")
+        inside("echo row >/srv/db/wal/rows; touch /srv/own")
 
         (agent,) = self.c.master.agents
         agent.kill9()
         give_helpers(self.c)
-        agent.start()
+        agent.spawn()
         self.aurora("job restart @db")
         self.assertEqual(starts(), [2, 2, 1, 1])
 

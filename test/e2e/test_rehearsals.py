@@ -175,7 +175,7 @@ class RehearsalTest(DumpCase):
         self.assertNotIn("does not load", self.problems())
 
     def test_its_error_is_hidden_from_other_tokens(self) -> None:
-        require_logins(self.c)
+        require_logins(self.c, "-private_reads=true")
         Path(self.c.dir, ".netrc").write_text("machine 127.0.0.1 login root password pw-root\n")
         self.c.start()
         self.aurora("job run @db", rehearsed(store(save="echo alice", load="cat >&2; false")))
@@ -187,15 +187,6 @@ class RehearsalTest(DumpCase):
             shown = run_aurora(*command, env=self.env() | {"AURORA_TOKEN": token}, status=None).stdout
             self.assertIn("db", shown)
             self.assertNotIn("alice", shown)
-
-    def test_its_sandbox_keeps_no_secret(self) -> None:
-        self.c.start()
-        self.aurora("job run @db", rehearsed(store(save="echo rows", secrets={"KEY": "db"})))
-        self.back_up()
-        self.wait(self.loaded_copy, "the rehearsal")
-        (loader,) = Path(self.c.dir).glob("*/**/slaves/*/frameworks/*/executors/aurora-volume.load.*/runs/latest/stdout")
-        search = ["grep", "-rqF", PASSWORD, loader.parent.resolve()]
-        self.wait(lambda: subprocess.run(search, check=False).returncode == 1, "the secret is gone")
 
     def test_without_room_it_is_skipped_and_blames_no_dump(self) -> None:
         self.c.start()
