@@ -227,7 +227,8 @@ class DestroyTest(DirectoryCase):
 
         self.load("--shared @up", archive(("file", b"")))
         for env in "prod", "test":
-            self.aurora("job run", {"application": f"www-data/{env}/store", "jobs": [service(job=f"www-data/{env}/db")]})
+            jobs = [service(job=f"www-data/{env}/db")]
+            self.aurora("job run", {"application": f"www-data/{env}/store", "jobs": jobs})
         older = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Older))
         threading.Thread(target=older.serve_forever, daemon=True).start()
         self.addCleanup(older.shutdown)

@@ -322,7 +322,8 @@ class RehearsedImagesTest(ImagesCase):
         self.psql("\\c template1\nalter database shop rename to other")
         self.aurora("volume backup @db/0")
         task = self.running("db")
-        self.assertRegex(self.aurora(RESTORE, status=4), "database is shop, but the dump has only other, postgres.*RENAME")
+        self.assertRegex(self.aurora(RESTORE, status=4),
+                         "database is shop, but the dump has only other, postgres.*RENAME")
         self.assertEqual(self.running("db"), task)
         self.aurora("volume export --offsite @db/0 db.sql")
         dump, end = Path(self.c.dir, "db.sql"), "-- end of aurora dump"
@@ -353,7 +354,8 @@ class RehearsedImagesTest(ImagesCase):
         self.assertEqual(self.psql("table orders"), "7\n")
 
         self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
-        self.assertIn("/var/lib/postgresql/data is not on the job's volume", self.aurora("volume backup @db/0", status=4))
+        self.assertIn("/var/lib/postgresql/data is not on the job's volume",
+                      self.aurora("volume backup @db/0", status=4))
 
     def test_stale_grants_and_the_settings_of_mysql(self) -> None:
         self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})

@@ -207,7 +207,8 @@ class DockerTest(DumpCase):
     def deploy_container(self, command: str, load: str, **fields: Any) -> None:
         self.c.start()
         dump = {"save": "echo header; cat /srv/rows || true", "load": f"read -r _; {load}"}
-        self.aurora("job run @db", service(command, docker={"image": BUSYBOX}, data=backup(dump, mount="/srv"), **fields))
+        self.aurora("job run @db", service(command, docker={"image": BUSYBOX},
+                                           data=backup(dump, mount="/srv"), **fields))
         (self.files("db") / "rows").write_text("a row of the table\n" * 3)
         self.aurora("volume backup @db/0")
 

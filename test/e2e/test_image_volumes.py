@@ -279,7 +279,8 @@ class PackagesTest(one_server.ServerTest):
 
         install_build(self.server)
         for option in "--dry-run", "":
-            self.assertRegex(self.type(f"sudo aurora-setup upgrade {option}"), "shop-prod-db-0.* /var/lib/postgresql/data")
+            self.assertRegex(self.type(f"sudo aurora-setup upgrade {option}"),
+                             "shop-prod-db-0.* /var/lib/postgresql/data")
         self.until("the problem", lambda: "/var/lib/postgresql/data" in self.type("aurora status", None))
         for _ in range(2):
             self.type("aurora job restart shop/prod/db")
