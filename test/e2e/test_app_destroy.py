@@ -218,6 +218,7 @@ class DestroyTest(DirectoryCase):
 
             def do_GET(handler):
                 body = handler.rfile.read(int(handler.headers["Content-Length"] or 0))
+                del handler.headers["Accept-Encoding"]
                 status, _, body = self.c.scheduler.request(handler.command, handler.path, body, dict(handler.headers))
                 handler.send_response_only(status)
                 handler.end_headers()
