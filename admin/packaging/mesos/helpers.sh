@@ -32,7 +32,7 @@ note_earlier_containers() {
   done
 }
 
-# wrap_docker PROGRAM [OPTION...]: each `docker run` gets the options, and a limit on its log.
+# wrap_docker PROGRAM [OPTION...]: each `docker run` gets the options, its image's digests, and a limit on its log.
 wrap_docker() {
   local options=("${@:2}") agent_dir
   agent_dir=$(flag_value work_dir "$WORK_DIR/agent")
@@ -43,6 +43,10 @@ export PATH=${PATH@Q}
 docker=${1@Q} options=(${options[*]@Q}) TRIM_OUTPUT=$TRIM_OUTPUT
 volumes=${agent_dir@Q}/volumes/roles owners=${WORK_DIR@Q}/volume-owners earlier=${WORK_DIR@Q}/earlier-containers
 $(<"$here/image_volumes.sh")
+socket_option=("\${@:1:2}")
+ask_docker() { env -i PATH="\$PATH" HOME=/nonexistent "\$docker" "\${socket_option[@]}" "\$@"; }
+$(<"$here/images.sh")
+if [[ \${3-} == run ]] && label=\$(digests_option "\$@" 2>/dev/null); then options+=("\$label"); fi
 $(<"$here/docker-wrapper.sh")
 END
 }

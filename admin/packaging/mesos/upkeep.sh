@@ -96,6 +96,33 @@ is_nearly_full() {
   ((${percent:-0} >= FULL_DISK_PERCENT))
 }
 
+ask_docker() {
+  timeout 60 docker "$@"
+}
+
+# Removes the unused image $1 if each of its names leads to a registry that has had it.
+remove_if_pulled() {
+  local users digests names name
+  users=$(ask_docker ps --all --quiet --filter "ancestor=$1") && [[ ! $users ]] || return 0
+  digests=$(registry_digests "$1") && [[ $digests ]] || return 0
+  names=$(ask_docker image inspect --format '{{range .RepoTags}}{{.}} {{end}}' -- "$1") && [[ $names ]] || return 0
+  for name in $names; do
+    if [[ $name == *@* ]]; then name=${name%@*}; else name=${name%:*}; fi
+    [[ " $digests" == *" $name@"* ]] || return 0
+  done
+  # shellcheck disable=SC2086 # a list of names
+  ask_docker rmi -- $names >/dev/null || true
+}
+
+# The oldest go first, so that the images of recent releases stay for a revert if there is room.
+remove_pulled_images() {
+  local id
+  for id in $(ask_docker images --quiet --no-trunc | grep '^sha256:' | uniq | tac); do
+    is_nearly_full "$1" || return 0
+    remove_if_pulled "$id"
+  done
+}
+
 # Mesos removes no image of Docker. Docker keeps those that any container uses.
 prune_images() {
   local directory options=()
@@ -106,6 +133,7 @@ prune_images() {
   if [[ $PRUNE_DOCKER_IMAGES == all ]]; then options=(--all); fi
   echo "aurora-mesos: the disk of $directory is nearly full; removing $PRUNE_DOCKER_IMAGES unused images" >&2
   timeout $IMAGES_PERIOD_S docker image prune --force "${options[@]}" | tail -1 >&2
+  if [[ $PRUNE_DOCKER_IMAGES == pulled ]]; then remove_pulled_images "$directory"; fi
 }
 
 watch_images() {
