@@ -435,7 +435,7 @@ PKGS_TEST := $(PKGS_QUICK) libnss-wrapper clang clang-tidy clang-format libclang
     zsh fish unzip jq spin systemd mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
     podman catatonit containernetworking-plugins iptables busybox-static strace \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
-PKGS_TEST += docker-registry xz-utils
+PKGS_TEST += docker-registry xz-utils zstd
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
 PKGS_TEST += python3-django python3-gunicorn python3-rq python3-whitenoise dbus
 PKGS_TEST += mariadb-client mariadb-server-core postgresql python3-psycopg2 restic

@@ -6,6 +6,7 @@
 #include "core/destruction/destruction.h"
 #include "core/secrets/deleted.h"
 #include "core/gate/gate.h"
+#include "core/gate/pulls.h"
 #include "core/gate/surge.h"
 #include "core/maintenance/calendar.h"
 #include "core/maintenance/maintenance.h"
@@ -75,6 +76,7 @@ const struct sched_feature *const sched_features[] = {
     &gate_feature,
     &outage_feature,
     &operation_feature,
+    &pull_feature,
     &transfer_feature,
     &cron_feature,
     &update_feature,

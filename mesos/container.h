@@ -21,9 +21,6 @@ Mesos__ContainerInfo *container_with_image(struct str name, struct arena *a);
 /* info->container, which becomes one without an image if it was NULL. */
 Mesos__ContainerInfo *container_of_task(Mesos__TaskInfo *info, struct arena *a);
 
-/* A task with this label asks mesos-local to keep the last images of its job. */
-#define LABEL_KEEPS_IMAGES "org.apache.aurora.keeps_images"
-
 /* Makes the agent pull the container's image, if there is one, although it has one of that name. */
 void container_pull_always(Mesos__ContainerInfo *m);
 void container_add_parameter(Mesos__ContainerInfo *docker, struct str key, struct str value, struct arena *a);

@@ -1,5 +1,7 @@
 #include "mesos/status_convert.h"
 
+#include "core/record/images.h"
+#include "mesos/image_labels.h"
 #include "mesos/proto.h"
 
 #include "net/libprocess.h"
@@ -28,17 +30,57 @@ static bool names_volume(const Mesos__TaskResourceLimitation *limitation)
     return false;
 }
 
+/* Leaves `ret` alone unless the text is a hash. Podman omits the name of the function. */
+static void read_hash(struct str text, char ret[IMAGE_ID_SIZE])
+{
+    static const struct str prefix = { "sha256:", sizeof("sha256:") - 1 };
+    if (str_has_prefix(text, prefix.p)) text = (struct str){ text.p + prefix.n, text.n - prefix.n };
+    if (text.n == IMAGE_ID_DIGITS && strspn(text.p, "0123456789abcdef") == IMAGE_ID_DIGITS)
+        (void)snprintf(ret, IMAGE_ID_SIZE, "sha256:%.64s", text.p);
+}
+
+/* Engines write the names of Docker Hub in several ways. */
+static struct str short_repository(struct str image)
+{
+    static const char *const prefixes[] = { "index.docker.io/", "docker.io/", "library/" };
+    struct str name = image_repository(image);
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
+        uint32_t n = (uint32_t)strlen(prefixes[i]);
+        if (str_has_prefix(name, prefixes[i])) name = (struct str){ name.p + n, name.n - n };
+    }
+    return name;
+}
+
+/* `digests` is the value of LABEL_DIGESTS. */
+static void read_digest(const char *image, const char *digests, char ret[IMAGE_ID_SIZE])
+{
+    for (const char *at = digests; *at && !*ret; at += strspn(at, " ")) {
+        struct str word = { at, (uint32_t)strcspn(at, " ") };
+        const char *sign = memchr(word.p, '@', word.n);
+        at += word.n;
+        if (sign && str_eq(short_repository(word), short_repository(str_c(image))))
+            read_hash((struct str){ sign + 1, (uint32_t)(at - sign - 1) }, ret);
+    }
+}
+
+static const char *json_text(const cJSON *object, const char *name)
+{
+    return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+}
+
 /* Mesos's Docker executor reports a running container with the output of `docker inspect`. */
-static void read_image_id(ProtobufCBinaryData data, char ret[IMAGE_ID_SIZE])
+static void read_image(ProtobufCBinaryData data, struct status_update *ret)
 {
     if (!data.len || data.len > MOST_INSPECTION_BYTES || data.data[0] != '[') return;
     cJSON *all = cJSON_ParseWithLength((const char *)data.data, data.len);
-    const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(cJSON_GetArrayItem(all, 0), "Image"));
+    const cJSON *container = cJSON_GetArrayItem(all, 0),
+                *config = cJSON_GetObjectItemCaseSensitive(container, "Config");
+    read_hash(str_c(json_text(container, "Image")), ret->image_id);
 
-    /* Podman omits the name of the hash. */
-    if (id && strncmp(id, "sha256:", strlen("sha256:")) == 0) id += strlen("sha256:");
-    if (id && strlen(id) == IMAGE_ID_DIGITS && strspn(id, "0123456789abcdef") == IMAGE_ID_DIGITS)
-        (void)snprintf(ret, IMAGE_ID_SIZE, "sha256:%.64s", id);
+    const char *image = json_text(config, "Image");
+    const char *digests = json_text(cJSON_GetObjectItemCaseSensitive(config, "Labels"), LABEL_DIGESTS);
+    ret->knows_digests = image && digests;
+    if (ret->knows_digests) read_digest(image, digests, ret->image_digest);
     cJSON_Delete(all);
 }
 
@@ -60,7 +102,7 @@ void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status
         .timestamp_ms = to_ms(s->has_timestamp ? s->timestamp : u->timestamp),
         .exceeded_volume = names_volume(s->limitation),
     };
-    if (s->has_data) read_image_id(s->data, ret->image_id);
+    if (s->has_data) read_image(s->data, ret);
     if (ret->reason >= 0) ret->reason_name = proto_enum_name(&mesos__task_status__reason__descriptor, ret->reason);
     ret->has_uuid = u->has_uuid && u->uuid.len == sizeof(ret->uuid) && agent && from_agent(m);
     if (ret->has_uuid) memcpy(ret->uuid, u->uuid.data, sizeof(ret->uuid));

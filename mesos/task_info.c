@@ -2,6 +2,7 @@
 
 #include "mesos/command.h"
 #include "mesos/container.h"
+#include "mesos/image_labels.h"
 #include "mesos/locked_agent.h"
 #include "mesos/process.h"
 #include "mesos/proto.h"
@@ -86,9 +87,17 @@ static Mesos__Labels *labels_new(size_t n, struct arena *a)
 static void set_labels(struct builder *b, const struct launch_task *lt)
 {
     const struct api_task_config *c = b->config;
-    Mesos__Labels *m = labels_new(2 + c->n_metadata, b->a);
+    Mesos__Labels *m = labels_new(4 + c->n_metadata, b->a);
     m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), lt->tier, b->a);
-    if (lt->is_released) m->labels[m->n_labels++] = label(STR(LABEL_KEEPS_IMAGES), STR("true"), b->a);
+
+    /* The images of releases that fail before they come to a job must not displace those that the job has run. */
+    if (lt->is_released) {
+        const char *suffix = str_has_prefix(b->task->id, PROBE_TASK_PREFIX) ? "/probe" : "";
+        m->labels[m->n_labels++] =
+            label(STR(LABEL_KEEPS_IMAGES), arena_strf(b->a, "%s%s", b->info->name, suffix), b->a);
+    }
+    if (lt->image.id.p) m->labels[m->n_labels++] = label(STR(LABEL_IMAGE_ID), lt->image.id, b->a);
+    if (lt->pull == PULL_NEVER) m->labels[m->n_labels++] = label(STR(LABEL_NEVER_PULLS), STR("true"), b->a);
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = arena_strf(b->a, "org.apache.aurora.metadata.%.*s", STR_ARG(c->metadata[i].key));
         m->labels[m->n_labels++] = label(key, c->metadata[i].value, b->a);
@@ -322,6 +331,21 @@ static const char *put_behind_wall(struct builder *b, struct str job_address)
     return NULL;
 }
 
+static void set_image(struct builder *b, const struct launch_task *lt)
+{
+    /* With an executor, the container is that of the executor. */
+    Mesos__ContainerInfo *m = b->info->container;
+    if (!m && b->info->executor) m = b->info->executor->container;
+    if (!m) return;
+
+    if (m->docker && lt->image.reference.p) {
+        m->docker->image = proto_str(lt->image.reference, b->a);
+        m->docker->force_pull_image = false;
+    } else if (lt->pull == PULL_ALWAYS && b->info->container) {
+        container_pull_always(m);
+    }
+}
+
 static void set_network(struct builder *b)
 {
     if (!str_has_prefix(b->task->id, LOADER_TASK_PREFIX)) {
@@ -352,7 +376,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     int err = carve_all(&b, lt->task_resources, lt->n_task_resources, &b.info->n_resources, &b.info->resources);
     if (!err) err = set_what_runs(&b, lt, ret_why);
     if (err) return err;
-    if (lt->pulls && b.info->container) container_pull_always(b.info->container);
+    set_image(&b, lt);
     *ret_why = locked_agent_adapt(b.info, b.plan, offer, a);
     if (!*ret_why) *ret_why = put_behind_wall(&b, lt->wall_address);
     if (*ret_why) return ERR_UNSUPPORTED;

@@ -4,30 +4,6 @@
 
 enum { RESERVED_FIRST = 16, RESERVED_LAST = 1, MIN_LENGTH = 16, MAX_LENGTH = 27, FIRST_MULTICAST = 224 };
 
-/* -1 unless the text is a number up to 255 without a leading zero, which other programs would read as octal. */
-static int parse_byte(struct str text)
-{
-    if (text.n < 1 || text.n > 3 || (text.n > 1 && text.p[0] == '0')) return -1;
-    int value = 0;
-    for (uint32_t i = 0; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9') return -1;
-        value = value * 10 + (text.p[i] - '0');
-    }
-    return value <= UINT8_MAX ? value : -1;
-}
-
-uint32_t address_parse(struct str text)
-{
-    uint32_t address = 0;
-    for (int i = 0; i < 4; i++) {
-        if (!text.n) return 0;
-        int byte = parse_byte(i < 3 ? str_cut(&text, '.') : text);
-        if (byte < 0) return 0;
-        address = address << 8 | (uint32_t)byte;
-    }
-    return address;
-}
-
 struct str address_text(uint32_t address, struct arena *a)
 {
     return arena_strf(a, "%u.%u.%u.%u", address >> 24, address >> 16 & 0xff, address >> 8 & 0xff, address & 0xff);
@@ -37,7 +13,7 @@ struct address_range range_of(struct str text)
 {
     if (!text.n) return (struct address_range){ 0 };
     uint32_t base = address_parse(str_cut(&text, '/'));
-    int length = parse_byte(text);
+    int length = byte_parse(text);
     if (!base || length < MIN_LENGTH || length > MAX_LENGTH) return (struct address_range){ 0 };
     return (struct address_range){ base, 1u << (32 - length) };
 }

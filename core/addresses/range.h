@@ -3,6 +3,7 @@
 #define AURORA_CORE_ADDRESSES_RANGE_H
 
 #include "core/base/arena.h"
+#include "core/base/ipv4.h"
 
 enum { RANGE_MAX_SIZE = 1 << 16 };
 
@@ -22,23 +23,12 @@ uint32_t range_address(struct address_range r, uint32_t index);
 /* Whether a job can have the address. */
 bool range_has(struct address_range r, uint32_t address);
 
-/* 0 unless the text is an IPv4 address. */
-uint32_t address_parse(struct str text);
 struct str address_text(uint32_t address, struct arena *a);
-static inline bool address_is_loopback(uint32_t address)
-{
-    return address >> 24 == 127;
-}
 /* Whether instances get addresses too. Jobs need all of a small range, and in the trial, whose range is on the
  * loopback, each address costs a container. */
 static inline bool range_covers_instances(struct address_range r)
 {
     return r.size >= 256 && !address_is_loopback(r.base);
-}
-/* Whether an agent with this host name belongs to mesos-local. */
-static inline bool host_is_loopback(struct str host)
-{
-    return address_is_loopback(address_parse(host));
 }
 
 #endif

@@ -513,6 +513,10 @@
 #define LIMIT_DIRECTORY_COPIES 8
 /* Operations that stay on record after their end. */
 #define LIMIT_ENDED_OPERATIONS 56
+/* The pull of an image, wherever it is awaited: 5 GB at 6 Mbit/s. admin/packaging/mesos/agent.flags repeats it. */
+#define LIMIT_PULL_MS 7200000
+/* Pulls that precede a stop or a release, at a time. Further ones wait. */
+#define LIMIT_ACTIVE_PULLS 32
 /* Exports, imports and moves of volumes in progress. One piece of an archive. */
 #define LIMIT_TRANSFERS 8
 #define LIMIT_TRANSFER_PIECE_BYTES (1u << 20)

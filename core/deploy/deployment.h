@@ -60,7 +60,8 @@ struct redeployment {
     const struct api_job_record *like;            /* if set, the job gets its instances, whatever its own count */
     struct str message;
     bool is_revert, even_if_blocked;
-    bool stays_at_zero; /* as in DeployRequest */
+    bool image_is_binding; /* that of `version`; as in change_terms */
+    bool stays_at_zero;    /* as in DeployRequest */
 };
 /* history.c: deploys it as applyJob would. */
 void deployment_of_version(struct command *c, struct redeployment what);

@@ -226,8 +226,9 @@ void deployment_of_version(struct command *c, struct redeployment what)
 {
     const struct api_stored_job_version *version = what.version;
     struct api_job_configuration job = what.job;
-    struct change_terms terms = { 0 };
+    struct change_terms terms = { .image_is_binding = what.image_is_binding };
     struct instance_set kept = { 0 };
+    if (version && version->image) terms.image = thrift_clone(&api_resolved_image_desc, version->image, c->a);
     if (what.like) job.instance_count = what.like->instances;
     if (what.like && can_keep_ids(what.like, &job)) {
         kept = record_instances(what.like, c->a);

@@ -67,7 +67,8 @@ static void stop_waiting(struct sched *s, struct replacement *r)
     r->wants_extras = false;
     r->verdict = GATE_ALLOWS;
     r->ticket = 0;
-    r->policy_ms = r->policy_delay_ms = 0;
+    r->policy_ms = r->policy_delay_ms = r->pulls_ms = 0;
+    r->pull_has_failed = r->has_read_tag = false;
 }
 
 /* The only way to change the stage, except that a new wish begins anew. */
@@ -191,6 +192,7 @@ void gate_withdraw(struct sched *s, struct replacement *r)
     buf_release(&r->message);
     buf_release(&r->obstacle);
     buf_release(&r->why);
+    buf_release(&r->pull_failure);
     free(r);
 }
 
@@ -240,6 +242,15 @@ void replacement_wake(struct sched *s, struct replacement *r)
     r->is_due = true;
     DL_APPEND2(s->gate->due, r, prev_due, next_due);
     if (!sched_timer_is_set(&s->gate->work)) sched_timer_set(s, &s->gate->work, TIMER_NEEDS_FRAMEWORK, 0, on_work);
+}
+
+void gate_on_pull_end(struct sched *s, const struct api_job_key *job)
+{
+    const struct gated_job *g = gated_job_find(s, job_key_text(job, &s->step.scratch));
+    for (enum gate_party party = 0; g && party < PARTIES; party++)
+        for (struct map_link *l = g->wishes[party].first; l; l = l->next)
+            if (((struct replacement *)l)->verdict == GATE_WAITS_FOR_IMAGE)
+                replacement_wake(s, (struct replacement *)l);
 }
 
 static void on_timer(struct sched *s, struct sched_timer *t)

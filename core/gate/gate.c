@@ -173,6 +173,9 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     enum gate_verdict v = check_launch_first(s, r, ret_why);
     if (v != GATE_ALLOWS) return v;
 
+    if (gate_checks(w, CHECK_LAUNCH_FIRST)) v = image_refresh(s, r);
+    if (v != GATE_ALLOWS) return v;
+
     if (gate_checks(w, CHECK_ROOM_FIRST)) v = check_room(s, r);
     if (v != GATE_ALLOWS) return v;
 
@@ -188,6 +191,9 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     /* An extra makes up for missing room only if the task is available; otherwise the extra may not be either. */
     bool has_stand_in = limits.surge.n && task_is_available(s, w->task);
     v = check_successor(s, r, has_stand_in, ret_why);
+    if (v != GATE_ALLOWS) return v;
+
+    if (gate_checks(w, CHECK_IMAGE) && waits_for_successor(s, w)) v = image_check(s, r, ret_why);
     if (v != GATE_ALLOWS) return v;
 
     v = outage_check(s, w, ret_why);
@@ -255,10 +261,15 @@ void gate_stop(struct sched *s, struct replacement *r)
         return;
     }
 
+    /* A drain that has found no room has no agent to prefer. */
+    bool has_agent = r->room.status == ROOM_READY || party_of(&r->wish) != PARTY_DRAIN;
+    bool has_images = gate_checks(&r->wish, CHECK_IMAGE) && waits_for_successor(s, &r->wish);
+
     commit_room(s, r);
     struct api_planned_stop stop = plan_stop(s, &r->wish);
     struct task_order order = {
         .to = row->to, .only_from = -1, .message = r->wish.message, .cause = row->log_name, .stop = &stop
     };
     task_change(s, t->id, &order);
+    if (has_agent && has_images) image_bind_successor(s, &r->wish);
 }

@@ -41,6 +41,13 @@ const char *gate_rival(const struct sched *s, enum gate_cause cause, const struc
 /* Whether the stop must wait for the successor: the instance would lose something if the successor did not start. */
 bool gate_protects(struct sched *s, const struct task *t, const struct config *successor);
 
+/* ---- images.c ---- */
+
+/* Brings the images of the config, which will follow the task `own`, to the agent, and returns GATE_WAITS_FOR_IMAGE meanwhile. Sets *ret_why with
+ * GATE_WAITS_FOR_LAUNCH. Pulls that began before since_ms, on the monotonic clock, count only if they have succeeded. */
+enum gate_verdict gate_check_images(struct sched *s, const struct task *own, const struct config *config,
+                                    struct str agent_id, int64_t since_ms, struct str *ret_why);
+
 /* ---- outages.c ---- */
 
 extern const struct sched_feature outage_feature;

@@ -77,6 +77,8 @@ struct replacement *replacement_find(const struct gated_job *g, int32_t instance
 void replacement_advance(struct sched *s, struct replacement *r);
 /* Schedules replacement_advance() for the next step that has the capacity. */
 void replacement_wake(struct sched *s, struct replacement *r);
+/* Wakes the wishes of the job that wait for an image. */
+void gate_on_pull_end(struct sched *s, const struct api_job_key *job);
 /* A room_request.on_turn. */
 void replacement_on_turn(struct sched *s, struct room_wait *room, bool has_new_status);
 
@@ -87,6 +89,14 @@ enum gate_verdict gate_check(struct sched *s, struct replacement *r, struct str 
 void gate_collect(struct sched *s, struct replacement *r);
 /* Hands the room to the instance, and stops its task. gate_check() must have just allowed that. */
 void gate_stop(struct sched *s, struct replacement *r);
+
+/* images.c */
+/* The check IMAGE, on the agent of the successor's hold. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. */
+enum gate_verdict image_check(struct sched *s, struct replacement *r, struct str *ret_why);
+/* Follows the stop: the successor prefers the agent that has passed the check, unless placement must choose. */
+void image_bind_successor(struct sched *s, const struct wish *w);
+/* Lets a user's restart take the image that someone has built or loaded under the job's tag. */
+enum gate_verdict image_refresh(struct sched *s, struct replacement *r);
 
 /* outages.c */
 /* The check LOCK. Sets *ret_why with GATE_WAITS_FOR_LOCK. */

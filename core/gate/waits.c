@@ -23,6 +23,7 @@ static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_ANSWER] = "until it is known whether its next task can start",
     [GATE_WAITS_FOR_OFFERS] = "until Mesos has offered the free resources",
     [GATE_WAITS_FOR_CLEARING] = "until other tasks have made room for its next task, by shutdown or preemption",
+    [GATE_WAITS_FOR_IMAGE] = "while the image of its next task is being pulled",
     [GATE_WAITS_FOR_QUOTA] = "until the role has the quota for its next task",
     [GATE_WAITS_FOR_LAUNCH] = "while its next task cannot start.",
     [GATE_WAITS_FOR_CERTIFICATE] = "while its next task cannot start.",
@@ -67,8 +68,11 @@ void wait_note(struct sched *s, struct replacement *r, enum gate_verdict v, stru
 {
     assert(v != GATE_ALLOWS);
 
-    /* Keep the verdict of a stuck wish while its obstacle is being checked again. */
-    if ((v == GATE_WAITS_FOR_ANSWER || v == GATE_WAITS_FOR_OFFERS) && r->is_stuck) return;
+    /* Keep the verdict of a stuck wish while its obstacle is being checked again, and that of a pull. */
+    bool is_brief = v == GATE_WAITS_FOR_ANSWER || v == GATE_WAITS_FOR_OFFERS;
+    if (is_brief && (r->is_stuck || r->verdict == GATE_WAITS_FOR_IMAGE)) return;
+    if (v == GATE_WAITS_FOR_IMAGE && r->pull_has_failed) return;
+    if (v != GATE_WAITS_FOR_LAUNCH) r->pull_has_failed = false;
     wait_set_stuck(s, r, is_stuck(s, r, v));
 
     if (v == GATE_WAITS_FOR_ROOM) why = successor_describe(s, r->room.request.config, buf_cstr(&r->room.misfit));

@@ -7,6 +7,7 @@
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
+#include "core/tasks/pulling.h"
 #include "core/tasks/stop_cause.h"
 #include "core/traffic/traffic.h"
 
@@ -77,10 +78,11 @@ static int64_t passing_ms(const struct sched *s, const struct watch *w, int64_t 
     return stable_ms > in_touch_ms ? stable_ms : in_touch_ms;
 }
 
-/* Time without Mesos counts neither for the instance nor against it. */
-static int64_t patience_left_ms(const struct sched *s, const struct watch *w)
+/* Time without Mesos counts neither for the instance nor against it. A pull has a time limit of its own. */
+static int64_t patience_left_ms(const struct sched *s, const struct watch *w, const struct job *j)
 {
     int64_t waited_ms = s->wall_ms - w->since_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
+    if (job_since_pull_ms(s, j) < waited_ms) waited_ms = job_since_pull_ms(s, j);
     return w->patience_ms - (waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
@@ -88,7 +90,8 @@ enum replacement_stage watch_judge(const struct sched *s, const struct watch *w,
                                    int64_t *stable_ms)
 {
     if (watch_failures(s, w, t) > w->max_failures) return STAGE_FAILED;
-    if (!task_is_available(s, t)) return w->patience_ms && patience_left_ms(s, w) <= 0 ? STAGE_FAILED : STAGE_STARTING;
+    if (!task_is_available(s, t))
+        return w->patience_ms && patience_left_ms(s, w, store_job_of(t)) <= 0 ? STAGE_FAILED : STAGE_STARTING;
 
     /* Measure the task's age only once: the wall clock may be set, and differs between leaders. */
     if (!*stable_ms) {
@@ -103,7 +106,7 @@ int64_t watch_next_ms(const struct sched *s, const struct replacement *r)
 {
     const struct watch *w = &r->wish.watch;
     if (r->stage == STAGE_WATCHED) return passing_ms(s, w, r->stable_ms) - s->mono_ms;
-    return w->patience_ms ? patience_left_ms(s, w) : INT64_MAX;
+    return w->patience_ms ? patience_left_ms(s, w, store_job(s->store, r->job->key)) : INT64_MAX;
 }
 
 struct str watch_explain_failure(struct sched *s, const struct watch *w, const struct task *t)

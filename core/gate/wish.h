@@ -123,6 +123,7 @@ enum gate_verdict {
     GATE_WAITS_FOR_ANSWER, /* secrets are being read, or its turn in the queue has yet to come */
     GATE_WAITS_FOR_OFFERS,
     GATE_WAITS_FOR_CLEARING, /* tasks that are stopping, or will be preempted, have its room */
+    GATE_WAITS_FOR_IMAGE,    /* its agent is pulling it */
     /* From here on they need attention. */
     GATE_WAITS_FOR_QUOTA,
     GATE_WAITS_FOR_LAUNCH,
@@ -150,13 +151,16 @@ struct replacement {
     bool is_retry;             /* during a review: only time has passed since the last attempt */
     int64_t policy_delay_ms;   /* the latest interval between two checks of an SLA policy */
     int64_t stable_ms;         /* for watch_judge() */
+    bool pull_has_failed;      /* that is the reason for GATE_WAITS_FOR_LAUNCH */
     struct room_wait room;
 
     struct gated_job *job;
     const struct task *task;  /* the counted reference behind wish.task */
     struct config *successor; /* the counted reference behind wish.successor */
-    struct buf message, why;
+    struct buf message, why, pull_failure;
+    bool has_read_tag; /* image_refresh() */
     uint64_t ticket;   /* of gate_check_launch() */
+    int64_t pulls_ms;  /* earlier pulls do not count, on the monotonic clock; 0: it has asked for none */
     int64_t policy_ms; /* when the policy is checked or the coordinator asked next, on the monotonic clock */
     struct consent consent;
     struct sched_timer timer;

@@ -21,7 +21,7 @@ enum {
 
 /* ---------------- comparing ---------------- */
 
-static bool has_task_config(const struct api_stored_job_version *v, const struct api_task_config *task)
+bool version_has_config(const struct api_stored_job_version *v, const struct api_task_config *task)
 {
     return thrift_compare(&api_task_config_desc, v->job->task_config, task) == 0;
 }
@@ -33,7 +33,7 @@ bool version_matches(const struct api_stored_job_version *v, const struct api_jo
         if (!str_eq(v->job->cron_schedule, job->cron_schedule)) return false;
         if (v->job->cron_collision_policy != job->cron_collision_policy) return false;
     }
-    return has_task_config(v, job->task_config);
+    return version_has_config(v, job->task_config);
 }
 
 uint32_t version_before_scaling(const struct job_versions *all, uint32_t at)
@@ -72,7 +72,7 @@ int32_t version_of_tasks(const struct sched *s, const struct job *j, const struc
     int32_t failed = 0;
     for (uint32_t v = 0; v < all->n; v++)
         for (uint32_t i = 0; i < n; i++) {
-            if (all->v[v]->job->cron_schedule.n || !has_task_config(all->v[v], configs[i]->api)) continue;
+            if (all->v[v]->job->cron_schedule.n || !version_has_config(all->v[v], configs[i]->api)) continue;
             if (!all->v[v]->info->has_failure) return all->v[v]->info->number;
             if (!failed) failed = all->v[v]->info->number;
         }
@@ -191,7 +191,7 @@ bool version_prove(const struct sched *s, struct api_job_record *r, enum proof p
     const struct task *t = store_job_previous(j, NULL);
     for (uint32_t i = 0; t && looks && i < LIMIT_RECORD_LOOKS; t = store_job_previous(j, t), i++) {
         if (t->is_extra || (t->status == API_SCHEDULE_STATUS_PENDING && !t->ancestor_id.p)) continue;
-        if (t->config != compared) is_of_version = has_task_config(v, t->config->api);
+        if (t->config != compared) is_of_version = version_has_config(v, t->config->api);
         compared = t->config;
         looks--;
         if (!is_of_version || status_in(t->status, TASKS_STOPPING)) continue;
@@ -287,6 +287,7 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
     v->info->message = terms->message;
     v->info->source = terms->source;
     if (terms->file_digest) THRIFT_SET(v->info, file_digest, terms->file_digest);
+    v->image = terms->image;
     v->n_metadata = terms->n_metadata;
     if (terms->n_metadata) THRIFT_SET(v, metadata, terms->metadata);
     if (terms->settings && settings_can_be_stored(terms->settings)) v->settings = terms->settings;

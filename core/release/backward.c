@@ -3,6 +3,7 @@
 
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
+#include "core/restart/restart.h"
 #include "core/sched/long_command.h"
 #include "core/store/update_status.h"
 #include "core/tasks/update_configs.h"
@@ -28,9 +29,15 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
         return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
                       "has returned to the version that it had; --keep-data-jobs leaves it there");
 
-    if (image_must_return(s, j))
-        return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
-                      "has its earlier version, but its tag names a newer image");
+    /* Instances whose config has not changed may have been started with the release's image. */
+    if (image_must_return(s, j)) {
+        if (!image_can_return(s, j))
+            return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
+                          "has its earlier version, but its tag names a newer image");
+        if (restart_running(store_job(s->store, j->key)))
+            (void)restart_abort(s, j->key, STR("because a release restarts the job"));
+        return forward_restart(s, x, j, image_strays(s, j->key, j->previous_image_id)).p && give_up(s, x, j);
+    }
 
     bool has_bad_run = job_runs_other_version(s, j->key);
     return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
@@ -41,15 +48,6 @@ static struct str rollback_message(struct sched *s, const struct execution *x)
     return arena_strf(&s->step.scratch, "Rollback of release %d", x->release->number);
 }
 
-/* Whether the job runs a newer image under the name that this config has, so that only its id leads to the old one. */
-static bool tag_has_moved(struct sched *s, const struct api_release_job *j, const struct api_task_config *previous)
-{
-    const struct api_task_config *present = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
-    if (!image_can_return(s, j) || !previous->container || !previous->container->docker) return false;
-    return present && present->container && present->container->docker &&
-           str_eq(present->container->docker->image, previous->container->docker->image);
-}
-
 /* Deploys a stored version. With `instances` of 0, the job keeps its size. Returns false if that is rejected. */
 static bool redeploy(struct sched *s, struct execution *x, struct api_release_job *j,
                      const struct api_stored_job_version *v, int32_t instances)
@@ -58,16 +56,17 @@ static bool redeploy(struct sched *s, struct execution *x, struct api_release_jo
         request_job(request_find(s, x->release->application, x->release->number), j->key);
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = true; /* the job returns to the routes that it had */
+    struct api_stored_job_version restored = *v;
+    restored.image = image_to_restore(s, j, v);
     struct redeployment what = { .job = *v->job,
-                                 .version = v,
+                                 .version = &restored,
+                                 .image_is_binding = true,
                                  .like = instances ? NULL : record_load(s, j->key, c.a),
                                  .message = rollback_message(s, x),
                                  .is_revert = true,
                                  .even_if_blocked = request && request->even_if_blocked,
                                  .stays_at_zero = true };
     what.job.instance_count = instances;
-    if (tag_has_moved(s, j, v->job->task_config))
-        what.job.task_config = image_pin(v->job->task_config, j->previous_image_id, c.a);
     deployment_of_version(&c, what);
     if (c.response->response_code != API_RESPONSE_CODE_OK) return false;
 
@@ -149,10 +148,8 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     const struct api_job_update_details *d = job_update_of(s, j);
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
 
-    /* The previous config may have come up with the release's image, or have failed for lack of an earlier job. */
+    /* The previous config may have failed for lack of an earlier job. */
     bool has_ended = d && !update_in(status, UPDATES_ACTIVE) && status != API_JOB_UPDATE_STATUS_ABORTED;
-    if (has_ended && execution_is_turned_back(x) && !order_was_retried(x, j) && image_can_return(s, j))
-        return retry(s, x, j);
     enum second_chance chance =
         has_ended && status != wanted_outcome(s, j) ? order_second_chance(s, x, j, d) : CHANCE_NONE;
     if (chance != CHANCE_NONE) return chance == CHANCE_NOW && retry(s, x, j);
@@ -169,8 +166,18 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
 }
 
+static bool follow_restart(struct sched *s, struct execution *x, struct api_release_job *j)
+{
+    struct str summary;
+    enum api_restart_state state = forward_restart_state(s, j, &summary);
+    if (state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, summary);
+    if (state != API_RESTART_STATE_COMPLETED) return give_up(s, x, j);
+    return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, NULL);
+}
+
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
+    if (j->restart_id.p) return follow_restart(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
     if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being changed."));
 
@@ -199,7 +206,7 @@ static bool stop_restart(struct sched *s, struct execution *x, struct api_releas
     job_abort_restart(s, j);
     if (!image_can_return(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
 
-    /* The restart has changed its image, so from here on it is rolled back like a job that was updated. */
+    /* The release has changed its image, so from here on it is rolled back like a job that was updated. */
     j->action = API_RELEASE_ACTION_UPDATE;
     j->state = API_RELEASE_JOB_STATE_DONE;
     x->is_changed = true;
@@ -279,6 +286,10 @@ static const char *why_kept(struct sched *s, const struct execution *x, const st
 static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!execution_take_turn(s, x)) return false;
+
+    /* From here on, a restart of the job is that of the rollback. */
+    job_abort_restart(s, j);
+    j->restart_id = (struct str){ 0 };
 
     /* Turn an active update back, instead of starting another one. */
     const struct api_job_update_details *d = job_update_of(s, j);

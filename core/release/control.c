@@ -205,7 +205,9 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
         release_add_job(r, job->key, job->cron_schedule.p ? API_RELEASE_ACTION_SCHEDULE : API_RELEASE_ACTION_UPDATE);
         r->jobs[r->n_jobs - 1].version =
             original ? original->version : version_beside_release(c->s, app, r->reverts_to, job->key);
-        if (original) r->jobs[r->n_jobs - 1].image_id = original->image_id;
+        if (!original) continue;
+        r->jobs[r->n_jobs - 1].image_id = original->image_id;
+        r->jobs[r->n_jobs - 1].image_digest = original->image_digest;
     }
     return draft;
 }

@@ -6,6 +6,7 @@
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/placement/volumes/transfer_tasks.h"
+#include "core/record/images.h"
 #include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/store/update_status.h"
@@ -210,6 +211,9 @@ static void mark_versions(struct sched *s, const struct api_release *r)
 
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         if (!j->version || (r->failure && j->action == API_RELEASE_ACTION_NONE)) continue;
+
+        /* The release has changed only the image, so the version is still that of the release before. */
+        if (r->failure && j->version == j->previous_version) continue;
 
         /* A job that stays for the sake of its data may run with no other version. */
         bool keeps_data = j->state == API_RELEASE_JOB_STATE_KEPT && job_has_data(s, j->key);
@@ -543,12 +547,11 @@ static void report(struct sched *s, struct operation *op)
 
 static void on_end(struct sched *s, struct operation *op)
 {
-    images_end_probe(s, execution_of(op));
     lock_drop(s, &op->claim);
     execution_begin_next(s, op->record.application);
 }
 
-/* Its only tasks are probes, and images_on_status() hears of all their updates. */
+/* It has a task only if release 0.9 has begun it: the probe of an image. */
 static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
 {
     (void)u;
@@ -567,7 +570,6 @@ static struct str describe(const struct operation *op, struct arena *a)
 
 static void free_execution(struct operation *op)
 {
-    probe_release(op, &execution_of(op)->images.probe);
     free(op);
 }
 
@@ -721,7 +723,7 @@ static void end_interrupted_release(struct sched *s, const struct api_job_key *k
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     for (uint32_t i = 0; ev->type == EV_STATUS && i < s->step.update->statuses_taken; i++)
-        if (*ev->status.v[i].image_id || s->operations->active) images_on_status(s, &ev->status.v[i]);
+        images_note_status(s, &ev->status.v[i]);
     if (ev->type != EV_LEADING) return;
     inherit_operations(s);
 

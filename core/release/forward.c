@@ -143,7 +143,9 @@ static void submit_revert(struct command *c, const struct execution *x, const st
     struct api_stored_job_version version = version_of_request(wanted);
     version.info = &(struct api_job_version){ .number = j->version ? j->version : j->previous_version };
     deny_surge_to_worker(c, &version);
+    version.image = image_to_deploy(c->s, x, j, wanted->description->task_config);
     struct redeployment what = { .job = *wanted->description,
+                                 .image_is_binding = version.image || j->image_remark.n,
                                  .version = &version,
                                  .message = version_message(x->release, c->a),
                                  .is_revert = true,
@@ -165,12 +167,19 @@ void request_keep_size(struct sched *s, struct api_deploy_request *request)
     if (record_is_at_zero(r)) THRIFT_SET(request, stays_at_zero, true);
 }
 
-static void submit(struct command *c, const struct execution *x, const struct api_deploy_request *wanted)
+static void submit(struct command *c, const struct execution *x, const struct api_release_job *j,
+                   const struct api_deploy_request *wanted)
 {
     struct api_deploy_request *request = thrift_clone(&api_deploy_request_desc, wanted, c->a);
     request->message = version_message(x->release, c->a);
     if (request_of(c->s, x)->keep_instances) request_keep_size(c->s, request);
-    deployment_apply(c, request, (struct change_terms){ 0 });
+
+    /* With `force`, a job gets the image even if it is otherwise unchanged, unless that would need an outage. */
+    const struct api_job_configuration *job = wanted->description;
+    bool takes_image = !job_is_live(c->s, j->key) || job->cron_schedule.p || job_is_restarted_by_force(c->s, job);
+    deployment_apply(c, request,
+                     (struct change_terms){ .image = image_to_deploy(c->s, x, j, job->task_config),
+                                            .image_is_binding = request_of(c->s, x)->force && takes_image });
 }
 
 static void note_previous(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -178,10 +187,10 @@ static void note_previous(struct sched *s, struct execution *x, struct api_relea
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
     j->newest_version = r->newest_release;
     if (record_is_at_zero(r)) j->previous_version = r->release;
+    if (record_is_at_zero(r) || job_is_live(s, j->key)) image_note_previous(s, x, j);
     if (!job_is_live(s, j->key)) return;
     j->previous_version = r->release;
     j->previous_instances = r->instances;
-    j->previous_image_id = arena_str(&x->op.arena, job_image_id(s, j->key));
 }
 
 static void note_version(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -226,7 +235,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     if (x->release->reverts_to)
         submit_revert(&c, x, j, wanted);
     else
-        submit(&c, x, wanted);
+        submit(&c, x, j, wanted);
     struct str error = deployment_error(c.response, c.a);
     if (error.p && order_postpone(x, j, wanted->description->task_config)) return false;
     if (error.p) return fail_for_rejection(s, x, j, "It was rejected.", error);
@@ -241,6 +250,7 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     /* A large job gets its version in a later step. */
     j->version = 0;
     if (!c.deferred) note_version(s, x, j);
+    if (applied->update && !applied->in_place) image_prepare_rollback(s, j, wanted->description->task_config);
 
     /* Follow even an unchanged job if its update was just aborted: an instance that the update has stopped has yet to
      * return. */
@@ -357,43 +367,75 @@ static bool has_task_from_before(const struct job *job, int64_t ms)
     return false;
 }
 
-/* For a job whose deployment has succeeded. With `force`, a service whose tasks it has not replaced is restarted. */
+struct str forward_restart(struct sched *s, struct execution *x, struct api_release_job *j, struct ranges instances)
+{
+    struct command c = release_command(s, x->release->user);
+    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    struct api_restart_settings settings = { .has_even_if_blocked = true,
+                                             .even_if_blocked = wanted && wanted->even_if_blocked };
+    struct api_restart_job_args args = { .job = j->key, .settings = &settings };
+    if (instances.n) THRIFT_SET(&args, instances, ARENA_ARRAY(c.a, int32_t, (size_t)ranges_count(&instances)));
+    for (const struct api_range *range = instances.v; range < instances.v + instances.n; range++)
+        for (int32_t id = range->first; id <= range->last; id++) args.instances[args.n_instances++] = id;
+
+    restart_start(&c, &args);
+    struct str error = deployment_error(c.response, c.a);
+    if (error.p) return error;
+
+    j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
+    x->is_changed = true;
+    execution_review_lock(s, x);
+    return (struct str){ 0 };
+}
+
+enum api_restart_state forward_restart_state(struct sched *s, const struct api_release_job *j, struct str *ret_summary)
+{
+    struct api_job_status_result *status = ARENA_NEW(&s->step.scratch, struct api_job_status_result);
+    restart_describe(s, record_load(s, j->key, &s->step.scratch), status, &s->step.scratch);
+    *ret_summary = status->restart_summary;
+    for (const struct api_job_restart *r = status->restarts; r < status->restarts + status->n_restarts; r++)
+        if (str_eq(r->id, j->restart_id)) return r->state;
+    return API_RESTART_STATE_ABORTED;
+}
+
+/* For a job whose deployment has succeeded. With `force`, a service whose tasks it has not replaced is restarted. A
+ * revert restarts the instances that have the right config, but another image. */
 static bool complete(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_deploy_request *wanted = request_of(s, x)->force ? request_job(request_of(s, x), j->key) : NULL;
     const struct job *job = store_job(s->store, j->key);
-    if (!wanted || !job_is_restarted_by_force(s, wanted->description) || !has_task_from_before(job, j->started_ms))
+    bool is_forced =
+        wanted && job_is_restarted_by_force(s, wanted->description) && has_task_from_before(job, j->started_ms);
+    struct ranges strays = { 0 };
+    if (x->release->reverts_to && !job_has_data(s, j->key) && has_task_from_before(job, j->started_ms))
+        strays = image_strays(s, j->key, j->image_id);
+    if (!is_forced && !strays.n) {
+        /* A new image is a change that a rollback must undo, also if no task had to be restarted for it. */
+        if (j->action == API_RELEASE_ACTION_NONE && image_has_changed(j) && job && job->cron)
+            j->action = API_RELEASE_ACTION_SCHEDULE;
+        if (j->action == API_RELEASE_ACTION_NONE && image_has_changed(j)) j->action = API_RELEASE_ACTION_UPDATE;
         return succeed(s, x, j);
+    }
 
-    /* A user's restart of a job with data is waiting for this release, and the one below does its work. */
-    if (restart_running(job) && job_has_data(s, j->key))
+    /* A user's restart of a job with data is waiting for this release, and no revert waits for a restart. The one below
+     * does its work. */
+    if (restart_running(job) && (strays.n || job_has_data(s, j->key)))
         (void)restart_abort(s, j->key, STR("because a release restarts the job"));
     if (restart_running(job))
         return execution_wait(s, x, j->key,
                               STR("Another restart of the job has not ended ('aurora job restart --abort' ends it)."));
 
-    struct command c = release_command(s, x->release->user);
-    struct api_restart_settings settings = { .has_even_if_blocked = true, .even_if_blocked = wanted->even_if_blocked };
-    restart_start(&c, &(struct api_restart_job_args){ .job = j->key, .settings = &settings });
-    struct str error = deployment_error(c.response, c.a);
-    if (error.p) return fail_for_rejection(s, x, j, "Its restart was rejected.", error);
-
-    j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
-    x->is_changed = true;
-    execution_review_lock(s, x);
-    return false;
+    struct str error = forward_restart(s, x, j, strays);
+    return error.p && fail_for_rejection(s, x, j, "Its restart was rejected.", error);
 }
 
 static bool follow_restart(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    struct api_job_status_result *status = ARENA_NEW(&s->step.scratch, struct api_job_status_result);
-    restart_describe(s, record_load(s, j->key, &s->step.scratch), status, &s->step.scratch);
-    for (const struct api_job_restart *r = status->restarts; r < status->restarts + status->n_restarts; r++) {
-        if (!str_eq(r->id, j->restart_id)) continue;
-        if (r->state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
-        if (r->state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, status->restart_summary);
-    }
-    return fail_with_cause(s, x, j, "Its restart has not succeeded.", status->restart_summary);
+    struct str summary;
+    enum api_restart_state state = forward_restart_state(s, j, &summary);
+    if (state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
+    if (state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, summary);
+    return fail_with_cause(s, x, j, "Its restart has not succeeded.", summary);
 }
 
 /* ---------------- following ---------------- */

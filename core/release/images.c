@@ -1,32 +1,14 @@
-/* A tag may come to name another image, so a release records the id of the image that each job has run. Before a revert
- * or a forced release changes anything, it asks an agent for its images (probe.c).
- *
- * An id names an image only on the machine that has it. So only on one server is a job *pinned*: it gets that id in
- * place of its tag. */
+/* Before a release changes anything, it has an agent fetch the image of each job that it will change, and stores which
+ * image that is. The job's next version gets it: core/record/images.h. A revert fetches the images of its target. */
 #include "core/release/release_impl.h"
 
-#include "core/addresses/range.h"
-#include "core/launch/transfer_task.h"
+#include "core/gate/pulls.h"
+#include "core/record/images.h"
 #include "core/record/record.h"
-#include "core/tasks/availability.h"
-#include "core/tasks/downloads.h"
-#include "core/tasks/tasks.h"
+#include "core/tasks/launch_failures.h"
 #include "core/thrift/task_data.h"
 
-#include <assert.h>
-
-enum { EXAMINED_TASKS = 16 }; /* of one job, both active and terminal */
-
 /* ---------------- names ---------------- */
-
-/* Unset if the task has no image. */
-static struct str image_name(const struct api_task_config *task)
-{
-    const struct api_container *c = task->container;
-    if (c && c->docker) return c->docker->image;
-    return c && c->mesos && c->mesos->image && c->mesos->image->docker ? c->mesos->image->docker->name
-                                                                       : (struct str){ 0 };
-}
 
 /* Any other name may be that of an image which was built on the agent. A pull would fail, or bring a stranger's. */
 static bool names_registry(struct str image)
@@ -39,8 +21,8 @@ static bool names_registry(struct str image)
 /* Whether `force` pulls the image of the job. One with data is not restarted for that, unless it pulls anyway. */
 static bool is_pulled_by_force(struct sched *s, const struct api_task_config *task)
 {
-    if (launch_plan_make(task, &s->step.scratch)->always_pulls) return true;
-    return names_registry(image_name(task)) && !(task->is_service && task_data_mb(task));
+    return task_always_pulls(s, task) ||
+           (names_registry(image_name(task)) && !(task->is_service && task_data_mb(task)));
 }
 
 const char *image_why_not_pulled(struct sched *s, const struct api_task_config *task)
@@ -54,165 +36,35 @@ const char *image_why_not_pulled(struct sched *s, const struct api_task_config *
         .p;
 }
 
-struct api_task_config *image_pin(const struct api_task_config *task, struct str id, struct arena *a)
-{
-    struct api_task_config *pinned = thrift_clone(&api_task_config_desc, task, a);
-    const struct launch_plan *plan = launch_plan_make(task, a);
-    assert(plan->in_docker);
-    pinned->container->docker->image = arena_str(a, id);
-    if (!plan->always_pulls) return pinned;
-
-    /* No registry knows an image by its id. */
-    struct api_command_task command = *launch_command(plan);
-    command.pull = (struct str){ 0 };
-    struct buf json = { 0 };
-    json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
-    pinned->executor_config->data = arena_str(a, str_c(buf_cstr(&json)));
-    buf_release(&json);
-    return pinned;
-}
-
-/* ---------------- what the jobs run ---------------- */
-
-void images_on_status(struct sched *s, const struct status_update *u)
-{
-    if (str_has_prefix(u->task_id, PROBE_TASK_PREFIX)) {
-        for (struct execution *x = NULL; (x = execution_next(s, x));) {
-            probe_on_status(&x->images.probe, u);
-            if (x->images.probe.state >= PROBE_UNANSWERED) operation_wake(s, &x->op);
-        }
-        return;
-    }
-
-    const struct task *t = *u->image_id ? store_task(s->store, u->task_id) : NULL;
-    if (!t || !config_plan(t->config)->in_docker || task_image_id(t).p || !member_find(s, task_job(t))) return;
-    task_set_image_id(s, t, str_c(u->image_id));
-}
-
-/* The task that says best what the job runs: an available one, or else the latest. NULL: no image is on record. */
-static const struct task *find_task_with_image(const struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = store_job(s->store, key);
-    const struct task *latest = NULL, *t = NULL;
-    for (int i = 0; j && i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++) {
-        if (!task_image_id(t).p) continue;
-        if (task_is_available(s, t) && !t->is_extra) return t;
-        if (!latest) latest = t;
-    }
-
-    t = j && !latest ? store_job_last_terminal(j) : NULL;
-    for (int i = 0; t && i < EXAMINED_TASKS && !latest; i++, t = store_job_previous(j, t))
-        if (task_image_id(t).p) latest = t;
-    return latest;
-}
-
-struct str job_image_id(struct sched *s, const struct api_job_key *key)
-{
-    const struct task *t = find_task_with_image(s, key);
-    const struct api_task_config *present = t ? record_job(s, record_load(s, key, &s->step.scratch)).task_config : NULL;
-    if (!present || !str_eq(image_name(present), image_name(t->config->api))) return (struct str){ 0 };
-    return task_image_id(t);
-}
-
-/* Whether an instance of the service has, or was last started with, another image than this one. */
-static bool runs_other_image(const struct sched *s, const struct api_job_key *key, struct str id)
-{
-    const struct job *j = store_job(s->store, key);
-    const struct task *t = NULL;
-    for (int i = 0; j && id.n && i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++) {
-        if (t->is_extra || status_in(t->status, TASKS_STOPPING)) continue;
-        const struct task *started = task_image_id(t).p ? t : store_task(s->store, t->ancestor_id);
-        if (started && task_image_id(started).p && !str_eq(task_image_id(started), id)) return true;
-    }
-    return false;
-}
-
-/* Whether all agents share one Docker, as those of mesos-local do. */
-static bool job_is_on_one_server(const struct sched *s, const struct api_job_key *key)
-{
-    const struct task *t = find_task_with_image(s, key);
-    return t && host_is_loopback(t->slave_host);
-}
-
-bool image_must_return(struct sched *s, const struct api_release_job *j)
-{
-    if (job_has_data(s, j->key) || store_cron_job(s->store, j->key)) return false;
-    return job_is_live(s, j->key) && runs_other_image(s, j->key, j->previous_image_id);
-}
-
-bool image_can_return(struct sched *s, const struct api_release_job *j)
-{
-    return image_must_return(s, j) && job_is_on_one_server(s, j->key);
-}
-
-/* A cron job may not have run yet, so it takes the id from another job with the same name of an image. */
-static struct str find_image_id(struct sched *s, const struct api_release_request *request, struct str name)
-{
-    for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
-        const struct api_job_configuration *other = job->description;
-        if (other->cron_schedule.p || !str_eq(image_name(other->task_config), name)) continue;
-        struct str id = job_image_id(s, other->key);
-        if (id.p) return id;
-    }
-    return (struct str){ 0 };
-}
-
-void images_record(struct sched *s, struct execution *x)
-{
-    const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
-    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        const struct api_deploy_request *wanted = request_job(request, j->key);
-        struct str name = wanted ? image_name(wanted->description->task_config) : (struct str){ 0 };
-        if (!name.p) continue;
-        struct str id =
-            wanted->description->cron_schedule.p ? find_image_id(s, request, name) : job_image_id(s, j->key);
-        if (id.p) j->image_id = arena_str(&x->op.arena, id);
-    }
-}
-
 /* ---------------- asking an agent ---------------- */
 
-static void finish_probe(struct sched *s, struct execution *x, struct str image, bool pulls)
+/* Jobs share the answers, so that each name is resolved once. NULL while the answer is awaited. */
+static const struct pull_result *ask(struct sched *s, struct execution *x, const struct api_task_config *job,
+                                     struct launch_image image, enum pull_mode mode)
 {
-    struct image_check *check = &x->images;
-    struct arena *a = &x->op.arena;
-    struct image_answer *answer = ARENA_NEW(a, struct image_answer);
-    *answer =
-        (struct image_answer){ .image = arena_str(a, image),
-                               .pulls = pulls,
-                               .state = check->probe.state,
-                               .id = arena_str(a, check->probe.image_id),
-                               .failure = arena_str(a, check->probe.failure),
-                               .is_one_server = check->probe.task && host_is_loopback(check->probe.task->slave_host),
-                               .next = check->answers };
-    check->answers = answer;
-    images_end_probe(s, x);
-}
-
-void images_end_probe(struct sched *s, struct execution *x)
-{
-    if (x->images.probe.task) (void)download_of_secrets_take(s, x->images.probe.task->id);
-    probe_release(&x->op, &x->images.probe);
-}
-
-/* What an agent says of the image, with the job's login. NULL while the answer is awaited. Jobs share the answers. */
-static const struct image_answer *ask(struct sched *s, struct execution *x, const struct api_task_config *job,
-                                      struct str image, bool pulls)
-{
-    struct image_check *check = &x->images;
-    for (const struct image_answer *known = check->answers; known; known = known->next)
-        if (str_eq(known->image, image) && known->pulls == pulls) return known;
-
-    if (check->probe.state == PROBE_IDLE) probe_begin(s, &check->probe, job, image, pulls);
-    if (probe_advance(s, &x->op, &check->probe)) {
-        finish_probe(s, x, image, pulls);
-        return check->answers;
+    struct pull_request request = {
+        job, image_name(job), image, mode, .since_ms = x->op.began_ms, .keeps_image = true
+    };
+    struct str asked = image.reference.p ? image.reference : request.name;
+    for (const struct image_answer *known = x->images.answers; known; known = known->next) {
+        bool is_newest = known->mode == PULL_ALWAYS && known->result.state == PULL_DONE;
+        if (str_eq(known->image, asked) && (known->mode == mode || is_newest)) return &known->result;
     }
 
-    const char *verb = pulls ? "pulled" : "looked for";
-    (void)operation_wait(&x->op,
-                         arena_strf(&s->step.scratch, "%.*s: Its image is being %s.", STR_ARG(job->job->name), verb).p);
-    return NULL;
+    struct pull_result result = pull_ask(s, &request);
+    if (result.state == PULL_UNDER_WAY) {
+        (void)operation_wait(
+            &x->op, arena_strf(&s->step.scratch, "%.*s: Its image is being pulled.", STR_ARG(job->job->name)).p);
+        return NULL;
+    }
+
+    struct arena *a = &x->op.arena;
+    struct image_answer *answer = ARENA_NEW(a, struct image_answer);
+    *answer = (struct image_answer){ arena_str(a, asked), mode, result, x->images.answers };
+    answer->result.image = *(struct api_resolved_image *)thrift_clone(&api_resolved_image_desc, &result.image, a);
+    answer->result.failure = arena_str(a, result.failure);
+    x->images.answers = answer;
+    return &answer->result;
 }
 
 /* Ends the release, which has changed nothing. Returns false. */
@@ -224,136 +76,210 @@ static bool fail(struct sched *s, struct execution *x, const struct api_release_
     return false;
 }
 
-/* ---------------- a forced release ---------------- */
-
-static bool pull_image(struct sched *s, struct execution *x, const struct api_release_job *j,
-                       const struct api_task_config *task)
+static bool is_unchanged(struct sched *s, const struct api_deploy_request *wanted)
 {
-    if (!is_pulled_by_force(s, task)) return true;
-    if (!launch_plan_make(task, &s->step.scratch)->in_docker) {
-        x->images.launches_must_pull = true;
+    struct api_stored_job_version version = version_of_request(wanted);
+    struct api_job_configuration present = record_job(s, record_load(s, wanted->description->key, &s->step.scratch));
+    return job_is_live(s, wanted->description->key) && version_matches(&version, &present);
+}
+
+/* ---------------- a release ---------------- */
+
+/* Whether the file changes a job that has this image. A batch job runs in each release, so it is compared with the
+ * application's release. */
+static bool changes_user_of(struct sched *s, const struct api_release *r, struct str name)
+{
+    const struct api_release_request *request = request_find(s, r->application, r->number);
+    for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
+        const struct api_job_configuration *wanted = job->description;
+        if (!str_eq(image_name(wanted->task_config), name) || is_unchanged(s, job)) continue;
+        const struct api_deploy_request *before =
+            request_job(request_find(s, r->application, r->replaces), wanted->key);
+        if (!job_is_batch(wanted) || !before) return true;
+        if (thrift_compare(&api_task_config_desc, before->description->task_config, wanted->task_config) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* The job of the application's release whose image a release without `force` keeps for the name; NULL: none. */
+static const struct api_release_job *find_resolved(struct sched *s, const struct api_release *r, struct str name)
+{
+    const struct api_stored_release *current = release_find(s, r->application, r->replaces);
+    const struct api_release_request *request = request_find(s, r->application, r->replaces);
+    for (uint32_t i = 0; current && i < current->info->n_jobs; i++) {
+        const struct api_release_job *j = &current->info->jobs[i];
+        const struct api_deploy_request *job = request_job(request, j->key);
+        if (!job || !j->image_id.n || !str_eq(image_name(job->description->task_config), name)) continue;
+
+        /* In a cluster, agents pull by digest, so the tag on any one of them may be out of date. */
+        bool has_run = job_running_image_id(s, j->key, &s->step.scratch).n > 0;
+        if (j->image_digest.n && has_run && !job_is_on_one_server(s, j->key)) return j;
+
+        /* A migration stays with the code that its services go on running. */
+        if (!job_is_batch(job->description) && str_eq(image_at_present(s, j->key).id, j->image_id))
+            return changes_user_of(s, r, name) ? NULL : j;
+    }
+    return NULL;
+}
+
+static bool resolve(struct sched *s, struct execution *x, struct api_release_job *j,
+                    const struct api_deploy_request *wanted, bool is_forced)
+{
+    const struct api_task_config *task = wanted->description->task_config;
+    bool is_restarted = wanted->description->cron_schedule.p || job_is_restarted_by_force(s, wanted->description);
+    if (is_unchanged(s, wanted) && !(is_forced && is_restarted)) return true;
+
+    bool follows_tag = task_always_pulls(s, task);
+    const struct api_release_job *known =
+        is_forced || follows_tag ? NULL : find_resolved(s, x->release, image_name(task));
+    if (known) {
+        image_note(x, j, (struct api_resolved_image){ .id = known->image_id, .digest = known->image_digest });
         return true;
     }
 
-    const struct image_answer *answer = ask(s, x, task, image_name(task), true);
-    if (!answer) return false;
-    if (answer->state == PROBE_MISSING) return fail(s, x, j, "Its image could not be pulled.", answer->failure);
+    /* Look first, because `force` must not replace an image that was built or loaded. */
+    const struct pull_result *own = follows_tag ? NULL : ask(s, x, task, (struct launch_image){ 0 }, PULL_IF_MISSING);
+    if (!follows_tag && !own) return false;
+    bool pulls = follows_tag || (is_forced && is_pulled_by_force(s, task) && own->state != PULL_FAILED);
+    if (pulls && own && own->is_local) {
+        j->image_remark = STR("keeps the image that the agent has, which did not come from its registry");
+        pulls = false;
+    }
+    const struct pull_result *result = pulls ? ask(s, x, task, (struct launch_image){ 0 }, PULL_ALWAYS) : own;
+    if (!result) return false;
 
-    /* In a cluster, each agent has images of its own. */
-    if (answer->state != PROBE_FOUND || !answer->is_one_server) x->images.launches_must_pull = true;
+    if (result->state == PULL_FAILED && !wanted->even_if_blocked) {
+        struct str details = result->failure;
+        if (is_forced)
+            details = arena_strf(&s->step.scratch,
+                                 "With --even-if-blocked, the release takes the image that the agent has. %.*s",
+                                 STR_ARG(details));
+        return fail(s, x, j, "Its image could not be pulled.", details);
+    }
+    if (result->state == PULL_FAILED && own && own->state == PULL_DONE) {
+        j->image_remark = STR("keeps the image that the agent has, because the pull has failed");
+        result = own;
+    }
+    image_note(x, j, result->image);
     return true;
 }
 
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t)
 {
     const struct api_job_key *key = task_job(t), *app = x->release->application;
-    if (!x->images.launches_must_pull || execution_is_turned_back(x)) return false;
     if (!str_eq(key->role, app->role) || !str_eq(key->environment, app->environment)) return false;
+    if (execution_is_turned_back(x) || !request_find(s, app, x->release->number)->force) return false;
 
+    /* This matters only for a launch by name, as in a cluster whose agents do not tell digests. */
     const struct api_release_job *j = release_job(x->release, key);
-    return j && j->state == API_RELEASE_JOB_STATE_IN_PROGRESS && is_pulled_by_force(s, t->config->api);
+    if (!j || j->state != API_RELEASE_JOB_STATE_IN_PROGRESS || j->image_remark.n) return false;
+    return is_pulled_by_force(s, t->config->api);
 }
 
 /* ---------------- a revert ---------------- */
-
-/* Stores the revert's request again, with the job pinned to the image of the target release. Returns true. */
-static bool pin(struct sched *s, const struct execution *x, const struct api_release_job *j)
-{
-    const struct api_release *r = x->release;
-    struct arena *a = &s->step.scratch;
-    struct api_release_request *request =
-        thrift_clone(&api_release_request_desc, request_find(s, r->application, r->number), a);
-    struct api_job_configuration *job = request_job(request, j->key)->description;
-    job->task_config = image_pin(job->task_config, j->image_id, a);
-    request_save(s, r->application, r->number, request);
-    return true;
-}
-
-/* For a job whose tag does not lead to the image that it ran. */
-static bool return_by_id(struct sched *s, struct execution *x, const struct api_release_job *j,
-                         const struct api_task_config *task, bool is_one_server)
-{
-    struct arena *a = &s->step.scratch;
-    struct str details =
-        arena_strf(a, "Release %d ran %.*s as %.*s. Build that code again, and release it with a new tag.",
-                   x->release->reverts_to, STR_ARG(image_name(task)), STR_ARG(j->image_id));
-    if (!is_one_server)
-        return fail(s, x, j, "Its tag names another image now, and only one server keeps old images.", details);
-
-    const struct image_answer *answer = ask(s, x, task, j->image_id, false);
-    if (!answer) return false;
-    return answer->state == PROBE_MISSING ? fail(s, x, j, "Its image is gone.", details) : pin(s, x, j);
-}
-
-/* For a service that runs the right image. Its next task would get whatever the tag names now. */
-static bool keep_image(struct sched *s, struct execution *x, const struct api_release_job *j,
-                       const struct api_task_config *task)
-{
-    if (!j->image_id.n || job_has_data(s, j->key) || !job_is_on_one_server(s, j->key)) return true;
-    const struct image_answer *answer = ask(s, x, task, image_name(task), false);
-    if (!answer) return false;
-    return answer->state != PROBE_FOUND || str_eq(answer->id, j->image_id) || return_by_id(s, x, j, task, true);
-}
 
 static bool check_old_image(struct sched *s, struct execution *x, struct api_release_job *j,
                             const struct api_deploy_request *wanted)
 {
     const struct api_task_config *task = wanted->description->task_config;
-    const struct launch_plan *plan = launch_plan_make(task, &s->step.scratch);
-    if (!plan->in_docker || job_keeps_data(s, x->release->application, j->key)) return true;
+    struct api_resolved_image present = image_at_present(s, j->key),
+                              target = { .id = j->image_id, .digest = j->image_digest };
+    if (job_keeps_data(s, x->release->application, j->key)) return true;
 
-    struct api_stored_job_version version = version_of_request(wanted);
-    struct api_job_configuration present = record_job(s, record_load(s, j->key, &s->step.scratch));
-    bool has_same_tag = present.task_config && str_eq(image_name(present.task_config), image_name(task));
-    bool is_unchanged = job_is_live(s, j->key) && version_matches(&version, &present);
-    bool has_moved = task->is_service && has_same_tag && runs_other_image(s, j->key, j->image_id);
-
-    if (is_unchanged && task->is_service && !has_moved) return keep_image(s, x, j, task);
-
-    /* A newer image may have converted the files, and the user has not been asked about this job. */
-    if (is_unchanged && job_has_data(s, j->key) && task->is_service) {
-        execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "keeps its newer image, because it has data");
+    if (is_unchanged(s, wanted) && (!target.id.n || str_eq(present.id, target.id))) {
+        /* The tasks of a job with `pull: always` go on following its tag. */
+        bool follows_tag = task_always_pulls(s, task) && !job_image(s, j->key, &s->step.scratch);
+        if (follows_tag || present.digest.n) image_note(x, j, follows_tag ? (struct api_resolved_image){ 0 } : present);
         return true;
     }
 
-    /* Without a pin, the deployment would find nothing to change, whatever the tag names now. */
-    if (is_unchanged && has_moved) return return_by_id(s, x, j, task, job_is_on_one_server(s, j->key));
+    /* A newer image may have converted the files, and the user has not been asked about this job. */
+    if (is_unchanged(s, wanted) && task->is_service && job_has_data(s, j->key)) {
+        if (present.id.n)
+            execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "keeps its newer image, because it has data");
+        return true;
+    }
 
-    const struct image_answer *answer = ask(s, x, task, image_name(task), plan->always_pulls);
-    if (!answer) return false;
-    if (answer->state == PROBE_UNANSWERED)
-        return !has_moved || return_by_id(s, x, j, task, job_is_on_one_server(s, j->key));
+    struct launch_image exact =
+        image_locate(image_name(task), &target, job_is_on_one_server(s, j->key), &s->step.scratch);
+    if (!exact.reference.p || task_always_pulls(s, task)) {
+        const struct pull_result *tag =
+            ask(s, x, task, (struct launch_image){ 0 }, task_always_pulls(s, task) ? PULL_ALWAYS : PULL_IF_MISSING);
+        if (!tag) return false;
 
-    if (answer->state == PROBE_MISSING && (!j->image_id.n || !answer->is_one_server))
-        return fail(s, x, j, "Its image is gone, or cannot be pulled.", answer->failure);
-    if (answer->state == PROBE_FOUND && (!j->image_id.n || str_eq(answer->id, j->image_id))) return true;
-    return return_by_id(s, x, j, task, answer->is_one_server);
+        bool is_right = !target.id.n || !tag->image.id.n || str_eq(tag->image.id, target.id);
+        bool needs_restart = task->is_service && is_unchanged(s, wanted) && present.id.n;
+
+        /* The instances show that the tag has moved on their agents, whatever this one says. */
+        if (needs_restart && !tag->is_one_server) is_right = false;
+        if (tag->state != PULL_FAILED && is_right) {
+            if (task_always_pulls(s, task) && !needs_restart) image_note(x, j, (struct api_resolved_image){ 0 });
+            return true;
+        }
+        exact = image_locate(image_name(task), &target, tag->is_one_server, &s->step.scratch);
+        if (!exact.reference.p && tag->state == PULL_FAILED && !wanted->even_if_blocked)
+            return fail(s, x, j, "Its image is gone, or cannot be pulled.", tag->failure);
+    }
+
+    const struct pull_result *result = exact.reference.p ? ask(s, x, task, exact, PULL_IF_MISSING) : NULL;
+    if (exact.reference.p && (!result || result->state != PULL_FAILED)) return result != NULL;
+
+    if (wanted->even_if_blocked) {
+        j->image_remark = STR("gets the image of its tag, because the earlier one is not available");
+        image_note(x, j, (struct api_resolved_image){ 0 });
+        return true;
+    }
+    struct str details = arena_strf(
+        &s->step.scratch, "Release %d ran %.*s as %.*s. Build that code again, and release it with a new tag. %.*s",
+        x->release->reverts_to, STR_ARG(image_name(task)), STR_ARG(target.id),
+        STR_ARG(result ? result->failure : STR("")));
+    if (!result)
+        return fail(s, x, j, "Its tag names another image now, and no digest of the earlier one is known.",
+                    str_trim(details));
+    return fail(s, x, j,
+                pull_failure_is_final(result->failure) ? "Its image is gone."
+                                                       : "Its image is gone, or cannot be pulled.",
+                details);
 }
 
 /* ---------------- the step ---------------- */
 
+/* The release may have moved the tag of a version that release 0.9 has stored. That one gets the image which it runs,
+ * with its digest if the agent has told that before the pull. */
+static void secure_present_image(struct sched *s, const struct execution *x, const struct api_job_key *key)
+{
+    const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
+    if (!task || task_always_pulls(s, task) || job_image(s, key, &s->step.scratch)) return;
+
+    struct api_resolved_image image = image_at_present(s, key);
+    bool was_asked = false;
+    for (const struct image_answer *known = x->images.answers; known; known = known->next) {
+        if (!str_eq(known->image, image_name(task))) continue;
+        was_asked = true;
+        if (str_eq(known->result.image.id, image.id)) image.digest = known->result.image.digest;
+    }
+    if (was_asked && image.id.n) job_set_image(s, key, &image);
+}
+
 bool images_check(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
-    bool is_forced = request_find(s, r->application, r->number)->force;
-    if (execution_is_turned_back(x) || (!is_forced && !r->reverts_to)) return true;
-
-    /* A new leader does not know what its predecessor has pulled. */
-    if (execution_has_begun(x)) {
-        x->images.launches_must_pull = is_forced;
-        return true;
-    }
+    if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
 
     for (; x->images.n_checked < r->n_jobs; x->images.n_checked++) {
         struct api_release_job *j = &r->jobs[x->images.n_checked];
-        const struct api_deploy_request *wanted = request_job(request_find(s, r->application, r->number), j->key);
-        if (!wanted || j->state != API_RELEASE_JOB_STATE_WAITING || !image_name(wanted->description->task_config).p)
-            continue;
-        if (!execution_take_turn(s, x)) return false;
+        const struct api_release_request *request = request_find(s, r->application, r->number);
+        const struct api_deploy_request *wanted = request_job(request, j->key);
+        if (!wanted || j->state != API_RELEASE_JOB_STATE_WAITING) continue;
 
-        /* With evenIfBlocked, the user accepts whatever the tags name now. */
-        if (is_forced && !pull_image(s, x, j, wanted->description->task_config)) return false;
-        if (!is_forced && !wanted->even_if_blocked && !check_old_image(s, x, j, wanted)) return false;
+        /* The Mesos containerizer tells no ids. Its images are pulled before each stop: core/gate/images.c. */
+        if (!image_is_for_docker(wanted->description->task_config)) continue;
+        if (!execution_take_turn(s, x)) return false;
+        if (!(r->reverts_to ? check_old_image(s, x, j, wanted) : resolve(s, x, j, wanted, request->force)))
+            return false;
     }
+
+    for (uint32_t i = 0; i < r->n_jobs && x->images.answers; i++) secure_present_image(s, x, r->jobs[i].key);
     return true;
 }

@@ -3,6 +3,8 @@
 #define AURORA_CORE_RELEASE_RELEASE_IMPL_H
 
 #include "core/base/limits.h"
+#include "core/gate/pulls.h"
+#include "core/jobs/ranges.h"
 #include "core/operation/operation.h"
 #include "core/placement/fit/fit.h"
 #include "core/placement/queue/secrets.h"
@@ -97,61 +99,22 @@ static inline bool job_is_batch(const struct api_job_configuration *job)
     return !job->task_config->is_service && !job->cron_schedule.p;
 }
 
-/* ---------------- probe.c ---------------- */
-
-enum probe_state {
-    PROBE_IDLE,
-    PROBE_READING, /* the login of the registry */
-    PROBE_PLACING,
-    PROBE_RUNNING,
-    /* The outcomes. */
-    PROBE_UNANSWERED, /* no agent had room for it, or it has failed for another reason than its image */
-    PROBE_FOUND,
-    PROBE_MISSING, /* the agent lacks the image, or could not pull it */
-};
-
-/* Zeroed, it is idle. */
-struct probe {
-    enum probe_state state;
-    struct str image_id;     /* with PROBE_FOUND */
-    struct str failure;      /* with PROBE_MISSING */
-    const struct task *task; /* a counted reference; NULL: it has not been launched */
-
-    struct sched *sched;
-    struct config *config;
-    int64_t began_ms; /* its wait for room, and later its task; on the monotonic clock */
-    struct secret_request request;
-    struct secret_list secrets; /* from their read until the launch */
-    struct arena arena, secrets_arena;
-};
-
-/* `job` is the config whose login it uses. */
-void probe_begin(struct sched *s, struct probe *p, const struct api_task_config *job, struct str image, bool pulls);
-/* Launches its task for the operation, if that is due. Returns whether it has an outcome. */
-bool probe_advance(struct sched *s, struct operation *op, struct probe *p);
-void probe_on_status(struct probe *p, const struct status_update *u);
-/* Makes it idle. */
-void probe_release(struct operation *op, struct probe *p);
-
 /* ---------------- execution.c ---------------- */
 
 #define NOT_CONNECTED "The scheduler is not connected to Mesos."
 
-/* The outcome of a probe. */
+/* What an agent has said of a name or a reference. */
 struct image_answer {
     struct str image;
-    bool pulls, is_one_server;
-    enum probe_state state;
-    struct str id, failure;
+    enum pull_mode mode;
+    struct pull_result result;
     const struct image_answer *next;
 };
 
 /* The state of images_check(). */
 struct image_check {
     uint32_t n_checked; /* jobs */
-    struct probe probe;
     const struct image_answer *answers;
-    bool launches_must_pull; /* no probe has pulled the images of a forced release on all agents */
 };
 
 /* What the jobs of a release have waited for in one run of its steps. */
@@ -264,24 +227,43 @@ const struct api_release_job *execution_find_delayed_repair(struct sched *s, con
 
 /* ---------------- images.c ---------------- */
 
-/* The step that pulls the images of a forced release, and finds those of a revert. It may end the release. */
+/* The step that fetches the images of a release or a revert, and notes them with its jobs. It may end the release. */
 bool images_check(struct sched *s, struct execution *x);
-void images_end_probe(struct sched *s, struct execution *x);
 /* An operation_kind.pulls_for. */
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
-/* Stores the image that a task of an application reports, and follows the probes. */
-void images_on_status(struct sched *s, const struct status_update *u);
-/* Notes the image of each job in a release that has succeeded. */
-void images_record(struct sched *s, struct execution *x);
-/* The id of the image that the job's present version runs; unset: unknown. */
-struct str job_image_id(struct sched *s, const struct api_job_key *key);
-/* Whether a service that is rolled back runs another image than before the release, and whether a pin can end that. */
-bool image_must_return(struct sched *s, const struct api_release_job *j);
-bool image_can_return(struct sched *s, const struct api_release_job *j);
-/* A copy of a Docker task with this id in place of the name of its image. */
-struct api_task_config *image_pin(const struct api_task_config *task, struct str id, struct arena *a);
 /* A sentence if the task has an image that `force` should pull, and cannot; otherwise NULL. */
 const char *image_why_not_pulled(struct sched *s, const struct api_task_config *task);
+
+/* ---------------- job_images.c ---------------- */
+
+bool task_always_pulls(struct sched *s, const struct api_task_config *task);
+/* What the job runs, in the step's scratch memory. It has no id if that is unknown. */
+struct api_resolved_image image_at_present(struct sched *s, const struct api_job_key *key);
+/* Notes the image that the release gives the job. */
+void image_note(struct execution *x, struct api_release_job *j, struct api_resolved_image image);
+/* Notes the image of each job in a release that has succeeded. */
+void images_record(struct sched *s, struct execution *x);
+/* Notes the image that the job has before the release changes it. */
+void image_note_previous(struct sched *s, struct execution *x, struct api_release_job *j);
+/* The image for the version that the release is about to make, and for the version `v` in a rollback. NULL: none. */
+struct api_resolved_image *image_to_deploy(struct sched *s, const struct execution *x, const struct api_release_job *j,
+                                           const struct api_task_config *task);
+struct api_resolved_image *image_to_restore(struct sched *s, const struct api_release_job *j,
+                                            const struct api_stored_job_version *v);
+/* For a job whose tasks an update replaces with this config. A previous version that follows its tag, as with
+ * `pull: always`, is bound to its image if the tag has moved: a rollback would otherwise start the new one again. */
+void image_prepare_rollback(struct sched *s, const struct api_release_job *j, const struct api_task_config *task);
+/* The instances of a service that were started with another image than this one, in the step's scratch memory. */
+struct ranges image_strays(struct sched *s, const struct api_job_key *key, struct str id);
+/* Whether a service that is rolled back runs another image than before the release. */
+bool image_must_return(struct sched *s, const struct api_release_job *j);
+/* Whether the release has given the job another image, and agents can be asked for the previous one. */
+bool image_can_return(struct sched *s, const struct api_release_job *j);
+
+static inline bool image_has_changed(const struct api_release_job *j)
+{
+    return j->image_id.n && j->previous_image_id.n && !str_eq(j->image_id, j->previous_image_id);
+}
 
 /* ---------------- last_check.c ---------------- */
 
@@ -335,6 +317,10 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
+/* Restarts these instances of the job, or all if there are none, and notes the restart. Returns why that is rejected. */
+struct str forward_restart(struct sched *s, struct execution *x, struct api_release_job *j, struct ranges instances);
+/* The state of that restart. *ret_summary is in the step's scratch memory. */
+enum api_restart_state forward_restart_state(struct sched *s, const struct api_release_job *j, struct str *ret_summary);
 /* Records the job's failure, which turns a release back. Returns true. */
 bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
                   struct str details);

@@ -42,8 +42,10 @@ struct str release_summary(const struct api_release *r, struct arena *a)
     struct buf out = { 0 };
     buf_addf(&out, "Release %d of %s ", r->number, job_key_text(r->application, a).p);
     add_state(&out, r);
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-        if (j->remark.n) buf_addf(&out, " Job %.*s %.*s.", STR_ARG(j->key->name), STR_ARG(j->remark));
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        struct str remark = j->remark.n || r->failure ? j->remark : j->image_remark;
+        if (remark.n) buf_addf(&out, " Job %.*s %.*s.", STR_ARG(j->key->name), STR_ARG(remark));
+    }
 
     if (r->state == API_RELEASE_STATE_ROLLING_BACK) {
         buf_adds(&out, " It is being rolled back.");

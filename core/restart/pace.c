@@ -9,6 +9,7 @@
 #include "core/record/record.h"
 #include "core/restart/balance.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/pulling.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -131,7 +132,8 @@ int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const s
     int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
     int64_t waited_ms = s->wall_ms - r->changed_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
 
-    /* A wait for the lock does not count either. */
+    /* Waits for a pull or for the lock do not count either. */
+    if (job_since_pull_ms(s, j) < waited_ms) waited_ms = job_since_pull_ms(s, j);
     const struct pacer *p = (const struct pacer *)map_find(&s->restarts->pacers, j->text);
     if (p && p->locked_ms && s->mono_ms - p->locked_ms < waited_ms) waited_ms = s->mono_ms - p->locked_ms;
 
@@ -308,7 +310,7 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (!replacement_waits(wish)) return GATE_ALLOWS;
 
     enum gate_verdict v = wish->verdict;
-    if (v == GATE_WAITS_FOR_LOCK) p->locked_ms = s->mono_ms;
+    if (v == GATE_WAITS_FOR_LOCK || v == GATE_WAITS_FOR_IMAGE) p->locked_ms = s->mono_ms;
     if (v == GATE_WAITS_FOR_SURGE_QUOTA) return drop_surge(r, "the role has no quota for an extra instance");
     if (v == GATE_WAITS_FOR_LAUNCH) {
         r->state = API_RESTART_STATE_ABORTED;

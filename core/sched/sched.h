@@ -101,8 +101,10 @@ struct status_update {
     int reason;             /* mesos.TaskStatus.Reason or -1 */
     struct str reason_name; /* "REASON_RECONCILIATION"; unset with reason -1 */
     struct str message;
-    char image_id[IMAGE_ID_SIZE]; /* of the task's Docker container; empty: the update does not tell it */
-    bool has_uuid;                /* must be acknowledged */
+    char image_id[IMAGE_ID_SIZE];     /* of the task's Docker container; empty: the update does not tell it */
+    char image_digest[IMAGE_ID_SIZE]; /* of that image in the registry of its name; empty: none, or unknown */
+    bool knows_digests;               /* the agent has told them, so an image without one did not come from there */
+    bool has_uuid;                    /* must be acknowledged */
     uint8_t uuid[16];
     enum task_health health;
     int64_t timestamp_ms; /* -1 = unset */
@@ -223,6 +225,14 @@ struct task_on_agent {
     struct str task_id, agent_id;
 };
 
+enum pull_mode { PULL_IF_MISSING, PULL_ALWAYS, PULL_NEVER };
+
+/* The Docker image of a launch. Zeroed, it is the one that the config names. */
+struct launch_image {
+    struct str reference; /* replaces the name: NAME@DIGEST, or an id */
+    struct str id;        /* mesos-local prefers the image with this id, so that it needs no registry */
+};
+
 /* One task of a launch. All tasks of a launch together never take more than the offer has. */
 struct launch_task {
     const struct task *task; /* ASSIGNED, with agent and ports; the update keeps a reference */
@@ -233,9 +243,10 @@ struct launch_task {
     uint32_t n_executor_resources;
     struct secret_list secrets; /* with their values */
     const struct carve *volume; /* the persistent volume, whole; NULL: none */
-    bool pulls;                 /* its image, whatever its config says */
-    bool is_released;           /* its job belongs to an application, so a revert may need its image again */
-    struct str wall_address;    /* with -closed_environments, that of the job; empty if it has none yet */
+    struct launch_image image;
+    enum pull_mode pull;     /* PULL_IF_MISSING leaves it to the config. Only mesos-local knows PULL_NEVER. */
+    bool is_released;        /* its job belongs to an application, so a revert may need its image again */
+    struct str wall_address; /* with -closed_environments, that of the job; empty if it has none yet */
 };
 
 struct volume_operation {

@@ -1,6 +1,7 @@
 #include "core/status/deadline.h"
 
 #include "core/gate/gate.h"
+#include "core/tasks/pulling.h"
 #include "core/tasks/status.h"
 #include "core/volumes/copies.h"
 
@@ -56,6 +57,9 @@ struct str job_overdue(const struct sched *s, const struct job *j, const struct 
     /* Nor does the time for which a transfer keeps an instance down. */
     int64_t held_ms = transfer_held_until_ms(s, &j->key, ANY_INSTANCE);
     if (held_ms) quiet_ms = least(quiet_ms, s->mono_ms - held_ms);
+
+    /* A pull has a time limit of its own. */
+    quiet_ms = least(quiet_ms, job_since_pull_ms(s, j));
 
     /* A task that has run and terminated has made way for the others. */
     const struct task *last = store_job_last_terminal(j);

@@ -366,6 +366,20 @@ static struct finding find_overdue_run(const struct inquiry *q)
     return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };
 }
 
+static struct finding find_gone_image(const struct inquiry *q)
+{
+    const struct api_stored_job_version *v = store_job_version(q->s->store, &q->j->key, q->r->release);
+    if (!v || !v->image || !v->image->lost_id.n || q->r->goal != API_JOB_GOAL_RUNNING) return NO_PROBLEM;
+    if (q->r->kind == API_JOB_KIND_BATCH) return NO_PROBLEM;
+
+    struct str reason =
+        arena_strf(q->a,
+                   "Its released image, %.*s, is gone from an agent and from its registry, so new tasks "
+                   "get the image of its tag. 'aurora job run --force' makes a release with that one.",
+                   STR_ARG(v->image->lost_id));
+    return (struct finding){ reason, q->s->wall_ms };
+}
+
 /* ---------------- updates ---------------- */
 
 /* The event with which the scheduler gave the update up. NULL if it did not, as when a user has rolled it back. */
@@ -435,6 +449,7 @@ static struct finding (*const finders[PROBLEM_KINDS])(const struct inquiry *q) =
     [PROBLEM_RUN_FAILED] = find_failed_run,
     [PROBLEM_RUN_OVERDUE] = find_overdue_run,
     [PROBLEM_SUCCESSOR_BLOCKED] = find_blocked_successor,
+    [PROBLEM_IMAGE_GONE] = find_gone_image,
     [PROBLEM_UPDATE_FAILED] = find_failed_update,
     [PROBLEM_UPDATE_STUCK] = find_stuck_update,
     [PROBLEM_DATA_OUTSIDE_VOLUME] = find_data_outside,

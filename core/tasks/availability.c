@@ -4,6 +4,7 @@
 #include "core/tasks/brake.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/group_status.h"
+#include "core/tasks/pulling.h"
 
 /* A lookup among the tasks that are reported lost costs about as much as examining this many tasks. */
 enum { LOOKUP_COST = 4 };
@@ -51,6 +52,7 @@ const char *task_why_unavailable(const struct sched *s, const struct task *t)
     if (t->status == API_SCHEDULE_STATUS_PENDING) return "is pending";
     if (t->status == API_SCHEDULE_STATUS_THROTTLED)
         return throttle_is_retry_delay(t) ? "is waiting for its retry" : "is throttled after repeated failures";
+    if (task_is_pulling(s, t)) return "is pulling its image";
     if (status_in(t->status, ST(ASSIGNED) | ST(STARTING))) return "is starting";
     return status_in(t->status, TASKS_STOPPING) ? "is shutting down" : "is not running";
 }

@@ -44,6 +44,10 @@ static const struct {
     { "no basic auth credentials", ALWAYS, LOGIN_ADVICE },
     { "authentication required", ALWAYS, LOGIN_ADVICE },
     { "pull access denied", ALWAYS, LOGIN_ADVICE },
+    { "archive/tar: invalid tar header", ALWAYS,
+      "The image's layers are probably compressed with zstd, which Docker unpacks only since version 23. Debian 12 "
+      "has 20.10: use Debian 13, or push the image with gzip." },
+    { "toomanyrequests", ALWAYS, "The registry limits pulls. Wait, or give the job a login in \"registry.secret\"." },
     { "No executable is found", ALWAYS, "The image has no entrypoint: set \"entrypoint\" or \"command\"." },
     { "unknown container", DOCKER_STARTING, "\"docker\" needs an agent with --containerizers=docker,mesos." },
     { "Container terminated", DOCKER_ASSIGNED,
@@ -174,8 +178,23 @@ bool launch_failed_to_fetch(const struct task *t)
 
 bool launch_failed_to_pull(const struct status_update *u)
 {
+    if (u->state != MESOS_FAILED) return false;
+
     /* The first words are those of mesos-local. Mesos quotes the command line of `docker pull`. */
-    return u->state == MESOS_FAILED && (contains(u->message, "Failed to pull image") || contains(u->message, " pull "));
+    if (contains(u->message, "Failed to pull image") || contains(u->message, " pull ")) return true;
+
+    /* The Mesos containerizer downloads with curl. */
+    return u->source == SOURCE_SLAVE && (contains(u->message, "manifest") || contains(u->message, "perform 'curl'") ||
+                                         contains(u->message, "download the blob"));
+}
+
+bool pull_failure_is_final(struct str message)
+{
+    /* The words of mesos-local, of Docker's two image stores, and of a registry that has lost the whole repository. */
+    static const char *const words[] = { "no registry knows an id", "manifest unknown", ": not found", "name unknown" };
+    for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+        if (contains(message, words[i])) return true;
+    return false;
 }
 
 bool launch_lacked_space(const struct task *t)

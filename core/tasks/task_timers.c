@@ -3,6 +3,8 @@
  * task has changed again by the time it fires. */
 #include "core/base/limits.h"
 #include "core/base/stats.h"
+#include "core/tasks/reconcile.h"
+#include "core/tasks/pulling.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/flapping.h"
@@ -102,6 +104,14 @@ static void on_timeout(struct sched *s, struct sched_timer *t)
     int64_t left_ms = task && status_in(task->status, TASKS_STOPPING) ? stop_time_left_ms(s, tt, task) : 0;
     if (left_ms > 0) {
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, left_ms, on_timeout);
+        return;
+    }
+
+    /* An agent reports nothing during a pull. Ask Mesos, which tells a slow pull from a launch that was lost. */
+    if (task && task_may_be_pulling(task) && s->mono_ms - tt->began_ms < LIMIT_PULL_MS) {
+        reconcile_tasks(s, (struct task_list){ &task, 1 });
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, s->config.transient_task_state_timeout + RECONCILE_RESPONSE_MS,
+                        on_timeout);
         return;
     }
 

@@ -202,6 +202,26 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
 }
 
 /* With its receiver, unless it is for a dump. */
+/* Brings the job's images to the chosen agent before a running instance stops, or a dump's loader needs them. */
+static bool await_images(struct sched *s, struct operation *op, const struct offer *o)
+{
+    struct transfer *t = transfer_of(op);
+    const struct api_volume_transfer *api = &t->listed.api;
+    const struct job *j = store_job(s->store, api->job);
+    const struct task *task = j ? store_job_instance(j, api->instance) : NULL;
+    if (!task || (!api->dump && !task->slave_id.p)) return true;
+
+    struct str why;
+    enum gate_verdict v = gate_check_images(s, task, task->config, o->agent_id, op->began_ms, &why);
+    if (v == GATE_ALLOWS) return true;
+    if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, why.p);
+
+    /* Stay with this agent. The pull has a time limit of its own. */
+    if (!t->wish.host.p) t->wish.host = arena_str(&op->arena, o->hostname);
+    op->progress_ms = s->mono_ms;
+    return operation_wait(op, "the job's image is being pulled");
+}
+
 static bool create_volume(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
@@ -218,6 +238,7 @@ static bool create_volume(struct sched *s, struct operation *op)
                    .p;
     buf_release(&why);
     if (!o) return operation_wait(op, obstacle);
+    if (!await_images(s, op, o)) return false;
 
     api->target_id = api->id;
     api->target_host = arena_str(&op->arena, o->hostname);

@@ -162,7 +162,10 @@ static void note_wait(struct sched *s, struct instance *i)
     if (r->wish.turn != WISH_NOW) return;
     set_gate(i, r->verdict);
     if (r->verdict == GATE_WAITS_FOR_POLICY) progress_await_uptime(s, i);
-    if (r->verdict == GATE_WAITS_FOR_LOCK) progress_await_lock(i);
+    if (r->verdict == GATE_WAITS_FOR_LOCK || r->verdict == GATE_WAITS_FOR_IMAGE) progress_await_operation(i);
+
+    /* An image that cannot be pulled fails the update, as its task would have. A rollback keeps trying. */
+    if (r->pull_has_failed && i->updater->forward && !i->updater->deadline_passed) progress_give_up(s, i->updater);
     progress_await_recovery(s, i, r->wish.task);
 }
 

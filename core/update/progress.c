@@ -7,6 +7,7 @@
 #include "core/tasks/kills.h"
 #include "core/tasks/launch_failures.h"
 #include "core/thrift/job_options.h"
+#include "core/tasks/pulling.h"
 #include "core/traffic/traffic.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
@@ -51,8 +52,8 @@ void progress_await_uptime(struct sched *s, struct instance *i)
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->wish->policy_delay_ms;
 }
 
-/* The holder of the lock has time limits of its own. */
-void progress_await_lock(struct instance *i)
+/* The holder of the lock and a pull have time limits of their own. */
+void progress_await_operation(struct instance *i)
 {
     i->wait_ends_ms = INT64_MAX;
 }
@@ -88,6 +89,13 @@ static bool any_watch_has_begun(struct sched *s, struct updater *u)
     return u->surge && extras_are_watched(s, u);
 }
 
+void progress_give_up(struct sched *s, struct updater *u)
+{
+    u->deadline_passed = true;
+    u->restore.at = 0;
+    update_wake(s, u->owner);
+}
+
 static void on_deadline(struct sched *s, struct sched_timer *t)
 {
     struct updater *u = container_of(t, struct updater, deadline);
@@ -97,6 +105,10 @@ static void on_deadline(struct sched *s, struct sched_timer *t)
     int64_t held_ms = transfer_held_until_ms(s, u->details->update->summary->key->job, ANY_INSTANCE);
     if (held_ms > u->deadline_from_ms) u->deadline_from_ms = held_ms;
     int64_t from_ms = sched_connected_since(s) > u->deadline_from_ms ? sched_connected_since(s) : u->deadline_from_ms;
+
+    /* A pull has a time limit of its own. */
+    int64_t since_pull_ms = job_since_pull_ms(s, store_job(s->store, u->details->update->summary->key->job));
+    if (since_pull_ms < s->mono_ms - from_ms) from_ms = s->mono_ms - since_pull_ms;
     int64_t left_ms = from_ms + deadline_ms(u) - s->mono_ms;
 
     /* A watch that has begun may finish, but only one: an instance whose health keeps changing would begin the next
@@ -110,9 +122,7 @@ static void on_deadline(struct sched *s, struct sched_timer *t)
         return;
     }
 
-    u->deadline_passed = true;
-    u->restore.at = 0;
-    update_wake(s, u->owner);
+    progress_give_up(s, u);
 }
 
 void progress_made(struct sched *s, struct updater *u)
@@ -209,6 +219,10 @@ struct str updater_failure(const struct sched *s, const struct updater *u, struc
         return arena_strf(a, "Latest failure: extra instance %d %s.", u->extras.last_failed,
                           how_it_failed(s, u, u->extras.last_failed, a));
     if (u->lacks_proof) return STR("No instance of the new version has passed its watch, so the old ones stay.");
+    for (const struct instance *i = u->working; i; i = i->working_next)
+        if (replacement_waits(i->wish) && i->wish->pull_has_failed)
+            return arena_strf(a, "Instance %d was not stopped. %.*s.", i->id, (int)i->wish->obstacle.len,
+                              (const char *)i->wish->obstacle.data);
     struct str waiting = updater_waiting_for(s, u, a);
     return arena_strf(a, "No progress within the deadline of %g s. %.*s", (double)deadline_ms(u) / 1000,
                       STR_ARG(waiting));

@@ -249,7 +249,9 @@ void progress_made(struct sched *s, struct updater *u);
 void progress_await_shutdown(struct sched *s, struct instance *i, const struct task *t);
 void progress_await_uptime(struct sched *s, struct instance *i);
 /* The same for as long as the lock of the environment keeps it from its stop. */
-void progress_await_lock(struct instance *i);
+void progress_await_operation(struct instance *i);
+/* Ends the wait as the deadline does: an update fails unless it can go on in another way. */
+void progress_give_up(struct sched *s, struct updater *u);
 /* The same until t, if it may recover, has done so or has lost its protection. */
 void progress_await_recovery(struct sched *s, struct instance *i, const struct task *t);
 /* The instance's wait, if it had one, is over. */

@@ -174,10 +174,10 @@ groups:
         annotations:
           summary: "A run of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed or is overdue ({{ $labels.kind }})."
       - alert: AuroraReleaseFailed
-        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"release_failed|destruction_failed"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"release_failed|destruction_failed|image_gone"}[3m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A release of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed."
+          summary: "A release of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed, or lost its image."
       - alert: AuroraUpdateFailed
         expr: max without (instance) (max_over_time(aurora_job_problem{kind="update_failed"}[3m])) > 0
         labels: {severity: warning}

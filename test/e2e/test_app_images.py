@@ -1,26 +1,81 @@
-"""Releases whose image has a tag that moves, with a real Docker and a registry."""
+"""Which image the jobs of a release run, and when it is pulled, with a real Docker and a registry.
+
+With TEST_CONTAINERD_STORE=1, Docker uses its containerd image store, which needs version 24.
+PULL_SECONDS lengthens the slow pull.
+"""
 import json
 import os
+import shutil
+import subprocess
+import tempfile
+import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import wait_until
-from container_agents import container_agents
+from container_agents import container_agents, give_helpers
+from edges import Edge
 from engines import Engine
-from registry import Registry
+from registry import Registry, Valve
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import extended, in_ci
-from transfers import FLAGS, TransferCase
+from transfers import FLAGS, TransferCase, install_on_agents, service
+from tree import ROOT
 
 TIER = "full"
 
 ENGINE = Engine("docker")
+HAS_CONTAINERD_STORE = "TEST_CONTAINERD_STORE" in os.environ
+IS_REAL = "TEST_MESOS_BIN" in os.environ
 
 
 def setUpModule():
-    unittest.addModuleCleanup(ENGINE.start().stop)
+    options = []
+    if HAS_CONTAINERD_STORE:
+        settings = unittest.enterModuleContext(tempfile.NamedTemporaryFile("w"))
+        print('{"features": {"containerd-snapshotter": true}}', file=settings, flush=True)
+        options = [f"--config-file={settings.name}", "--storage-driver=native"]
+    unittest.addModuleCleanup(ENGINE.start(*options).stop)
+
+
+def release_slowly(test, registry, scheduler_port, run):
+    """A site with data fails no request while its next image is pulled. run(file) releases, and returns the output."""
+    def file(edition):
+        image = valve.push(f"wiki-{edition}", f"{edition} {test.id()}")  # Docker must lack the layer
+        job = {"job": "www-data/prod/wiki", "docker": {"image": image}, "ram": 64,
+               "ports": {"http": {"container": 8000}}, "routes": [{"host": "wiki.test", "certificate": "none"}],
+               "command": "trap exit TERM; httpd -f -p 8000 -h /etc & wait", "data": {"size": 10, "mount": "/srv"},
+               "health": {"path": "/edition", "every": "1s", "timeout": "30s"}, "update": {"watch": "1s"}}
+        return {"application": "www-data/prod/wiki", "jobs": [job]}
+
+    def visit():
+        while not has_ended.wait(0.2):
+            replies.append(edge.get("wiki.test", "/edition"))
+
+    valve, replies, has_ended = test.enterContext(Valve(registry)), [], threading.Event()
+    edge = test.enterContext(Edge(test.c.dir, [f"http://127.0.0.1:{scheduler_port}"]))
+    run(file("old"))
+    edge.wait_for("wiki.test", f"old {test.id()}".encode(), "/edition")
+
+    valve.is_open.clear()
+    with ThreadPoolExecutor() as pool:
+        try:
+            visitor, release = pool.submit(visit), pool.submit(run, file("new"))
+            test.assertTrue(valve.is_awaited.wait(DEADLINE_S))
+            n_wanted = len(replies) + 5 * int(os.environ.get("PULL_SECONDS", "3"))
+            wait_until(lambda: len(replies) > n_wanted, DEADLINE_S, what="the site responds during the pull")
+            valve.is_open.set()
+            test.assertIn("Its image is being pulled", release.result())
+            edge.wait_for("wiki.test", f"new {test.id()}".encode(), "/edition")
+        finally:
+            valve.is_open.set()
+            has_ended.set()
+    visitor.result()
+    print(f"{len(replies)} requests", flush=True)
+    test.assertEqual({reply.status for reply in replies}, {200})
 
 
 class ImageCase(Case):
@@ -29,11 +84,11 @@ class ImageCase(Case):
         self.name = self.id().rpartition(".")[2][-20:].strip("_").replace("_", "-")
         self.application = f"{self.ROLE}/prod/{self.name}"
 
-    def release(self, image, *options, status=0):
+    def release(self, image, *options, status=0, before=(), **fields):
         """The edition "broken" exits at once."""
         job = {"job": self.application, "docker": {"image": image}, "cpus": 0.05, "ram": 32, "update": {"watch": "3s"},
-               "command": "! grep broken /etc/edition && exec sleep 9999"}
-        text = json.dumps({"application": self.application, "jobs": [job]})
+               "command": "! grep broken /etc/edition && exec sleep 9999", **fields}
+        text = json.dumps({"application": self.application, "jobs": [*before, job]})
         done = self.aurora("job", "run", *options, "-", stdin=text.encode(), status=status)
         return (done.stdout + done.stderr).decode()
 
@@ -46,6 +101,9 @@ class ImageCase(Case):
 
     def edition(self):
         return self.inside(self.name, "cat /etc/edition")
+
+    def build(self, edition):
+        return ENGINE.add_image(f"{self.registry.address}/{self.name}:latest", files={"etc/edition": edition})
 
     def image_of(self, number):
         history = json.loads(self.aurora("app", "history", "--json", self.application).stdout)
@@ -88,13 +146,87 @@ class MovingTags(ImageCase):
         self.release(image)
         self.push("new")
         self.release(image, "--force")
-        ENGINE.run("rmi", self.image_of(1))
+        ENGINE.run("rmi", "--force", self.image_of(1))
+        shutil.rmtree(self.registry.directory / "content")
         before = self.running(self.name)
         self.assertIn("Its image is gone. No job was changed.", self.revert(status=4))
 
         self.registry.process.kill9()
-        self.assertIn("could not be pulled. No job was changed.", self.release(image, "--force", status=4))
+        output = self.release(image, "--force", status=4)
+        self.assertIn("could not be pulled. No job was changed.", output)
+        self.assertIn("--even-if-blocked", output)
         self.assertEqual(self.running(self.name), before)
+        self.assertIn("because the pull has failed", self.release(image, "--force", "--even-if-blocked"))
+        self.assertEqual(self.edition(), "new")
+
+    @extended
+    def test_a_job_that_a_failed_release_has_not_reached_keeps_its_image(self):
+        image = self.push("good")
+        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
+                     "service": False, "command": "grep good /etc/edition"}
+        self.release(image, before=[migration])
+        self.push("unmigrated")
+        self.release(image, "--force", before=[migration], status=4)
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "good")
+        self.assertIn(image, self.aurora("job", "export", self.application).stdout.decode())
+
+    @extended
+    def test_a_reverted_job_starts_on_a_docker_without_images(self):
+        image = self.push("good one")
+        self.release(image)
+        self.push("bad one")
+        self.release(image, "--force")
+        self.revert()
+        self.aurora("job", "stop", self.application)
+        ENGINE.run("rmi", "--force", self.image_of(1), self.image_of(2))
+        self.aurora("job", "start", self.application)
+        self.assertEqual(self.edition(), "good one")
+
+    @extended
+    def test_pull_always_returns_to_its_image_too(self):
+        image = self.push("sound")
+        self.release(image, pull="always")
+        self.push("broken again")
+        self.assertIn("Rolled back", self.release(image, pull="always", env={"COMMIT": "2"}, status=4))
+        self.assertEqual(self.edition(), "sound")
+
+        self.release(self.push("third"), pull="always", env={"COMMIT": "3"})
+        self.push("fourth")
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "fourth")
+
+    @extended
+    def test_images_that_were_built_are_kept_and_not_pulled(self):
+        self.push("of the registry")
+        image = self.build("built first")
+        self.release(image)
+        self.build("built second")
+        self.assertIn("did not come from its registry", self.release(image, "--force"))
+        self.assertEqual(self.edition(), "built second")
+
+        ENGINE.run("image", "prune", "--force")
+        self.revert()
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "built first")
+
+        self.build("built third")
+        self.assertIn(b"built or loaded under its tag", self.aurora("job", "restart", self.application).stderr)
+        self.assertEqual(self.edition(), "built third")
+
+    @extended
+    def test_a_slow_pull_fails_no_request(self):
+        def run(file):
+            done = self.aurora("job", "run", "--verbose", "-", stdin=json.dumps(file).encode())
+            return (done.stdout + done.stderr).decode()
+
+        release_slowly(self, self.registry, self.c.http_port, run)
+
+    @extended
+    def test_zstd_works_or_is_named(self):
+        output = self.release(self.registry.push(self.name, "zstd", "oci", zstd=True), status=None)
+        is_old = int(ENGINE.run("version", "--format={{.Server.Version}}").partition(".")[0]) < 23
+        self.assertIn("use Debian 13" if is_old else "is running", output)
 
     @extended
     def test_force_says_that_a_name_has_no_registry(self):
@@ -119,25 +251,82 @@ class Pruning(ImageCase):
 
 
 @extended
-class InCluster(TransferCase):
-    def test_force_pulls_and_a_revert_stops_nothing(self):
-        c = self.prepare(agents=1, flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
-        if "TEST_MESOS_BIN" in os.environ:
-            self.enterContext(container_agents(c, ENGINE, []))
+class AgentUpkeep(unittest.TestCase):
+    def test_a_full_disk_loses_only_unused_images_of_registries(self):
+        with tempfile.TemporaryDirectory() as directory, Registry(Path(directory), private=False) as registry:
+            unused, used, renamed = (registry.push(name, name) for name in ("unused", "used", "renamed"))
+            for image in unused, used, renamed:
+                ENGINE.run("pull", image)
+        ENGINE.run("create", used)
+        ENGINE.run("tag", renamed, "localhost/mine")
+        loaded = ENGINE.add_image(f"{registry.address}/loaded:latest", files={"etc/edition": "loaded"})
+
+        def left_by(setting):
+            script = '. "$0/images.sh"; . "$0/upkeep.sh"; FULL_DISK_PERCENT=0 PRUNE_DOCKER_IMAGES=$1; prune_images'
+            argv = ["bash", "-euo", "pipefail", "-c", script, f"{ROOT}/admin/packaging/mesos", setting]
+            subprocess.run(argv, check=True)
+            return set(ENGINE.run("images", "--format={{.Repository}}:{{.Tag}}").split())
+
+        self.assertIn(unused, left_by("untagged"))
+        self.assertEqual(left_by("pulled") & {unused, used, renamed, loaded}, {used, renamed, loaded})
+
+
+@extended
+class Move(TransferCase):
+    def test_a_move_stops_nothing_if_its_pull_fails(self):
+        c = self.prepare(flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
         c.start()
-        registry = self.enterContext(Registry(Path(c.dir), private=False))
-        job = {"job": "www-data/prod/web", "docker": {"image": registry.push("web", "first")}, "cpus": 0.1, "ram": 64,
+        with Registry(Path(c.dir), private=False) as registry:
+            job = service(docker={"image": registry.push("db", "first")}, pull="always",
+                          data={"size": 10, "mount": "/srv"})
+            self.aurora("job run @db", job)
+        before = self.running("db")
+        self.assertIn("could not be pulled", self.aurora("volume move --yes @db/0", status=None))
+        self.assertEqual(self.running("db"), before)
+
+
+@extended
+class InCluster(TransferCase):
+    def setUp(self):
+        c = self.prepare(agents=1, master_flags=["--agent-hostname=127.0.0.%d"],
+                         flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
+        if IS_REAL:
+            self.enterContext(container_agents(c, ENGINE, []))
+            install_on_agents(c)
+            give_helpers(c)
+        c.start()
+        self.registry = self.enterContext(Registry(Path(c.dir), private=False))
+
+    def await_edition(self, edition):
+        self.wait(lambda: edition in self.aurora("task logs www-data/prod/web/0"), f"the {edition} image runs")
+
+    def test_force_pulls_and_a_revert_runs_the_very_image(self):
+        job = {"job": "www-data/prod/web", "docker": {"image": self.registry.push("web", "first")}, "ram": 64,
                "command": "cat /etc/edition; echo; exec sleep 9999", "update": {"watch": "1s"}}
         file = {"application": "www-data/prod/shop", "jobs": [job]}
         self.aurora("job run", file)
-        registry.push("web", "second")
+        first = ENGINE.run("images", "--quiet", job["docker"]["image"]).strip()
+        self.registry.push("web", "second")
         self.aurora("job run --force", file)
-        self.wait(lambda: "second" in self.aurora("task logs www-data/prod/web/0"), "the new image runs")
+        self.await_edition("second")
 
+        ENGINE.run("container", "prune", "--force")
+        ENGINE.run("rmi", "--force", first)
+        self.aurora("app revert www-data/prod/shop")
+        self.await_edition("first")
+
+    def test_a_failed_pull_stops_nothing(self):
+        job = {"job": "www-data/prod/web", "docker": {"image": self.registry.push("plain", "first")}, "ram": 64,
+               "command": "exec sleep 9999", "update": {"watch": "1s"}}
+        self.aurora("job run", job)
         before = self.running("web")
-        self.assertIn("only one server keeps old images. No job was changed.",
-                      self.aurora("app revert www-data/prod/shop", status=4))
+        job["docker"]["image"] += "-mistyped"
+        self.assertIn("Its image could not be pulled", self.aurora("job run", job, status=4))
         self.assertEqual(self.running("web"), before)
+
+    def test_a_slow_pull_fails_no_request(self):
+        release_slowly(self, self.registry, self.c.scheduler.http_port,
+                       lambda file: self.aurora("job run --verbose", file))
 
 
 if __name__ == "__main__":

@@ -190,6 +190,10 @@ static enum status show_outcome(const struct cluster *c, const struct api_releas
     if (result->n_down_jobs)
         return fail(STATUS_FAILED, "No changes, but %s is down. 'aurora job status' says why.",
                     job_key_text(result->down_jobs, &client.arena).p);
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+        if (j->image_remark.n && r->state == API_RELEASE_STATE_SUCCEEDED &&
+            result->origin != API_RELEASE_ORIGIN_UNCHANGED)
+            warn("Job %.*s %s.", STR_ARG(j->key->name), one_line(j->image_remark));
     if (client.json) return STATUS_OK;
 
     const char *name = job_key_text(r->application, &client.arena).p, *key = job_text(c->name, r->application);

@@ -6,6 +6,7 @@
  *
  * Second: which agent is the best? That may be one whose offer is due, which the task then books. Limit constraints
  * count the tasks that were placed a moment ago, so the tasks of one attempt cannot exceed them together. */
+#include "core/base/ipv4.h"
 #include "core/base/stats.h"
 #include "core/launch/variables.h"
 #include "core/operation/operation.h"
@@ -15,6 +16,7 @@
 #include "core/placement/fit/fixed_ports.h"
 #include "core/placement/fit/planned.h"
 #include "core/placement/volumes/storage_checks.h"
+#include "core/record/images.h"
 #include "core/store/feature_records.h"
 #include "core/tasks/tasks.h"
 #include "core/placement/fit/retained.h"
@@ -395,18 +397,20 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
     struct carves task = { 0 }, executor = { 0 };
     bag_take(&o->bag, r, ports, n_ports, &s->config, &o->arena, &task, &executor);
     const struct task *now = task_assign(s, t, o->offer.agent_id, o->offer.hostname, assigned, n_ports);
-    offer_use(s, o,
-              &(struct launch_task){ .task = now,
-                                     .tier = r->tier,
-                                     .volume = volume,
-                                     .pulls = operations_pull_for(s, now),
-                                     .is_released = is_released(s, now),
-                                     .wall_address = address_for_wall(s, now, &o->arena),
-                                     .secrets = secret_list_copy(g->secrets.list, &o->arena),
-                                     .task_resources = task.v,
-                                     .n_task_resources = task.n,
-                                     .executor_resources = executor.v,
-                                     .n_executor_resources = executor.n });
+    offer_use(
+        s, o,
+        &(struct launch_task){ .task = now,
+                               .tier = r->tier,
+                               .volume = volume,
+                               .image = image_of_launch(s, now->config, host_is_loopback(now->slave_host), &o->arena),
+                               .pull = operations_pull_for(s, now) ? PULL_ALWAYS : PULL_IF_MISSING,
+                               .is_released = is_released(s, now),
+                               .wall_address = address_for_wall(s, now, &o->arena),
+                               .secrets = secret_list_copy(g->secrets.list, &o->arena),
+                               .task_resources = task.v,
+                               .n_task_resources = task.n,
+                               .executor_resources = executor.v,
+                               .n_executor_resources = executor.n });
     if (planned_any(s)) planned_use(s, g->name, offer_host(s, o), g->unbooked->hold);
     if (g->unbooked->hold) hold_on_placed(s, g->unbooked->hold, offer_agent(s, o));
     pending_wait_end(s, g);

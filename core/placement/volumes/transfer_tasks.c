@@ -1,4 +1,6 @@
+#include "core/base/ipv4.h"
 #include "core/placement/volumes/transfer_tasks.h"
+#include "core/record/images.h"
 
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/bookings.h"
@@ -392,12 +394,14 @@ const char *copy_launch_loader(struct sched *s, struct operation *op, const stru
     bag_take(&o->bag, &r, NULL, 0, &s->config, &o->arena, &taken, &of_executor);
     record_task(s, op, loader->id, &o->offer, &r);
     offer_use(s, o,
-              &(struct launch_task){ .task = loader,
-                                     .tier = r.tier,
-                                     .volume = whole,
-                                     .secrets = secret_list_copy(secrets, &o->arena),
-                                     .task_resources = taken.v,
-                                     .n_task_resources = taken.n });
+              &(struct launch_task){
+                  .task = loader,
+                  .tier = r.tier,
+                  .volume = whole,
+                  .image = image_of_launch(s, loader->config, host_is_loopback(o->offer.hostname), &o->arena),
+                  .secrets = secret_list_copy(secrets, &o->arena),
+                  .task_resources = taken.v,
+                  .n_task_resources = taken.n });
     offer_launch(s, o);
     return NULL;
 }

@@ -1700,6 +1700,8 @@ struct JobRestart {
   /** It moves instances to better agents. Each is chosen in its turn, so none is ever waiting. */
   22: optional bool isRebalance
   23: optional InstanceMove lastMove
+  /** The id of the image that it has taken, which someone had built or loaded under the job's tag. */
+  27: optional string newImageId
 }
 
 struct JobStatusResult {
@@ -1853,9 +1855,14 @@ struct ReleaseJob {
   30: optional string restartId
   /** Its earlier version has not started on its data, so the update takes it to the release's version again. */
   31: optional bool isResuming
-  /** The id of the Docker image that the job ran when the release succeeded, and when it came to the job. */
+  /** The id of the Docker image that the release has resolved for the job, and of the one that the job had before. */
   32: optional string imageId
   33: optional string previousImageId
+  /** Their digests in the registry of their name, if they came from there. */
+  37: optional string imageDigest
+  38: optional string previousImageDigest
+  /** Why the job has another image than was asked for. Completes a sentence that begins with the job. */
+  39: optional string imageRemark
   /** Before the release changed any job, no instance of the service worked; or at least one was failing. */
   40: optional bool wasDown
   41: optional bool wasFailing

@@ -44,6 +44,17 @@ enum VersionOrigin {
   REVERT = 2
 }
 
+/** What the name of a Docker image stands for in one version of a job. See core/record/images.h. */
+struct ResolvedImage {
+  1: optional string id
+  /** In the registry of the name. Unset if the image did not come from there. */
+  2: optional string digest
+  /** The id of the image that was resolved first, and is gone. The other fields then describe its substitute. */
+  3: optional string lostId
+  /** The restart that has taken this image. */
+  4: optional string restartId
+}
+
 /** See core/store/job_versions.h. */
 struct StoredJobVersion {
   1: api.JobVersion info
@@ -57,6 +68,7 @@ struct StoredJobVersion {
   7: optional VersionOrigin origin
   /** A token that may not deploy to the whole role has made it, so it preempts nothing in other environments. */
   20: optional bool isConfined
+  24: optional ResolvedImage image
 }
 
 enum JobKind {
@@ -302,6 +314,8 @@ struct Operation {
   11: optional api.JobKey application
   /** The application that it destroys. */
   20: optional api.JobKey destroyed
+  /** The job whose image it pulls. */
+  24: optional api.JobKey pullsFor
 }
 
 /** See core/release/README.md. The numbers are those of releases; 0: none. */

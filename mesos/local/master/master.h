@@ -155,7 +155,7 @@ bool task_is_real(const struct task *t); /* it is not simulated, and its command
 /* Sets the sandbox that /state shows. Copies the path. */
 void task_set_sandbox(struct task *t, const char *path);
 /* Sets the id of the image that the task's updates report, as those of Mesos's Docker executor do. Copies it. */
-void task_set_image(struct task *t, const char *id);
+void task_set_image(struct task *t, const char *name, const char *id, const char *digests);
 /* The state of a task has changed on its agent, which sends a status update. The reason may be -1 and the message NULL.
  * After a terminal state, further changes are ignored and the runner's handle is no longer used. TASK_DROPPED becomes
  * TASK_LOST for a framework that does not know it. */

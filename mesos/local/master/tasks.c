@@ -3,6 +3,8 @@
 
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/json/write.h"
+#include "mesos/image_labels.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -62,10 +64,14 @@ void task_set_sandbox(struct task *t, const char *path)
     t->run_path = xstrdup(path);
 }
 
-void task_set_image(struct task *t, const char *id)
+void task_set_image(struct task *t, const char *name, const char *id, const char *digests)
 {
     buf_reset(&t->inspection);
-    buf_addf(&t->inspection, "[{\"Image\":\"%s\"}]", id);
+    buf_addf(&t->inspection, "[{\"Image\":\"%s\",\"Config\":{", id);
+    json_add_string_field(&t->inspection, "Image", str_c(name));
+    json_begin_object_field(&t->inspection, "Labels");
+    json_add_string_field(&t->inspection, LABEL_DIGESTS, str_c(digests));
+    buf_adds(&t->inspection, "}}}]");
 }
 
 bool task_is_real(const struct task *t)

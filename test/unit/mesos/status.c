@@ -1,4 +1,5 @@
 /* Status updates as the core sees them, with every number that a master or an agent may send. */
+#include "mesos/image_labels.h"
 #include "mesos/proto.h"
 #include "mesos/status_convert.h"
 
@@ -6,6 +7,7 @@
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
 
@@ -112,11 +114,44 @@ static void test_who_wants_an_acknowledgement(void **state)
     assert_false(u.has_uuid);
 }
 
+#define HASH(digit) "sha256:" digit "123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static void test_the_digest_is_that_of_the_launched_name(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *name, *digests, *wanted;
+    } all[] = {
+        { "r.example:5000/shop:1", "r.example:5000/other@" HASH("a") " r.example:5000/shop@" HASH("b"), HASH("b") },
+        { "r.example:5000/shop", " r.example:5000/shop@" HASH("a") " ", HASH("a") },
+        { "docker.io/library/nginx:1", "nginx@" HASH("a"), HASH("a") },
+        { "nginx:1@" HASH("a"), "docker.io/library/nginx@" HASH("a"), HASH("a") },
+        { "r.example/nginx", "nginx@" HASH("a"), "" },
+        { "nginx", "nginx@sha256:abc nginx@ @ nginx", "" },
+        { "nginx", "", "" },
+    };
+    for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+        char text[1024];
+        int n = snprintf(text, sizeof(text),
+                         "[{\"Image\":\"%s\",\"Config\":{\"Image\":\"%s\",\"Labels\":{\"" LABEL_DIGESTS "\":\"%s\"}}}]",
+                         HASH("0"), all[i].name, all[i].digests);
+        f->status.has_data = true;
+        f->status.data = (ProtobufCBinaryData){ (size_t)n, (uint8_t *)text };
+
+        struct status_update u;
+        status_convert(&f->message, &u);
+        assert_string_equal(u.image_id, HASH("0"));
+        assert_string_equal(u.image_digest, all[i].wanted);
+        assert_true(u.knows_digests);
+    }
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         T(test_timestamps),
+        T(test_the_digest_is_that_of_the_launched_name),
         T(test_unknown_enum_values),
         T(test_who_wants_an_acknowledgement),
     };

@@ -386,7 +386,8 @@ static void on_image(const struct child_result *result, void *arg)
     const char *id = container_json_text(image, "Id");
     c->step = NULL;
     if (!*id) buf_addf(&c->failure, "Failed to pull image '%s': %s", c->image, result->error);
-    if (*id && c->config.on_image) c->config.on_image(id, c->config.arg);
+    const char *last_line = strrchr(result->output, '\n');
+    if (*id && c->config.on_image) c->config.on_image(id, last_line ? last_line + 1 : "", c->config.arg);
 
     if (*id && c->order == ORDER_RUN &&
         c->config.describe(cJSON_GetObjectItem(image, "Config"), &c->request, &c->failure, c->config.arg)) {
@@ -401,7 +402,9 @@ static void on_image(const struct child_result *result, void *arg)
 static void get_image(struct container *c)
 {
     char *logins = c->config.has_login ? sandbox_private_directory(c->config.sandbox) : NULL;
-    c->step = engine_get_image(c->config.engine, c->image, c->config.always_pull, logins, on_image, c);
+    struct image_request request = c->config.source;
+    request.name = c->image;
+    c->step = engine_get_image(c->config.engine, &request, logins, on_image, c);
     free(logins);
 }
 

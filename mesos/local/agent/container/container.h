@@ -72,13 +72,14 @@ enum container_stop {
 
 struct container_config {
     struct engine *engine;
-    const char *id, *image; /* copied */
-    bool always_pull;
-    bool has_login; /* registry_login_copy() */
+    const char *id, *image;      /* copied */
+    struct image_request source; /* without a name. Its strings outlive the container. */
+    bool has_login;              /* registry_login_copy() */
     enum container_stop stop;
-    int64_t grace_ms;                            /* after its stop signal, if the engine loses it while it runs */
-    const struct sandbox *sandbox;               /* receives the output; it outlives the container */
-    void (*on_image)(const char *id, void *arg); /* optional: it will be created from this image */
+    int64_t grace_ms;              /* after its stop signal, if the engine loses it while it runs */
+    const struct sandbox *sandbox; /* receives the output; it outlives the container */
+    /* Optional: it will be created from this image. `digests` is the value of LABEL_DIGESTS. */
+    void (*on_image)(const char *id, const char *digests, void *arg);
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
     /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */

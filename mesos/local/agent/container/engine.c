@@ -1,5 +1,6 @@
 #include "mesos/local/agent/container/engine.h"
 
+#include "core/base/limits.h"
 #include "scripts.gen.h"
 
 #include <assert.h>
@@ -59,34 +60,7 @@ static const char janitor_script[] =
     "  \"$1\" ps --all --quiet --filter \"name=$2\" | xargs -r \"$1\" rm --force --volumes\n"
     "done\n";
 
-/* Arguments: the program, the image, its name for a pull, whether to pull in any case, and the directory of the logins.
- * Docker also finds its daemon through that directory, so it is asked for the address first.
- *
- * To inspect an image, Podman reads those that share its layers, and fails while a pull has stored only part of one.
- * So the inspection of an image that exists is retried. */
-static const char image_script[] = SCRIPT_PULLED_IMAGES
-    "program=$1 image=$2 source=$3 pull=$4 logins=$5\n"
-    "is_podman() { [ \"$image\" != \"$source\" ]; }\n"
-    "inspect() {\n"
-    "  for pause in 0 1 2 5; do\n"
-    "    sleep $pause\n"
-    "    json=$(\"$program\" image inspect -- \"$1\") && { printf '%s' \"$json\"; return; }\n"
-    "    is_podman && \"$program\" image exists -- \"$1\" 2>/dev/null || break\n"
-    "  done\n"
-    "  return 1\n"
-    "}\n"
-    "download() {\n"
-    "  if [ -z \"$logins\" ]; then \"$program\" pull --quiet -- \"$source\"\n"
-    "  elif is_podman; then \"$program\" pull --quiet --authfile \"$logins/config.json\" -- \"$source\"\n"
-    "  else host=$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
-    "    \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi\n"
-    "}\n"
-    "[ \"$pull\" != always ] && inspect \"$image\" 2>/dev/null && exit\n"
-    "case $image in sha256:*) echo 'it has been removed, and no registry knows an id' >&2; exit 1; esac\n"
-    "if [ \"$image\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
-    "  head -c 10240 /dev/zero | \"$program\" import - \"$image\"\n"
-    "else pull_and_record \"${source#docker://}\" download; fi >/dev/null &&\n"
-    "  inspect \"${source#docker://}\"\n";
+static const char image_script[] = SCRIPT_PULLED_IMAGES SCRIPT_GET_IMAGE;
 
 struct path {
     char text[PATH_MAX];
@@ -328,17 +302,21 @@ static void add_pull_name(const struct engine *e, const char *image, struct word
     words_addf(out, "%s%s", !e->is_podman ? "" : has_registry ? "docker://" : "docker://docker.io/", image);
 }
 
-struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+struct child *engine_get_image(struct engine *e, const struct image_request *request, const char *logins,
                                engine_callback *cb, void *arg)
 {
+    static const char *const modes[] = {
+        [IMAGE_IF_MISSING] = "missing", [IMAGE_ALWAYS] = "always", [IMAGE_NEVER] = "never"
+    };
     struct words argv = { 0 };
     assert(e->program);
-    WORDS_ADD(&argv, "/bin/sh", "-c", image_script, "image", e->program, image);
-    add_pull_name(e, image, &argv);
-    WORDS_ADD(&argv, always_pull ? "always" : "missing", logins ? logins : "");
+    WORDS_ADD(&argv, "/bin/sh", "-c", image_script, "image", e->program, request->name);
+    add_pull_name(e, request->name, &argv);
+    WORDS_ADD(&argv, modes[request->pull], logins ? logins : "", request->id ? request->id : "",
+              request->keeper ? request->keeper : "", ENGINE_EMPTY_IMAGE);
 
     struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;
+    c.timeout_ms = LIMIT_PULL_MS;
     struct child *child = child_start(&c);
     words_release(&argv);
     return child;
@@ -354,17 +332,6 @@ void engine_touch_image(const struct engine *e, const char *id)
     (void)utimensat(AT_FDCWD, in_work_dir(e, "images", id).text, NULL, 0);
 }
 
-void engine_keep_image(const struct engine *e, const char *job, const char *id)
-{
-    char name[NAME_MAX + 1];
-    (void)snprintf(name, sizeof(name), "%s@%s", id, job);
-    for (char *slash = name; (slash = strchr(slash, '/'));) *slash = '+';
-
-    (void)mkdir(in_work_dir(e, "images/.kept", "").text, 0700);
-    struct path record = in_work_dir(e, "images/.kept", name);
-    if (mknod(record.text, S_IFREG | 0600, 0) != 0) (void)utimensat(AT_FDCWD, record.text, NULL, 0);
-}
-
 struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,
                                   engine_callback *cb, void *arg)
 {
@@ -376,7 +343,7 @@ struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t sh
     words_addf(&argv, "%u", headroom);
 
     struct child_config c = engine_call(e, argv.v, cb, arg);
-    c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;
+    c.timeout_ms = LIMIT_PULL_MS;
     struct child *child = child_start(&c);
     words_release(&argv);
     return child;

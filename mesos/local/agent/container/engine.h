@@ -17,7 +17,7 @@
 /* An image without files, in which programs of the host can run. */
 #define ENGINE_EMPTY_IMAGE "localhost/mesos-local-empty"
 
-enum { ENGINE_TIMEOUT_MS = 120000, ENGINE_PULL_TIMEOUT_MS = 3600000 };
+enum { ENGINE_TIMEOUT_MS = 120000 };
 /* The removal of a container may first copy a database out of it. */
 enum { ENGINE_RESCUE_TIMEOUT_MS = 3600000 };
 /* A shorter outage is a restart. */
@@ -75,17 +75,22 @@ void engine_swept(struct engine *e);
 struct child *engine_call_on_volumes(struct engine *e, const struct words *call, uint64_t timeout_ms,
                                      engine_callback *cb, void *arg);
 
-/* The records of pulled_images.sh: whether pulls make them, a use of an image, its use by a job that may be reverted,
- * and prune_images. */
+/* The records of pulled_images.sh: whether pulls make them, a use of an image, and prune_images. */
 void engine_record_pulls(const struct engine *e);
 void engine_touch_image(const struct engine *e, const char *id);
-void engine_keep_image(const struct engine *e, const char *job, const char *id);
 struct child *engine_prune_images(struct engine *e, int64_t delay_ms, int64_t short_delay_ms, uint32_t headroom,
                                   engine_callback *cb, void *arg);
 
-/* Pulls an image if it is missing, or always. `logins` is a directory with a config.json; with NULL, those of the
- * engine's user apply. The output is the JSON of `image inspect`. */
-struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+struct image_request {
+    const char *name;
+    const char *id; /* an image with this id is taken in place of the name's; may be NULL */
+    enum { IMAGE_IF_MISSING, IMAGE_ALWAYS, IMAGE_NEVER } pull;
+    const char *keeper; /* the job whose last images stay for a revert; may be NULL */
+};
+
+/* Finds or pulls an image. `logins` is a directory with a config.json; with NULL, those of the engine's user apply. The
+ * output is the JSON of `image inspect`, and a last line with the value of LABEL_DIGESTS. */
+struct child *engine_get_image(struct engine *e, const struct image_request *request, const char *logins,
                                engine_callback *cb, void *arg);
 /* The configuration of a call of the client, with a time limit. */
 struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg);

@@ -1,7 +1,17 @@
 # shellcheck shell=sh disable=SC2154 # the caller sets $program, which is the engine
 # Only images that mesos-local has pulled are removed. For each, the file images/ID in the work directory lists the names
 # under which it was pulled, and has the time of its last use. Without that directory, nothing is recorded.
-# The file images/.kept/ID@JOB has the time at which a job of a release last started with the image.
+#
+# The last five images of each job of a release are kept. The file ID@JOB in $kept has the time at which the job last
+# started with the image. A tag of ours protects the image from `docker image prune`, and from the containerd store,
+# which deletes an image whose only tag moves.
+
+kept=.kept
+[ ! -d images ] || kept=images/.kept
+
+kept_tag() {
+    echo "localhost/aurora-kept:${1#sha256:}"
+}
 
 id_of() {
     "$program" image inspect --format '{{.Id}}' -- "$1"
@@ -25,6 +35,8 @@ pull_and_record() {
 
 # Removes our names of the image $1. It stays if someone has given it another.
 remove_image() {
+    rm -f "$kept/$1@"*
+    "$program" rmi -- "$(kept_tag "$1")" 2>/dev/null
     while read -r name; do
         [ "$(id_of "$name" 2>/dev/null)" != "$1" ] || "$program" rmi -- "$name" || return
     done <"images/$1"
@@ -49,24 +61,49 @@ age_of() {
     echo $(($(date +%s) - $(stat --format %Y "$1")))
 }
 
-# Leaves the last five images of each job in images/.kept, unless the job has had no container for $1 seconds.
+is_kept() {
+    set -- "$kept/$1@"*
+    [ -e "$1" ]
+}
+
+# Removes the record $1, and our tag unless another job keeps the image. A container that uses the image prevents that.
+stop_keeping() {
+    old=${1##*/}
+    old=${old%%@*}
+    users=$("$program" ps --all --quiet --filter "ancestor=$old") && [ -z "$users" ] || return 0
+    rm -f "$1"
+    is_kept "$old" || "$program" rmi -- "$(kept_tag "$old")" 2>/dev/null || true
+}
+
+# Keeps the image $1 for the job $2. $3 is its inspection.
+keep_image() {
+    job=$(echo "$2" | tr / +)
+    mkdir -p "$kept" && touch "$kept/$1@$job" || return
+    case $3 in *"$(kept_tag "$1")"*) ;; *) "$program" tag -- "$1" "$(kept_tag "$1")" ;; esac
+
+    # shellcheck disable=SC2012 # the names are ids and keys of jobs
+    ls -t "$kept/"*"@$job" | tail -n +6 | while read -r record; do stop_keeping "$record"; done
+}
+
+# Gives up the images of each job that has had no container for $1 seconds.
 review_kept_images() {
     # shellcheck disable=SC2012 # the names are ids and keys of jobs
-    ls -t images/.kept 2>/dev/null | awk -F@ '{ print ++n[$2], $1, $2 }' | while read -r rank id job; do
-        record=images/.kept/$id@$job
-        if [ "$rank" = 1 ]; then
-            users=$("$program" ps --all --quiet --filter "ancestor=$id") || return
-            [ -z "$users" ] || touch "$record"
-            [ "$(age_of "$record")" -le "$1" ] || rm -f images/.kept/*"@$job"
-        elif [ "$rank" -gt 5 ]; then
-            rm -f "$record"
-        fi
+    ls -t "$kept" 2>/dev/null | awk -F@ '!seen[$2]++ { print $1, $2 }' | while read -r id job; do
+        users=$("$program" ps --all --quiet --filter "ancestor=$id") || return
+        [ -z "$users" ] || touch "$kept/$id@$job"
+        [ "$(age_of "$kept/$id@$job")" -gt "$1" ] || continue
+        for record in "$kept/"*"@$job"; do stop_keeping "$record"; done
     done
 }
 
-is_kept() {
-    set -- "images/.kept/$1@"*
-    [ -e "$1" ]
+# Tags the kept images that have no tag of ours, as those of release 0.9.
+tag_kept_images() {
+    tagged=$("$program" images --format '{{.Tag}}' localhost/aurora-kept) || return
+    for record in "$kept/"*@*; do
+        id=${record##*/}
+        id=${id%%@*}
+        case $tagged in *"${id#sha256:}"*) ;; *) "$program" tag -- "$id" "$(kept_tag "$id")" 2>/dev/null ;; esac
+    done
 }
 
 # Removes the images that were unused for $1 seconds and are not kept. If less than $3 percent of their disk is free, it
@@ -75,6 +112,7 @@ prune_images() {
     delay=$1 status=0 is_full=false
     [ "$(free_percent)" -ge "$3" ] || delay=$2 is_full=true
     review_kept_images "$1" || return
+    tag_kept_images
     for record in images/*; do
         [ -e "$record" ] || continue
         users=$("$program" ps --all --quiet --filter "ancestor=${record#*/}") || return

@@ -1,7 +1,8 @@
 /* Runs a task in a container. container/ hides the differences between Docker and Podman. */
 #include "mesos/local/agent/run/run_impl.h"
 
-#include "mesos/container.h"
+#include "core/launch/transfer_task.h"
+#include "mesos/image_labels.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/container/registry_login.h"
 #include "mesos/local/agent/disk/volumes.h"
@@ -15,10 +16,29 @@
 /* An engine reports the end by signal N as this status plus N. */
 enum { STATUS_SIGNAL = 128 };
 
+/* The scheduler's probe only fetches its image: core/gate/pulls.h. */
+static bool is_probe(const struct run *run)
+{
+    return str_has_prefix(str_c(run->info->task_id->value), PROBE_TASK_PREFIX);
+}
+
+/* NULL: the task has no such label. */
+static const char *label_of(const struct run *run, const char *key)
+{
+    const Mesos__Labels *labels = run->info->labels;
+    for (size_t i = 0; labels && i < labels->n_labels; i++)
+        if (strcmp(labels->labels[i]->key, key) == 0) return labels->labels[i]->value;
+    return NULL;
+}
+
 static bool describe_container(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg)
 {
     struct run *run = arg;
     assert(run->task);
+    if (is_probe(run)) {
+        run_set_outcome(run, MESOS__TASK_STATE__TASK_FINISHED, -1, "The image is present");
+        return false;
+    }
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
     if (!volumes_record_container(run, err_text)) return false;
 
@@ -104,16 +124,10 @@ static void on_container_end(const struct container_end *end, void *arg)
     run_finish_exited(run, end->status, by_signal ? signo : 0);
 }
 
-static void on_container_image(const char *id, void *arg)
+static void on_container_image(const char *id, const char *digests, void *arg)
 {
     struct run *run = arg;
-    if (!run->task || !task_info_is_docker(run->info)) return;
-    task_set_image(run->task, id);
-
-    const Mesos__Labels *labels = run->info->labels;
-    for (size_t i = 0; labels && i < labels->n_labels; i++)
-        if (strcmp(labels->labels[i]->key, LABEL_KEEPS_IMAGES) == 0)
-            engine_keep_image(&run->r->engine, run->info->name, id);
+    if (run->task && task_info_is_docker(run->info)) task_set_image(run->task, task_info_image(run->info), id, digests);
 }
 
 static struct container_config container_config_of(struct run *run)
@@ -142,7 +156,13 @@ static void start_container(struct run *run)
     struct container_config config = container_config_of(run);
     config.id = run_container_id(run);
     config.image = image ? image : ENGINE_EMPTY_IMAGE;
-    config.always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached;
+    if (is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached) config.source.pull = IMAGE_ALWAYS;
+    if (label_of(run, LABEL_NEVER_PULLS)) config.source.pull = IMAGE_NEVER;
+    config.source.id = label_of(run, LABEL_IMAGE_ID);
+    config.source.keeper = label_of(run, LABEL_KEEPS_IMAGES);
+
+    /* A scheduler of release 0.9 does not name the job. */
+    if (config.source.keeper && strcmp(config.source.keeper, "true") == 0) config.source.keeper = run->info->name;
     config.has_login = is_docker && registry_login_copy(&run->sandbox);
 
     words_release(&run->binds); /* they were for the fetcher */
