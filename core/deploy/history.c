@@ -1,6 +1,7 @@
 /* getJobHistory and revertJob. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/deploy/openings.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
@@ -263,6 +264,7 @@ void cmd_revert_job(struct command *c)
     const struct api_job_record *record = load_settled_record(c, args->job);
     const struct api_stored_job_version *v = choose_version(c, args, record);
     if (!v) return;
+    warn_of_openings(c, v->job->task_config);
 
     bool keeps_size = !args->version && record->instances;
     struct str message = arena_strf(c->a, REVERT_MESSAGE "%d%s%.*s", v->info->number, args->message.n ? ": " : "",

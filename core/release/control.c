@@ -2,6 +2,7 @@
 #include "core/release/release_impl.h"
 
 #include "core/deploy/deployment.h"
+#include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
 #include "core/record/record.h"
@@ -255,6 +256,15 @@ static void note_mere_abort(struct command *c, const struct api_stored_applicati
     command_note(c, text.p);
 }
 
+/* For a dry run. The execution finds that out for each job at its turn. */
+static void mark_unchanged_jobs(struct sched *s, struct api_release *r, const struct api_release_request *request)
+{
+    for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        bool has_image = !j->image_id.n || str_eq(image_at_present(s, j->key).id, j->image_id);
+        if (has_image && job_is_unchanged(s, request_job(request, j->key))) j->action = API_RELEASE_ACTION_NONE;
+    }
+}
+
 void cmd_revert_application(struct command *c)
 {
     const struct api_revert_application_args *args = c->args;
@@ -275,9 +285,12 @@ void cmd_revert_application(struct command *c)
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
     struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
     review_data_jobs(c, draft->info, &request, preview);
+    for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++)
+        warn_of_openings(c, request_job(&request, j->key)->description->task_config);
     release_note_lock(c, draft->info, &request);
     if (!args->number) note_mere_abort(c, app, target);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
+        mark_unchanged_jobs(c->s, draft->info, &request);
         preview->release = release_show(c->s, draft->info, true, c->a);
         THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);
         command_result(c)->release_result = preview;

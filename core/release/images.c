@@ -76,7 +76,7 @@ static bool fail(struct sched *s, struct execution *x, const struct api_release_
     return false;
 }
 
-static bool is_unchanged(struct sched *s, const struct api_deploy_request *wanted)
+bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted)
 {
     struct api_stored_job_version version = version_of_request(wanted);
     struct api_job_configuration present = record_job(s, record_load(s, wanted->description->key, &s->step.scratch));
@@ -92,7 +92,7 @@ static bool changes_user_of(struct sched *s, const struct api_release *r, struct
     const struct api_release_request *request = request_find(s, r->application, r->number);
     for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
         const struct api_job_configuration *wanted = job->description;
-        if (!str_eq(image_name(wanted->task_config), name) || is_unchanged(s, job)) continue;
+        if (!str_eq(image_name(wanted->task_config), name) || job_is_unchanged(s, job)) continue;
         const struct api_deploy_request *before =
             request_job(request_find(s, r->application, r->replaces), wanted->key);
         if (!job_is_batch(wanted) || !before) return true;
@@ -128,7 +128,7 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
 {
     const struct api_task_config *task = wanted->description->task_config;
     bool is_restarted = wanted->description->cron_schedule.p || job_is_restarted_by_force(s, wanted->description);
-    if (is_unchanged(s, wanted) && !(is_forced && is_restarted)) return true;
+    if (job_is_unchanged(s, wanted) && !(is_forced && is_restarted)) return true;
 
     bool follows_tag = task_always_pulls(s, task);
     const struct api_release_job *known =
@@ -187,7 +187,7 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
                               target = { .id = j->image_id, .digest = j->image_digest };
     if (job_keeps_data(s, x->release->application, j->key)) return true;
 
-    if (is_unchanged(s, wanted) && (!target.id.n || str_eq(present.id, target.id))) {
+    if (job_is_unchanged(s, wanted) && (!target.id.n || str_eq(present.id, target.id))) {
         /* The tasks of a job with `pull: always` go on following its tag. */
         bool follows_tag = task_always_pulls(s, task) && !job_image(s, j->key, &s->step.scratch);
         if (follows_tag || present.digest.n) image_note(x, j, follows_tag ? (struct api_resolved_image){ 0 } : present);
@@ -195,7 +195,7 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
     }
 
     /* A newer image may have converted the files, and the user has not been asked about this job. */
-    if (is_unchanged(s, wanted) && task->is_service && job_has_data(s, j->key)) {
+    if (job_is_unchanged(s, wanted) && task->is_service && job_has_data(s, j->key)) {
         if (present.id.n)
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "keeps its newer image, because it has data");
         return true;
@@ -209,7 +209,7 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
         if (!tag) return false;
 
         bool is_right = !target.id.n || !tag->image.id.n || str_eq(tag->image.id, target.id);
-        bool needs_restart = task->is_service && is_unchanged(s, wanted) && present.id.n;
+        bool needs_restart = task->is_service && job_is_unchanged(s, wanted) && present.id.n;
 
         /* The instances show that the tag has moved on their agents, whatever this one says. */
         if (needs_restart && !tag->is_one_server) is_right = false;

@@ -229,6 +229,8 @@ const struct api_release_job *execution_find_delayed_repair(struct sched *s, con
 
 /* The step that fetches the images of a release or a revert, and notes them with its jobs. It may end the release. */
 bool images_check(struct sched *s, struct execution *x);
+/* Whether the job runs, and has the config of this request. */
+bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted);
 /* An operation_kind.pulls_for. */
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
 /* A sentence if the task has an image that `force` should pull, and cannot; otherwise NULL. */

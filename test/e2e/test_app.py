@@ -50,6 +50,28 @@ class AppTest(unittest.TestCase):
         web, = self.c.tasks(jobName="web", statuses=["RUNNING"])
         return json.loads(web["assignedTask"]["task"]["executorConfig"]["data"])["environment"]
 
+    def test_a_revert_names_what_it_opens(self):
+        def run(route, allow):
+            common = {"command": "exec sleep 999", "cpus": 0.01, "ram": 32, "disk": 8, "update": {"watch": "0s"}}
+            jobs = [common | {"job": "www/prod/web", "ports": ["http"], "routes": [route], "allow": allow,
+                              "shutdown_delay": "0s"}, common | {"job": "www/prod/worker"}]
+            self.write("open.json", json.dumps({"application": APP, "jobs": jobs}))
+            self.aurora("job run open.json")
+
+        route = {"host": "shop.example.com"}
+        run(route, ["a/b", "c/*"])
+        run(route | {"password": {"secret": "site"}}, ["a/b"])
+        named = r'(?s)drops the password of shop.example.com.*restores "allow: c/\*"'
+        plan = self.aurora(f"app revert --dry-run {APP}")
+        self.assertRegex(plan, named)
+        self.assertIn("release 1.\nwww/prod/web would change.\nwww/prod/worker would stay as it is.", plan)
+        self.assertNotIn("a/b", plan)
+        self.assertIsNone(self.state(3))
+
+        self.assertRegex(self.aurora(f"app revert {APP}"), named)
+        self.assertNotIn("password of", self.aurora(f"app revert --to 2 {APP}"))
+        self.assertRegex(self.aurora("job revert www/prod/web 1"), named)
+
     def test_release_failure_and_revert(self):
         self.assertIn("app.yaml:1:18: {{env}} is not bound", self.aurora("job run app.yaml", status=3))
         self.assertIn("Would run local/www/prod/migrate", self.release(1, "--exit-code", how="plan", status=1))

@@ -246,6 +246,7 @@ static const struct option revert_options[] = {
     VALUE("to", 0, "RELEASE", parse_count, &o.revert.number, "default: the last good one before the present one"),
     FLAG("keep-data-jobs", 0, &o.revert.keep_data_jobs, "leave jobs with \"data\" on their present version"),
     FLAG("yes", 'y', &o.revert.yes, "do not ask before a job with \"data\" gets an earlier image"),
+    FLAG("dry-run", 0, &o.revert.dry_run, "only list what would change"),
     GROUP(full_watch_options),
     GROUP(blocked_options),
     OPTIONS_END,

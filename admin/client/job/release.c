@@ -343,6 +343,28 @@ static enum status call_revert(struct cluster *c, const struct api_revert_applic
     return take_release(r, ret);
 }
 
+static enum status preview_revert(struct cluster *c, const struct api_revert_application_args *args)
+{
+    enum status st = rpc_try(c, API_METHOD_REVERT_APPLICATION, args);
+    if (st) return st;
+    rpc_preview(c, API_METHOD_REVERT_APPLICATION, args);
+    const struct api_release_result *plan =
+        diagnosis_try_dry_run(c, API_METHOD_REVERT_APPLICATION, args, &client.arena).release_result;
+    if (!plan || !plan->release) return fail(STATUS_NETWORK, "The scheduler cannot do a dry run at the moment.");
+    if (client.json) {
+        print_json(&api_release_result_desc, plan);
+        return STATUS_OK;
+    }
+
+    const struct api_release *r = plan->release;
+    printf("Would revert to release %d.\n", r->reverts_to);
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        bool stays = j->action == API_RELEASE_ACTION_NONE || j->state == API_RELEASE_JOB_STATE_KEPT;
+        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : "change");
+    }
+    return STATUS_OK;
+}
+
 enum status release_revert(const struct job_key *application, struct revert_options options)
 {
     struct api_job_key key = application->job;
@@ -356,6 +378,7 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     const struct api_release_result *started;
     enum status st = cluster_find(application->cluster, &c);
     if (!st) st = rpc_wait_ready(c);
+    if (!st && options.dry_run) return preview_revert(c, &args);
     if (!st && !options.yes && !options.keep_data_jobs && user_can_be_asked()) st = confirm_data_jobs(c, &args);
     if (!st) st = call_revert(c, &args, &started);
     if (st) return st;
