@@ -39,8 +39,7 @@ struct machine_sweep {
     struct buf last_host; /* empty: it begins */
     struct buf reason;
     uint32_t n_behind;
-    uint64_t confirmed; /* the lowest version of the hosts so far */
-    struct buf laggard; /* the host that has it */
+    struct confirmation present, absent; /* of the hosts so far */
     uint64_t last_confirmed;
     bool is_urgent; /* the next pass begins after CONFIRMATION_MS */
 };
@@ -149,6 +148,13 @@ static struct str describe_trouble(struct sched *s, struct str host, struct mach
     return (struct str){ 0 };
 }
 
+static void note_version(struct confirmation *lowest, struct str host, uint64_t version)
+{
+    if (version >= lowest->version) return;
+    lowest->version = version;
+    feed_keep_report(&lowest->laggard, host, ERROR_BYTES);
+}
+
 /* Returns whether more hosts remain. */
 static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
 {
@@ -156,15 +162,14 @@ static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
     struct str after = str_c(sweep->last_host.len ? buf_cstr(&sweep->last_host) : NULL);
     uint32_t n = store_next_hosts(s->store, after, hosts, HOSTS_PER_STEP);
     for (uint32_t i = 0; i < n; i++) {
-        if (roster_presence(s, hosts[i]) != AGENT_PRESENT) continue;
         struct machine *m = machine_of_host(s->addresses, hosts[i]->host);
+        if (roster_presence(s, hosts[i]) != AGENT_PRESENT) {
+            if (host_is_in_service(hosts[i])) note_version(&sweep->absent, hosts[i]->host, m ? m->version : 0);
+            continue;
+        }
 
         /* An agent that has yet to confirm anything may be new, so it takes back no earlier confirmation. */
-        uint64_t version = m && m->version ? m->version : sweep->last_confirmed;
-        if (version < sweep->confirmed) {
-            sweep->confirmed = version;
-            feed_keep_report(&sweep->laggard, hosts[i]->host, ERROR_BYTES);
-        }
+        note_version(&sweep->present, hosts[i]->host, m && m->version ? m->version : sweep->last_confirmed);
 
         struct str trouble = describe_trouble(s, hosts[i]->host, m);
         if (trouble.p && sweep->n_behind++ < MACHINES_IN_REASON)
@@ -191,8 +196,9 @@ static void sweep_hosts(struct sched *s, struct sched_timer *t)
     struct machine_sweep *sweep = s->addresses->sweep;
     if (!sweep->last_host.len) {
         sweep->is_urgent = false;
-        sweep->confirmed = s->addresses->feed.version;
-        buf_reset(&sweep->laggard);
+        sweep->present.version = sweep->absent.version = s->addresses->feed.version;
+        buf_reset(&sweep->present.laggard);
+        buf_reset(&sweep->absent.laggard);
     }
     if (examine_hosts(s, sweep)) {
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, sweep_hosts);
@@ -206,8 +212,8 @@ static void sweep_hosts(struct sched *s, struct sched_timer *t)
     buf_reset(&sweep->reason);
     sweep->n_behind = 0;
     forget_silent_machines(s);
-    sweep->last_confirmed = sweep->confirmed;
-    freed_ports_confirm(s, sweep->confirmed, str_c(buf_cstr(&sweep->laggard)));
+    sweep->last_confirmed = sweep->present.version;
+    freed_ports_confirm(s, &sweep->present, &sweep->absent);
     sched_timer_set(s, t, TIMER_NEEDS_NOTHING, sweep->is_urgent ? CONFIRMATION_MS : SWEEP_MS, sweep_hosts);
 }
 
@@ -235,6 +241,7 @@ void machines_release(struct sched *s)
     sched_timer_cancel(s, &all->sweep->timer);
     buf_release(&all->sweep->last_host);
     buf_release(&all->sweep->reason);
-    buf_release(&all->sweep->laggard);
+    buf_release(&all->sweep->present.laggard);
+    buf_release(&all->sweep->absent.laggard);
     free(all->sweep);
 }

@@ -46,9 +46,11 @@ static void add_values(struct explanation *e, struct obstacle *o, const struct a
         if (!knows_value(o, a.v[k])) o->values[o->n_values++] = arena_str(&e->arena, a.v[k]);
 }
 
-static void add_holder(struct explanation *e, struct obstacle *o, const struct task *holder)
+static void add_holder(struct explanation *e, struct obstacle *o, const struct port_obstacle *port)
 {
-    o->not_offering += !holder;
+    const struct task *holder = port->holder;
+    if (port->laggard.p && !o->withheld.p) o->withheld = port_obstacle_text(port, &e->arena);
+    o->not_offering += !holder && !port->laggard.p;
     if (!holder || o->n_values == MAX_VALUES) return;
     struct arena scratch = { 0 };
     struct str job = job_key_text(task_job(holder), &scratch);
@@ -104,7 +106,7 @@ static void add_obstacles(struct explanation *e, const struct fit_answer *c)
         struct obstacle *o = obstacle_get(e, OBSTACLE_VETO, &c->vetoes.v[i]);
         o->agents++;
         if (o->veto.type == VETO_CONSTRAINT_MISMATCH) add_values(e, o, c->agent.host);
-        if (veto_is_port(&o->veto)) add_holder(e, o, c->port.holder);
+        if (veto_is_port(&o->veto)) add_holder(e, o, &c->port);
     }
 }
 

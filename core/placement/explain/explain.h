@@ -17,6 +17,7 @@ struct obstacle {
     struct str values[MAX_VALUES]; /* of the attribute that a constraint names; or who has what the task needs */
     uint32_t n_values;
     uint32_t not_offering; /* of these agents, those that do not have the fixed port at all */
+    struct str withheld;   /* why one of them keeps that port back; unset: none does */
     struct obstacle *next;
 };
 

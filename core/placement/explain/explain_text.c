@@ -236,6 +236,7 @@ static struct str constraint_remedy(const struct explanation *e, const struct ob
 
 static void free_port(struct api_explain_result *r, const struct obstacle *o, struct arena *a)
 {
+    if (o->withheld.p) remedy(r, arena_strf(a, "%s.", o->withheld.p));
     if (o->not_offering)
         remedy(r, arena_strf(a,
                              "Add %.*s to the agents' --resources, or choose one that they offer: %u agent%s not "

@@ -105,6 +105,10 @@ struct port_obstacle fixed_port_withheld(const struct sched *s, const struct con
         const struct fixed_port *port = &config->ports->fixed[i];
         if (port_is_withheld(s, host, port->number, config->api->job))
             return (struct port_obstacle){ .port = port, .laggard = freed_ports_laggard(s) };
+        if (port_awaits_absent_agent(s, host, port->number, config->api->job))
+            return (struct port_obstacle){ .port = port,
+                                           .laggard = freed_ports_absent_laggard(s),
+                                           .laggard_is_absent = true };
     }
     return (struct port_obstacle){ 0 };
 }
@@ -112,6 +116,11 @@ struct port_obstacle fixed_port_withheld(const struct sched *s, const struct con
 struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena *a)
 {
     uint32_t number = obstacle->port->number;
+    if (obstacle->laggard_is_absent)
+        return arena_strf(a,
+                          "Port %u was another job's, and the absent agent %.*s may still send that job's calls there; "
+                          "if it runs no containers, say so with 'aurora agent drain %.*s'",
+                          number, STR_ARG(obstacle->laggard), STR_ARG(obstacle->laggard));
     if (obstacle->laggard.n)
         return arena_strf(a, "Port %u was another job's, and agent %.*s may still send that job's calls there", number,
                           STR_ARG(obstacle->laggard));

@@ -31,6 +31,7 @@ struct port_obstacle {
     bool is_unseen; /* without an obstacle: the agent may not have the port, so nothing is preempted for it */
     /* Set instead of `holder` if the port is withheld (freed_ports.h): the agent that is behind. It may be empty. */
     struct str laggard;
+    bool laggard_is_absent;
 };
 /* Whether no change on the agent would give the task its port. */
 static inline bool port_is_not_offered(const struct port_obstacle *obstacle)

@@ -69,7 +69,7 @@ static void add_port(struct freed_ports *all, struct freed_host *host, const str
 
     struct freed_port *oldest = (struct freed_port *)host->ports.first;
     bool is_full = map_count(&host->ports) >= KEPT_PER_HOST || all->n_ports >= KEPT_IN_ALL;
-    if (is_full && oldest && oldest->version <= all->confirmed) forget_port(all, host, oldest);
+    if (is_full && oldest && oldest->version <= all->present.version) forget_port(all, host, oldest);
 
     const struct api_job_key *job = task_job(t);
     struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n);
@@ -98,15 +98,22 @@ void freed_ports_add(struct sched *s, const struct task *t, uint64_t version)
     for (uint32_t i = 0; i < t->n_ports; i++) add_port(all, host, t, (uint32_t)t->ports[i].port);
 }
 
-void freed_ports_confirm(struct sched *s, uint64_t version, struct str laggard)
+/* Returns whether its version has advanced. */
+static bool take_confirmation(struct confirmation *own, const struct confirmation *given)
 {
-    struct freed_ports *all = all_of(s);
-    buf_reset(&all->laggard);
-    if (laggard.n) buf_add_str(&all->laggard, laggard);
+    bool has_advanced = given->version > own->version;
+    own->version = given->version;
+    buf_reset(&own->laggard);
+    if (given->laggard.len) buf_add(&own->laggard, given->laggard.data, given->laggard.len);
+    return has_advanced;
+}
 
+void freed_ports_confirm(struct sched *s, const struct confirmation *present, const struct confirmation *absent)
+{
     /* An agent that returns with old rules withholds the ports again that no task has taken meanwhile. */
-    bool has_advanced = version > all->confirmed;
-    all->confirmed = version;
+    struct freed_ports *all = all_of(s);
+    bool has_advanced = take_confirmation(&all->present, present);
+    has_advanced |= take_confirmation(&all->absent, absent);
     for (uint32_t n = has_advanced ? map_count(&all->withholding) : 0; n; n--) {
         struct freed_host *host = container_of(all->withholding.first, struct freed_host, in_withholding);
         map_remove(&all->withholding, &host->in_withholding);
@@ -122,7 +129,7 @@ void freed_ports_confirm(struct sched *s, uint64_t version, struct str laggard)
 
 bool freed_ports_await_confirmation(const struct sched *s)
 {
-    return all_of(s)->newest > all_of(s)->confirmed;
+    return all_of(s)->newest > all_of(s)->present.version;
 }
 
 void freed_ports_release(struct sched *s)
@@ -133,7 +140,8 @@ void freed_ports_release(struct sched *s)
         while (host->ports.first) forget_port(all, host, (struct freed_port *)host->ports.first);
         map_remove(&all->hosts, &host->by_name);
     }
-    buf_release(&all->laggard);
+    buf_release(&all->present.laggard);
+    buf_release(&all->absent.laggard);
 }
 
 /* ---------------- questions ---------------- */
@@ -144,13 +152,18 @@ int64_t port_freed_ms(const struct sched *s, struct str host, uint32_t port)
     return found ? found->freed_ms : 0;
 }
 
-static bool withholds(struct freed_ports *all, struct freed_host *host, const struct freed_port *port,
-                      const struct api_job_key *job)
+static bool note_withholding(struct freed_ports *all, struct freed_host *host)
 {
-    if (!port || port->version <= all->confirmed || job_key_eq(&port->job, job)) return false;
     if (!host->is_withholding) map_add(&all->withholding, &host->in_withholding, host->by_name.key);
     host->is_withholding = true;
     return true;
+}
+
+static bool withholds(struct freed_ports *all, struct freed_host *host, const struct freed_port *port,
+                      const struct api_job_key *job)
+{
+    if (!port || port->version <= all->present.version || job_key_eq(&port->job, job)) return false;
+    return note_withholding(all, host);
 }
 
 bool port_is_withheld(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job)
@@ -165,13 +178,28 @@ uint32_t ports_withheld(const struct sched *s, const struct held_offer *o, const
     uint32_t n = 0;
     for (const struct map_link *l = host ? host->ports.last : NULL; l; l = l->prev) {
         const struct freed_port *port = (const struct freed_port *)l;
-        if (port->version <= all_of(s)->confirmed) break;
+        if (port->version <= all_of(s)->present.version) break;
         n += offer_has_port(o, port->number) && withholds(all_of(s), host, port, job);
     }
     return n;
 }
 
+bool port_awaits_absent_agent(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job)
+{
+    struct freed_ports *all = all_of(s);
+    struct freed_host *found = find_host(s, host);
+    const struct freed_port *freed = find_port(found, port);
+    if (!freed || !all->absent.laggard.len || freed->version <= all->absent.version) return false;
+    if (str_eq(freed->job.role, job->role) && str_eq(freed->job.environment, job->environment)) return false;
+    return note_withholding(all, found);
+}
+
+struct str freed_ports_absent_laggard(const struct sched *s)
+{
+    return str_c(buf_cstr(&all_of(s)->absent.laggard));
+}
+
 struct str freed_ports_laggard(const struct sched *s)
 {
-    return str_c(buf_cstr(&all_of(s)->laggard));
+    return str_c(buf_cstr(&all_of(s)->present.laggard));
 }

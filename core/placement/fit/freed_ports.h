@@ -1,5 +1,7 @@
 /* The host ports that tasks have had. With -job_addresses, an agent with old rules still leads a job's callers to such
- * a port, so no other job gets it until all present agents have confirmed the change. core/addresses reports both. */
+ * a port, so no other job gets it until all present agents have confirmed the change. An absent agent may still run its
+ * containers, so a fixed port also waits for those before it goes to another environment. Random ports do not, or one
+ * dead agent would use them all up. core/addresses reports the ports and the confirmations. */
 #ifndef AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 #define AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 
@@ -10,18 +12,23 @@
 struct held_offer;
 struct sched;
 
+/* What a group of agents has applied. */
+struct confirmation {
+    uint64_t version;   /* of the addresses */
+    struct buf laggard; /* an agent that has no later one; may be empty */
+};
+
 struct freed_ports {
     struct map hosts;
     struct map withholding; /* the hosts on which a task may be waiting for a confirmation */
     uint32_t n_ports;
-    uint64_t newest, confirmed; /* versions of the addresses */
-    struct buf laggard;         /* the agent that has confirmed the least */
+    uint64_t newest;                     /* version of the addresses */
+    struct confirmation present, absent; /* the latter without drained agents */
 };
 
 /* The task has terminated, and machines with this version of the addresses no longer lead to it. */
 void freed_ports_add(struct sched *s, const struct task *t, uint64_t version);
-/* All present agents have this version. `laggard` is one that has no later one; it may be unset. */
-void freed_ports_confirm(struct sched *s, uint64_t version, struct str laggard);
+void freed_ports_confirm(struct sched *s, const struct confirmation *present, const struct confirmation *absent);
 bool freed_ports_await_confirmation(const struct sched *s);
 void freed_ports_release(struct sched *s);
 
@@ -31,7 +38,10 @@ int64_t port_freed_ms(const struct sched *s, struct str host, uint32_t port);
 bool port_is_withheld(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job);
 /* For how many ports of the offer that is so. */
 uint32_t ports_withheld(const struct sched *s, const struct held_offer *o, const struct api_job_key *job);
+/* The same as port_is_withheld() for a fixed port and the absent agents. */
+bool port_awaits_absent_agent(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job);
 /* Empty until the agents have been examined. */
 struct str freed_ports_laggard(const struct sched *s);
+struct str freed_ports_absent_laggard(const struct sched *s);
 
 #endif

@@ -51,16 +51,21 @@ static void check_has(const char *text, const char *words, int line)
     if (!text || !strstr(text, words)) fail_msg("line %d: \"%s\" lacks \"%s\"", line, text ? text : "", words);
 }
 
-/* `fields` are lines of YAML. */
+/* `fields` are lines of YAML. The name may begin with another environment. */
 static struct api_deploy_request request_for(const char *name, const char *fields)
 {
-    const char *file = small_text(m, "job: role/prod/%s\ncommand: run\ncpus: 1\nram: 10\ndisk: 1\n%s\n", name, fields);
+    const char *file = small_text(m, "job: role/%s%s\ncommand: run\ncpus: 1\nram: 10\ndisk: 1\n%s\n",
+                                  strchr(name, '/') ? "" : "prod/", name, fields);
     struct jobspec spec;
     struct jobspec_report report = { .arena = &m->texts };
     (void)jobspec_read_file(str_c(file), &spec, &report);
     if (report.error.text.p) fail_msg("%s", report.error.text.p);
 
-    return (struct api_deploy_request){ .description = spec.job, .settings = spec.settings };
+    return (struct api_deploy_request){ .description = spec.job,
+                                        .settings = spec.settings,
+                                        .has_metadata = true,
+                                        .metadata = spec.update_metadata,
+                                        .n_metadata = spec.n_update_metadata };
 }
 
 /* Returns the answer. */
@@ -336,6 +341,7 @@ static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
         struct buf text = { 0 };
         (void)json_write(&text, &api_response_desc, m->rig.reply, JSON_PLAIN);
         assert_has(buf_cstr(&text), "agent host-a1 may still send");
+        assert_null(strstr(buf_cstr(&text), "--resources"));
         buf_release(&text);
         if (!leader) use_range(RANGE);
     }
@@ -343,6 +349,45 @@ static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
     catch_up("host-a1", "");
     small_run(m, 5 * SECOND);
     assert_int_equal(small_available(m, "second"), 1);
+}
+
+static void another_environment_waits_for_an_absent_agent(void **state)
+{
+    (void)state;
+    static const char fixed[] = "ports: {sql: {host: 31005, container: 5432}}" ON_A0;
+    static const char staged[] = "{'job':{'role':'role','environment':'staging','name':'cache'}}";
+    start_cluster(RANGE);
+    deploy("staging/old", fixed);
+    catch_up("host-a1", "");
+    m->n_agents = 1;
+    rig_step(&m->rig, &(struct sched_event){ .type = EV_AGENT_LOST, .agent_lost = { STR("a1") } });
+
+    /* Its own environment gets the port. */
+    assert_has(small_call(m, "stopJob", "{'job':{'role':'role','environment':'staging','name':'old'}}"), "OK");
+    small_run(m, MINUTE);
+    catch_up("host-a0", "");
+    deploy("staging/cache", fixed);
+    assert_has(small_call(m, "getJobStatus", staged), "OK");
+    assert_null(m->rig.reply->result->job_status_result->pending_task_id.p);
+
+    assert_has(small_call(m, "stopJob", staged), "OK");
+    small_run(m, MINUTE);
+    deploy("cache", fixed);
+    for (int leader = 0; leader < 2; leader++) {
+        catch_up("host-a0", "");
+        small_run(m, MINUTE);
+        assert_int_equal(small_available(m, "cache"), 0);
+        assert_has(small_call_on(m, "explain", "cache"), "OK");
+        struct buf text = { 0 };
+        (void)json_write(&text, &api_response_desc, m->rig.reply, JSON_PLAIN);
+        assert_has(buf_cstr(&text), "aurora agent drain host-a1");
+        buf_release(&text);
+        if (!leader) use_range(RANGE);
+    }
+
+    small_drain(m, "'host-a1'", false);
+    small_run(m, 20 * SECOND);
+    assert_int_equal(small_available(m, "cache"), 1);
 }
 
 static void the_port_that_has_been_free_for_longest_is_chosen(void **state)
@@ -431,7 +476,7 @@ static void live_tasks_never_share_a_mac_address(void **state)
     struct api_job_key application = { STR("role"), STR("prod"), STR("shop") };
     for (int version = 0; version < 20; version++) {
         struct api_deploy_request job =
-            request_for("worker", small_text(m, "instances: 3\nstop: 30s\nenv: {V: v%d}", version));
+            request_for("worker", small_text(m, "instances: 3\nstop: 30s\nupdate: {surge: 1}\nenv: {V: v%d}", version));
         struct api_release_request request = { .application = &application, .n_jobs = 1 };
         THRIFT_SET(&request, jobs, &job);
         const struct api_response *r = rig_call(&m->rig, "startRelease", &(struct api_start_release_args){ &request });
@@ -508,6 +553,7 @@ int main(void)
         cmocka_unit_test_teardown(an_instance_has_an_address_with_all_its_ports, tear_down),
         cmocka_unit_test_teardown(instances_leave_addresses_for_jobs, tear_down),
         cmocka_unit_test_teardown(a_port_is_withheld_while_an_agent_may_lead_to_it, tear_down),
+        cmocka_unit_test_teardown(another_environment_waits_for_an_absent_agent, tear_down),
         cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
         cmocka_unit_test_teardown(machines_learn_who_may_call_a_job, tear_down),
         cmocka_unit_test_teardown(live_tasks_never_share_a_mac_address, tear_down),
