@@ -279,7 +279,7 @@ static void nothing_stops_for_a_task_that_the_flags_forbid(void **state)
     model_fail_over(r->m);
     come_to_rest(r);
     assert_false(r->m->processes[0].is_alive);
-    assert_true(r->m->processes[1].is_alive);
+    assert_true(runs_completely(r, PROBE));
 }
 
 static void tasks_run_again_within_seconds_of_a_power_cut(void **state)

@@ -182,6 +182,12 @@ void model_launch(struct model *m, int agent, struct str offer_id, const struct 
 
     struct model_process *p = model_add_process(m, agent, t->id, launched->task_resources, launched->n_task_resources);
     take(p, launched->executor_resources, launched->n_executor_resources);
+    if (str_has_prefix(t->id, PROBE_TASK_PREFIX)) {
+        p->name = STR("probe");
+        p->behavior = FAILS_AT_ONCE; /* as in an image without `true` */
+        model_trace(m, "pull an image on a%d", agent);
+        return;
+    }
     if (str_has_prefix(t->id, LOADER_TASK_PREFIX)) {
         p->name = STR("loader");
         p->volume = model_offered_entry(m, offer_id, launched->volume->index);

@@ -162,10 +162,11 @@ static void assert_reopens_as(const char *path, const struct model *m)
     storage_close(s);
 }
 
+/* Without the total of blocks, which the file system changes when it writes back. */
 static void folder_text(const char *path, char out[4096])
 {
     char command[160];
-    snprintf(command, sizeof(command), "cd %s && ls -lA --time-style=full-iso && md5sum *", path);
+    snprintf(command, sizeof(command), "cd %s && ls -lA --time-style=full-iso | tail -n +2 && md5sum *", path);
     FILE *p = popen(command, "r");
     assert_non_null(p);
     size_t n = fread(out, 1, 4095, p);
