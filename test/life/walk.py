@@ -50,7 +50,12 @@ class Environment:
     def do_alone(self, a: Action) -> Action:
         if not any(a is known for known in self.judge.actions):
             self.judge.actions.append(a)
-        self.judge.judge_run(self.do(a), was_alone=True)
+
+        # A command is not alone while the database is still returning from an earlier one, and may say so.
+        if "Retry later" in self.do(a).last.output:
+            comes_true(lambda: not self.judge.failing_visitors(a.last.ended))
+            self.do(a)
+        self.judge.judge_run(a, was_alone=True)
         return a
 
     def open_shop(self) -> None:
