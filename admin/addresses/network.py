@@ -131,7 +131,9 @@ def allow_hairpins() -> None:
 
 def forget_neighbors() -> None:
     """Docker gives a container's IP address to the next one, and before version 28 announces no new MAC address."""
-    succeeds("ip", "neighbor", "flush", "dev", DOCKER_BRIDGE)
+    # To flush an entry that is being resolved would fail the calls that wait for it.
+    resolved = (word for state in ("reachable", "stale", "delay", "probe") for word in ("nud", state))
+    succeeds("ip", "neighbor", "flush", "dev", DOCKER_BRIDGE, *resolved)
 
 
 def read_iptables() -> str:

@@ -400,6 +400,21 @@ class WallTest(Case):
         self.close(more=[mail | {"runsAsRole": True}], allowedHostPorts="25")
         self.assertEqual("refused", call("live", HERE, 25))
 
+    def test_a_new_link_fails_no_call_whose_neighbor_is_being_asked_for(self):
+        self.close()
+        bridge = address_of("live").rpartition(".")[0]
+        with open_socket("host") as waiting:
+            waiting.setblocking(False)
+            sh("sysctl -qw net.ipv4.neigh.docker0.mcast_solicit=100")
+            self.addCleanup(sh, "sysctl -qw net.ipv4.neigh.docker0.mcast_solicit=3")
+            waiting.connect_ex((f"{bridge}.250", 5432))
+
+            # The entry of a container that is gone shows that the program has seen the link.
+            sh(f"ip neighbor replace {bridge}.251 dev docker0 lladdr 02:ae:00:00:00:01 nud stale")
+            sh("ip link add new type veth peer name newer; ip link set new master docker0; ip link delete new")
+            self.until(lambda: f"{bridge}.251 lladdr" not in sh("ip neighbor show dev docker0"))
+            self.assertEqual(0, waiting.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+
     def test_what_is_outside_the_cluster_stays_open(self):
         self.machine.apply(job("", CLOSED["staged"][1]) | {"job": "shop/staging/db"}, isClosed=True)
         self.assertEqual("program", call("staged", THERE, 9100))
