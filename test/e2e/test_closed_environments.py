@@ -240,7 +240,7 @@ class OneServerTest(Scenario, unittest.TestCase):
         # This is what an interruption leaves: the flag is set, and containers are outside the wall.
         self.type(f"{self.INIT} --closed-environments=off")
         self.release(4)
-        self.server.run("sed -i s/closed_environments=false/closed_environments=true/ /etc/aurora-setup/scheduler.flags")
+        self.server.run("sed -i /closed_environments/s/false/true/ /etc/aurora-setup/scheduler.flags")
         self.type(f"{self.INIT} --allow-host-ports 9100")
         self.assertEqual(["refused"], [*self.fetch("shop/staging/worker", ["db.prod.shop.aurora:5432"]).values()])
 

@@ -240,8 +240,10 @@ static bool is_protected(void)
 static bool has_private_task(void)
 {
     struct task_list tasks = store_job_current_tasks(m->rig.s->store, &web()->key, &m->texts);
-    for (uint32_t i = 0; i < tasks.n; i++)
-        if (strstr(task_option(tasks.v[i]->config->api, OPTION_ROUTES).p, "site")) return true;
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        struct str routes = task_option(tasks.v[i]->config->api, OPTION_ROUTES);
+        if (routes.p && strstr(routes.p, "site")) return true;
+    }
     return false;
 }
 
