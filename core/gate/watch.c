@@ -82,8 +82,7 @@ static int64_t passing_ms(const struct sched *s, const struct watch *w, int64_t 
 static int64_t patience_left_ms(const struct sched *s, const struct watch *w, const struct job *j)
 {
     int64_t waited_ms = s->wall_ms - w->since_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
-    if (job_since_pull_ms(s, j) < waited_ms) waited_ms = job_since_pull_ms(s, j);
-    return w->patience_ms - (waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
+    return time_left_without_pulls(s, j, w->patience_ms, waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
 enum replacement_stage watch_judge(const struct sched *s, const struct watch *w, const struct task *t,

@@ -132,12 +132,11 @@ int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const s
     int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
     int64_t waited_ms = s->wall_ms - r->changed_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
 
-    /* Waits for a pull or for the lock do not count either. */
-    if (job_since_pull_ms(s, j) < waited_ms) waited_ms = job_since_pull_ms(s, j);
+    /* A wait for the lock does not count either. */
     const struct pacer *p = (const struct pacer *)map_find(&s->restarts->pacers, j->text);
     if (p && p->locked_ms && s->mono_ms - p->locked_ms < waited_ms) waited_ms = s->mono_ms - p->locked_ms;
 
-    return (ms ? ms : PATIENCE_MS) - (waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
+    return time_left_without_pulls(s, j, ms ? ms : PATIENCE_MS, waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
 static struct wish wish_to_restart(struct sched *s, struct pacer *p, const struct api_job_restart *r,

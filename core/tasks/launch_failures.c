@@ -64,10 +64,7 @@ static const struct {
 
 static bool contains(struct str text, const char *words)
 {
-    size_t n = strlen(words);
-    for (size_t at = 0; at + n <= text.n; at++)
-        if (memcmp(text.p + at, words, n) == 0) return true;
-    return false;
+    return text.n && memmem(text.p, text.n, words, strlen(words));
 }
 
 static bool script_handles_fetches(const struct launch_plan *plan, const struct launch_policy *policy)

@@ -53,3 +53,11 @@ int64_t job_since_pull_ms(const struct sched *s, const struct job *j)
     }
     return latest_ms ? s->wall_ms - latest_ms : INT64_MAX;
 }
+
+int64_t time_left_without_pulls(const struct sched *s, const struct job *j, int64_t limit_ms, int64_t waited_ms)
+{
+    /* Callers ask for each instance, so the job's tasks are examined only when it matters. */
+    if (waited_ms < limit_ms) return limit_ms - waited_ms;
+    int64_t since_pull_ms = job_since_pull_ms(s, j);
+    return limit_ms - (since_pull_ms < waited_ms ? since_pull_ms : waited_ms);
+}

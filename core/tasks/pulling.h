@@ -11,5 +11,7 @@ bool task_may_be_pulling(const struct task *t);
 bool task_is_pulling(const struct sched *s, const struct task *t);
 /* How long ago a task of the job was last pulling; INT64_MAX: none of its latest tasks was. `j` may be NULL. */
 int64_t job_since_pull_ms(const struct sched *s, const struct job *j);
+/* What remains of a limit, which begins again after a pull of the job. Ask again when that time has passed. */
+int64_t time_left_without_pulls(const struct sched *s, const struct job *j, int64_t limit_ms, int64_t waited_ms);
 
 #endif
