@@ -22,6 +22,7 @@ class Kind(enum.Enum):
     REVERT = enum.auto()
     DUMP = enum.auto()
     RESTORE = enum.auto()
+    REHEARSAL = enum.auto()
     RESTART = enum.auto()  # of the database
     DESTRUCTION = enum.auto()
     POWER_CUT = enum.auto()
@@ -203,7 +204,7 @@ class Team:
         return self.load("restore of the neighbor's dump", "--stop --yes", self.neighbor, Kind.RESTORE)
 
     def rehearsal(self) -> Action:
-        return self.load("rehearsal", "--rehearse", self.shop, Kind.OTHER)
+        return self.load("rehearsal", "--rehearse", self.shop, Kind.REHEARSAL)
 
     def restart(self, job: str = "db") -> Action:
         return Action(f"restart of {job}", f"aurora job restart --fail-on-give-up {self.shop.key(job)}",

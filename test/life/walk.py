@@ -2,6 +2,7 @@
 import itertools
 import os
 import random
+import re
 import sys
 import time
 from collections import Counter
@@ -22,6 +23,7 @@ MINUTES = float(os.environ.get("MINUTES") or 30)
 PACKAGES = Path(os.environ.get("PACKAGES") or BUILD).resolve()
 # The second operation of a round begins this long after the first, so that their order is known.
 GAP_S = 5, 25
+REHEARSAL_TURN_S = 180
 
 T = TypeVar("T")
 
@@ -51,10 +53,12 @@ class Environment:
         if not any(a is known for known in self.judge.actions):
             self.judge.actions.append(a)
 
-        # A command is not alone while the database is still returning from an earlier one, and may say so.
-        if "Retry later" in self.do(a).last.output:
-            comes_true(lambda: not self.judge.failing_visitors(a.last.ended))
-            self.do(a)
+        # A rehearsal is never alone: it gives way to any work, also to that of the other environment.
+        def has_had_its_turn() -> bool:
+            output = self.do(a).last.output
+            return a.kind != Kind.REHEARSAL or not re.search("gives way to|has given way to", output)
+
+        comes_true(has_had_its_turn, REHEARSAL_TURN_S)
         self.judge.judge_run(a, was_alone=True)
         return a
 
