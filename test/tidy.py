@@ -12,7 +12,8 @@ from lint.lint import BASELINE, findings_of, header_filter, new_files, passed_by
 
 MODULES = ["core", "net", "log", "zk", "mesos", "admin"]
 FLAGS = [*sys.argv[1:], "-std=gnu11"]
-BANNED = re.compile(r"TO" r"DO|FIX" r"ME|(?<!X)XX" r"X\b|/home/|/ro" r"ot/|-Wno-|NO" r"LINT")
+# The one home directory that may be named is a mount of the image timescaledb-ha.
+BANNED = re.compile(r"TO" r"DO|FIX" r"ME|(?<!X)XX" r"X\b|/home/(?!postgres/pgdata)|/ro" r"ot/|-Wno-|NO" r"LINT")
 # Phrases that readers stumble over, and what to write instead. Only those that are wrong wherever they appear.
 PHRASES = [(re.compile(pattern, re.I), better) for pattern, better in [
     (r"\brooms\b", "modules"),

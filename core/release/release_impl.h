@@ -319,7 +319,7 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
-/* Restarts these instances of the job, or all if there are none, and notes the restart. Returns why that is rejected. */
+/* Restarts these instances of the job, or all if there are none, and notes that. Returns why it is rejected. */
 struct str forward_restart(struct sched *s, struct execution *x, struct api_release_job *j, struct ranges instances);
 /* The state of that restart. *ret_summary is in the step's scratch memory. */
 enum api_restart_state forward_restart_state(struct sched *s, const struct api_release_job *j, struct str *ret_summary);

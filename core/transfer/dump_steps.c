@@ -180,7 +180,7 @@ static const struct api_task_config *loader_config(const struct transfer *t, str
     return dump_loader_config(config_plan(t->wish.config), t->load.options, a);
 }
 
-/* The most memory below the job's with which the loader fits, and leaves room for the task of a backup. 0: too little. */
+/* The most memory below the job's with which the loader fits, and leaves room for a backup's task. 0: too little. */
 static int64_t find_smaller_ram_mb(struct sched *s, const struct transfer *t)
 {
     enum { LEAST_MB = 32, FOR_BACKUP_MB = 32 };

@@ -123,7 +123,7 @@ static void examine_task(const struct process *p, const char *record, struct buf
         if (!is_anonymous(m)) continue;
         struct census c = take_census(p, m->target.p, st.st_mtime, a);
 
-        /* Docker keeps the times of the files that it copies from the image. A VOLUME with such files is meant to hide. */
+        /* Docker keeps the times of the files that it copies from the image. A VOLUME with those is meant to hide. */
         bool hides = !c.has_old_file && hides_kept_files(p, m);
         if (!c.has_new_file || (!hides && !is_empty)) continue;
         line.kind = hides ? OUTSIDE_HIDES : OUTSIDE_BESIDE;

@@ -1,5 +1,5 @@
-/* The rule `repairs` of pairs.h. The ten seconds pause only while another repair is at work, or while the database cannot
- * run where it is: wait_is_excused(). */
+/* The rule `repairs` of pairs.h. The ten seconds pause only while another repair is at work, or while the database
+ * cannot run where it is: wait_is_excused(). */
 #include "core/placement/agents/agent_roster.h"
 #include "core/record/record.h"
 #include "test/sim/lib/pairs_impl.h"
