@@ -201,7 +201,6 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
                                    .for_docker = v->for_docker };
 }
 
-/* With its receiver, unless it is for a dump. */
 /* Brings the job's images to the chosen agent before a running instance stops, or a dump's loader needs them. */
 static bool await_images(struct sched *s, struct operation *op, const struct offer *o)
 {
@@ -222,6 +221,7 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     return operation_wait(op, "the job's image is being pulled");
 }
 
+/* With its receiver, unless it is for a dump. */
 static bool create_volume(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
