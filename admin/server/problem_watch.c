@@ -241,6 +241,13 @@ static struct str find_expiring_certificates(const struct problem_watch *w, stru
     return describe_certificates(w, 1U << CERTIFICATE_EXPIRING, a);
 }
 
+static struct str find_unfinished_rotation(const struct problem_watch *w, struct arena *a)
+{
+    if (!flag_text(w->app->flags, FLAG_rotating_passwords_file)) return NO_PROBLEM;
+    return arena_strf(a, "A rotation of the credentials has not ended, so the old ones are still accepted. If it was "
+                         "interrupted, run 'sudo aurora-setup rotate-credentials' again on the same server.");
+}
+
 static const char *log_directory(const struct problem_watch *w)
 {
     return flag_text(w->app->flags, FLAG_native_log_file_path);
@@ -304,6 +311,7 @@ static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w,
     [PROBLEM_SECRETS_UNREADABLE] = find_unreadable_secrets,
     [PROBLEM_CERTIFICATE_EXPIRED] = find_expired_certificates,
     [PROBLEM_CERTIFICATE_EXPIRING] = find_expiring_certificates,
+    [PROBLEM_ROTATION_UNFINISHED] = find_unfinished_rotation,
     [PROBLEM_DISK_NEARLY_FULL] = find_full_disk,
 };
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 from typing import Any
 
-from . import adoption, checks, client, credentials, server, services, settings
+from . import adoption, checks, client, server, services, settings, tokens
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import HTTP_PORT, MESOS_SETTINGS
@@ -98,8 +98,8 @@ def token_name(host: str) -> str:
 
 def valid_tokens(here: Machine) -> dict[str, list[str]]:
     """The permissions of those that follow the addresses, by name."""
-    tokens: Any = json.loads(client.aurora(here, "token", "list", "--json"))
-    found = {t["name"]: [g.get("value", "") for g in t["grants"]] for t in tokens["tokens"] if t["state"] == "VALID"}
+    listed: Any = json.loads(client.aurora(here, "token", "list", "--json"))
+    found = {t["name"]: [g.get("value", "") for g in t["grants"]] for t in listed["tokens"] if t["state"] == "VALID"}
     return {name: values for name, values in found.items() if values and all(v.startswith(PERMISSION) for v in values)}
 
 
@@ -110,25 +110,19 @@ def token_step(here: Machine, machine: Machine, agent: Callable[[], str] | None 
             return token_name(agent()), f"{PERMISSION}:{agent()}"
         return token_name(machine.run("uname", "-n")), PERMISSION
 
-    def present_name() -> str:
-        """Empty without a valid token."""
-        token = machine.read(TOKEN)
-        p = client.attempt(here, "aurora", "login", "--json", input=token) if token else None
-        return str(json.loads(p.stdout)["name"]) if p and p.returncode == 0 else ""
-
     def is_done() -> bool:
-        if credentials.names_replaced_ca(here, machine.read(TOKEN) or b""):
+        token = machine.read(TOKEN) or b""
+        if not tokens.is_lasting(here, token):
             return False
-        name = present_name()
-        return bool(name) and (not agent or valid_tokens(here).get(name) == [wanted()[1]])
+        return not agent or valid_tokens(here).get(tokens.name_of(token)) == [wanted()[1]]
 
     def create() -> None:
-        # Revoke one of that name first: an interrupted run may have created it and lost its value.
         name, permission = wanted()
-        for old in {name} | ({present_name()} & valid_tokens(here).keys()):
-            client.attempt(here, "aurora", "token", "revoke", old)
-        token = client.aurora(here, "token", "create", "--permission", permission, "--expires", "never", name)
-        machine.write(TOKEN, f"{token}\n".encode())
+        present = machine.read(TOKEN) or b""
+        is_valid = tokens.is_lasting(here, present)
+        tokens.renew(here, present, name, ["--permission", permission], lambda token: machine.write(TOKEN, token))
+        if is_valid and tokens.name_of(present) in valid_tokens(here).keys() - {name}:
+            tokens.revoke(here, tokens.name_of(present))
 
     return Step(machine, f"create the token in {TOKEN}", create, is_done, writes=[TOKEN])
 

@@ -59,11 +59,10 @@ def operator_password(machine: Machine) -> str:
 
 
 def names_replaced_ca(server: Machine, token: bytes) -> bool:
-    """Its holder then trusts no scheduler. It looks for the token's CA among the certificates that they show."""
+    """Its holder looks for that CA among the certificates that schedulers show. Only the last outlasts a rotation."""
     named = re.search(rb"aurora_[0-9a-f]{64}_([0-9a-f]{64})_", token)
     shown = re.findall(rb"(?s)BEGIN CERTIFICATE-+(.*?)-", server.read(HTTPS_CERTIFICATE) or b"")
-    fingerprints = {hashlib.sha256(base64.b64decode(text)).hexdigest().encode() for text in shown}
-    return bool(named and shown and named[1] not in fingerprints)
+    return bool(named and shown and named[1] != hashlib.sha256(base64.b64decode(shown[-1])).hexdigest().encode())
 
 
 def with_logins(netrc: bytes, hosts: Sequence[str], password: str) -> bytes:

@@ -2,7 +2,7 @@
 import json
 from collections.abc import Iterator, Sequence
 
-from . import checks, client, credentials, services, settings
+from . import checks, client, services, settings, tokens
 from .machine import Machine
 from .paths import EDGE_SETTINGS, EDGE_TOKEN, HTTP_PORT
 from .steps import Step, wait_until
@@ -27,13 +27,6 @@ def package_problems(machine: Machine) -> Iterator[str]:
         yield f"its {UNIT} is missing, or of an earlier version. Install the same packages on all machines."
 
 
-def has_valid_token(here: Machine, machine: Machine, path: str) -> bool:
-    token = machine.read(path)
-    if not token or not client.is_ready(here) or credentials.names_replaced_ca(here, token):
-        return False
-    return client.attempt(here, "aurora", "login", input=token).returncode == 0
-
-
 def token_name(host: str) -> str:
     return f"edge-{host}"[:64]
 
@@ -41,23 +34,14 @@ def token_name(host: str) -> str:
 def forget_step(here: Machine, host: str) -> Step:
     """Also says goodbye for the edge, which a dead one could not do. Otherwise it would stay a problem for a day."""
     def forget() -> None:
-        tokens = json.loads(client.aurora(here, "token", "list", "--json"))["tokens"]
-        if any(token["name"] == token_name(host) and "revokedMs" not in token for token in tokens):
+        listed = json.loads(client.aurora(here, "token", "list", "--json"))["tokens"]
+        if any(token["name"] == token_name(host) and "revokedMs" not in token for token in listed):
             client.aurora(here, "token", "revoke", token_name(host))
         request = {"edge": {"name": host, "httpPort": 80, "httpsPort": 443}, "leaves": True}
         client.run(here, "curl", "-sSfLn", "--json", json.dumps({"request": request}),
                    f"http://127.0.0.1:{HTTP_PORT}/api/v1/getEdgeState")
 
     return Step(here, f"revoke the token {token_name(host)}, and forget its edge", forget)
-
-
-def create_token(here: Machine, machine: Machine, path: str) -> None:
-    name = token_name(machine.run("uname", "-n"))
-
-    # Revoke one of that name first: an interrupted run may have created it and lost its value.
-    client.attempt(here, "aurora", "token", "revoke", name)
-    token = client.aurora(here, "token", "create", "--edge", "--expires", "never", name)
-    machine.write(path, f"{token}\n".encode(), 0o640, "root:aurora-edge")
 
 
 def token_file(machine: Machine) -> str:
@@ -67,8 +51,13 @@ def token_file(machine: Machine) -> str:
 def token_step(here: Machine, machine: Machine) -> Step:
     """here: a server, which may be the edge's own machine."""
     path = token_file(machine)
-    return Step(machine, f"create the edge's token in {path}", lambda: create_token(here, machine, path),
-                lambda: has_valid_token(here, machine, path))
+
+    def create() -> None:
+        tokens.renew(here, machine.read(path) or b"", token_name(machine.run("uname", "-n")), ["--edge"],
+                     lambda token: machine.write(path, token, 0o640, "root:aurora-edge"))
+
+    return Step(machine, f"create the edge's token in {path}", create,
+                lambda: client.is_ready(here) and tokens.is_lasting(here, machine.read(path) or b""))
 
 
 def steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:

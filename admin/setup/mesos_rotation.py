@@ -20,6 +20,7 @@ from .paths import BUNDLES, CA, MAKE_BUNDLES
 from .steps import Step, file_step, perform, say, wait_until
 
 TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
+BY_HAND = "Follow docs/reference/credentials.md instead."
 NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
 
 
@@ -53,19 +54,20 @@ def own_problems(cluster: Cluster) -> Iterator[str]:
         return
     yield from mesos_growth.unfinished(here)
     yield from cluster.strictness_problems()
+    if "Simple" not in settings.flags(here).get("shiro_credentials_matcher", "Simple"):
+        yield f"its list of users has hashed passwords. {BY_HAND}"
     yield from (f"{BUNDLES}/{kind} is missing. Copy it from the server that made the bundles."
                 for kind in BUNDLE_KINDS if not here.exists(f"{BUNDLES}/{kind}"))
     yield from client.leader_problems(here)
 
 
 def zookeeper_problems(cluster: Cluster) -> Iterator[str]:
-    by_hand = "Follow docs/reference/credentials.md instead."
     if not cluster.here.exists(mesos_zookeeper.CONFIG):
         yield "its ZooKeeper is that of an earlier version. Run `aurora-setup upgrade` first."
     elif not mesos_zookeeper.has_credentials(cluster.here) or "zk_digest_credentials" in settings.flags(cluster.here):
-        yield f"its ZooKeeper has credentials of your own. {by_hand}"
+        yield f"its ZooKeeper has credentials of your own. {BY_HAND}"
     elif znodes := mesos_zookeeper.foreign_znodes(cluster.here):
-        yield f"another program has {', '.join(znodes)} in its ZooKeeper, and could no longer write. {by_hand}"
+        yield f"another program has {', '.join(znodes)} in its ZooKeeper, and could no longer write. {BY_HAND}"
 
 
 def check(r: Rotation) -> None:
@@ -145,7 +147,7 @@ def confirm_step(r: Rotation, machine: Machine, unit: str) -> Step:
         "it has them", has_round, advice=f"See `journalctl -u {unit}` there."))
 
 
-def server_steps(r: Rotation) -> Iterator[Step]:
+def master_steps(r: Rotation) -> Iterator[Step]:
     """ZooKeeper comes first, because it must accept a login before anyone uses that."""
     if r.cluster.setting("ZK_ENDPOINTS"):
         yield from map(mesos_zookeeper.credentials_step, r.servers)
@@ -155,12 +157,15 @@ def server_steps(r: Rotation) -> Iterator[Step]:
     masters = [machine for machine in r.servers if services.is_enabled(machine, MASTERS.unit)]
     yield from replace(MASTERS, reads=[f"{BUNDLES}/master"]).restart_steps(masters)
     yield from (confirm_step(r, machine, MASTERS.unit) for machine in masters)
+
+
+def scheduler_steps(r: Rotation) -> Iterator[Step]:
     yield from SCHEDULERS.restart_steps(r.servers)
     yield from (confirm_step(r, machine, SCHEDULERS.unit) for machine in r.servers)
 
 
 def client_steps(r: Rotation) -> Iterator[Step]:
-    """The tokens of edges and agents name the CA, so they follow no scheduler until they have new ones."""
+    """The old logins, and the tokens of edges and agents, which name the old CA, work until the round `drop`."""
     edges = [machine for machine in r.edges if services.is_enabled(machine, edge.UNIT)]
     yield from (edge.token_step(r.here, machine) for machine in edges)
     for machine in r.agents.values():
@@ -172,19 +177,28 @@ def client_steps(r: Rotation) -> Iterator[Step]:
         yield Step(r.here, "encrypt the secrets with the new key", lambda: client.admin(r.here, "secret", "reencrypt"))
 
 
-def round_steps(r: Rotation, round_name: str) -> Iterator[Step]:
-    yield from file_steps(r, round_name)
-    yield from server_steps(r)
-    if round_name == SWITCH:
-        yield from client_steps(r)
-
+def agent_steps(r: Rotation) -> Iterator[Step]:
     for name, machine in r.agents.items():
         yield r.cluster.bundle_step(machine, "agent")
         yield services.start_step(machine, AGENT, [BUNDLE])
         yield confirm_step(r, machine, AGENT)
         yield r.cluster.connected_step(name)
-    if round_name == TRUST:
-        yield from mesos_executors.steps(r.cluster, r.agents)
+
+
+def executor_steps(r: Rotation) -> Iterator[Step]:
+    return mesos_executors.steps(r.cluster, r.agents)
+
+
+# The schedulers report an unfinished rotation, so they begin the first round and end the last.
+PARTS = {TRUST: (scheduler_steps, master_steps, agent_steps, executor_steps),
+         SWITCH: (master_steps, scheduler_steps, client_steps, agent_steps),
+         DROP: (agent_steps, master_steps, scheduler_steps)}
+
+
+def round_steps(r: Rotation, round_name: str) -> Iterator[Step]:
+    yield from file_steps(r, round_name)
+    for part in PARTS[round_name]:
+        yield from part(r)
 
 
 def steps(r: Rotation, dry_run: bool) -> Iterator[Step]:

@@ -190,7 +190,7 @@ groups:
         annotations:
           summary: "The agent {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
       - alert: AuroraSchedulerProblem
-        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"secrets_unreadable|certificate_expired|certificate_expiring|disk_nearly_full"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"secrets_unreadable|certificate_expired|certificate_expiring|rotation_unfinished|disk_nearly_full"}[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -55,6 +55,10 @@ static int read_flags(struct auth *a, const struct flags *f, struct buf *err_tex
     if (strncmp(a->path, "file:", 5) == 0) a->path += 5;
     if (matcher_find(flag_str(f, FLAG_shiro_credentials_matcher), &a->matcher) != 0)
         return refuse(FLAG_shiro_credentials_matcher, "unknown matcher", err_text);
+
+    const char *rotating = flag_text(f, FLAG_rotating_passwords_file);
+    int err = rotating ? settings_read_file(rotating, &a->rotating_passwords, NULL) : 0;
+    if (err) return refuse(FLAG_rotating_passwords_file, err_str(err), err_text);
     return 0;
 }
 
@@ -173,6 +177,7 @@ void auth_free(struct auth *a)
     if (!a) return;
     logins_forget(a);
     accounts_free(a->accounts);
+    buf_release(&a->rotating_passwords);
     kerberos_free(a->kerberos);
     proxies_release(&a->proxies);
     audit_free(a->audit);

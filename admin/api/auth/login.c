@@ -167,10 +167,23 @@ void login_work(struct login *l)
         l->matches = matcher_matches(&l->matcher, stored_of(l), l->password);
 }
 
+/* A user whose password is not of a bundle gains no second one. */
+static bool has_rotating_password(struct auth *a, const struct login *l)
+{
+    for (struct str lines = text_of(&a->rotating_passwords); lines.n;) {
+        struct str second = str_cut(&lines, '\n'), first = str_cut(&second, ' ');
+        if (!first.n || !second.n) continue;
+        if (str_eq(stored_of(l), first)) return matcher_matches(&l->matcher, second, l->password);
+        if (str_eq(stored_of(l), second)) return matcher_matches(&l->matcher, first, l->password);
+    }
+    return false;
+}
+
 /* The file may have been read again during the comparison. */
 static void end_basic(struct auth *a, struct login *l)
 {
     bool is_current = str_eq(accounts_password(a->accounts, l->name), stored_of(l));
+    if (!l->matches && l->matcher.kind == MATCH_PLAIN) l->matches = has_rotating_password(a, l);
     l->wrong = !l->known || !l->matches || !is_current;
     if (l->wrong) return;
     l->user = l->name;

@@ -90,6 +90,7 @@ unpack_bundle() {
   install -d -m 700 "$CREDENTIALS" "$new" || fail "cannot create $CREDENTIALS for the bundle $bundle"
   extract_bundle "$bundle" "$1" "$new" "$source"
   check_cluster "$bundle" "$new/trusted.pem" "$2" "$3"
+  rm -f "$CREDENTIALS/earlier.pem"
   find "$new" -maxdepth 1 -type f -exec mv -t "$CREDENTIALS" {} + || fail "cannot write to $CREDENTIALS"
   rm -rf "$new"
 }
