@@ -36,6 +36,15 @@ class UrlCredentialsTest(unittest.TestCase):
             output = run_aurora("job", "open", "www/prod/a", env=env, build=c.build).stdout
             self.assertEqual(output, f"http://{host}/scheduler/www/prod/a\n")
 
+    def test_the_last_lines_of_a_task(self):
+        with Cluster() as c:
+            env = {"AURORA_URL": f"http://127.0.0.1:{c.scheduler.http_port}", "HOME": c.dir}
+            job = {"job": "www/prod/a", "command": f"echo no postgres://me:{PASSWORD}@db; exit 1", "service": False}
+            application = {"application": "www/prod/shop", "jobs": [job]}
+            run_aurora("job", "run", "-", job=application, env=env, build=c.build, status=4)
+            for words in ("job", "status", "www/prod/a"), ("status",):
+                self.assert_masked(run_aurora(*words, env=env, build=c.build, status=None).stdout)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/output.h"
 #include "core/base/limits.h"
+#include "core/base/mask.h"
 #include "core/json/tree.h"
 #include "core/launch/output_gap.h"
 #include "net/url.h"
@@ -359,4 +360,5 @@ void output_tail(struct cluster *c, struct str task_id, const char *sidecar, uns
     struct tail t = { c, task_id, sidecar, n_lines, out, NULL };
     if (outputs_find(c, task_id, sidecar, add_file_tail, &t)) t.error = "the request failed";
     if (t.error) buf_addf(out, "(cannot read the output: %s)\n", t.error);
+    mask_url_credentials(out);
 }
