@@ -117,6 +117,19 @@ class InterruptionTest(Growing):
         self.run_job("site", **site, instances=2, where={"per host": 1})
         self.wait_for(SITE.format("aurora1"), "1")
 
+    def test_3_rotate_credentials_while_the_site_is_used(self):
+        before, visitor = self.running(), self.machines["node2"]
+        visitor.run(f"""systemd-run --unit=visitor sh -c "while {SITE.format('aurora1')}; do sleep 0.5; done" """)
+        output = self.rotate_with_interruptions("(aurora1|node2): ")
+        print(output)
+        self.assertGreater(output.count("killed after"), 30)
+        self.assertGreater(output.count("has not ended"), output.count("killed after") / 2)
+
+        visitor.run("systemctl status visitor && systemctl stop visitor")
+        self.assert_same_tasks(before)
+        self.assertNotIn("has not ended", self.type("aurora status || true"))
+        self.assertNotRegex(self.type("aurora token list --json"), r'"interim-[^}]*"VALID"')
+
     def test_4_an_unfit_server_keeps_all_unchanged(self):
         self.assert_refused(ADD_SERVERS, "aurora3", UNFIT_SERVERS)
         self.assert_refused(ADD_SERVERS, "node1", [(hidden("~ops/.ssh/authorized_keys"), "--without node1")])

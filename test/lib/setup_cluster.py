@@ -48,12 +48,12 @@ WantedBy=multi-user.target
 NEW_HOST_KEY = """rm /etc/ssh/ssh_host_* /etc/ssh/ssh_known_hosts
 ssh-keygen -qt ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && systemctl restart ssh"""
 # Runs a command again and again, and kills each run with its children within the first step that no run has begun.
-# The argument before the command is a pattern for the steps that count.
+# The arguments before the command are a pattern for the steps that count, and a script that must pass after each kill.
 INTERRUPTER = r"""
 import collections, os, random, re, signal, subprocess, sys, time
 begun = set()
 while True:
-    run = subprocess.Popen(sys.argv[2:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+    run = subprocess.Popen(sys.argv[3:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                            start_new_session=True)
     lines, counts = [], collections.Counter()
     for line in run.stdout:
@@ -73,6 +73,18 @@ while True:
     run.wait()
     subprocess.run(["flock", "/run/aurora-setup.lock", "true"])
     print(f"killed after {delay:.2f} s of: {text}", flush=True)
+    subprocess.run(["bash", "-c", sys.argv[2]], check=True)
+"""
+TOKENS = "/etc/aurora-edge.token", "/etc/aurora-addresses.token"
+# With AURORA_URL, the client knows the CA only from the token, like an edge. A scheduler may be starting.
+CLIENTS_WORK = """set -e
+soon() {{ for _ in $(seq 240); do "$@" >~/answer 2>&1 && return; sleep 0.5; done; cat ~/answer; return 1; }}
+soon timeout 20 aurora job list
+for holder in {holders}; do
+    token=$(ssh "${{holder%:*}}" sudo cat "${{holder#*:}}" | grep aurora_)
+    soon env HOME=/nonexistent AURORA_URL=https://{home}:8443 AURORA_TOKEN="$token" timeout 20 aurora job list
+done
+aurora status | grep -o 'rotation of the credentials has not ended' || true
 """
 STATE = """find /etc /home /root /var/lib/aurora-setup -type f -printf '%p %T@\n' 2>&1 | sort
     systemctl show -p Id,InvocationID,UnitFileState zookeeper \
@@ -189,10 +201,18 @@ class SetupCluster(unittest.TestCase):
         self.assertEqual(p.returncode, status, f"{on}: {command}\n{p.stdout}")
         return str(p.stdout)
 
-    def type_with_interruptions(self, command: str, steps: str = "(aurora[13]|node2): ") -> str:
+    def type_with_interruptions(self, command: str, steps: str = "(aurora[13]|node2): ", check: str = "true") -> str:
         """By default aurora2 and node1 are left alone: aurora3 and node2 have the same steps, when half is done."""
-        interrupter = shlex.join(["python3", "-c", INTERRUPTER, steps])
+        interrupter = shlex.join(["python3", "-c", INTERRUPTER, steps, check])
         return str(self.machines[self.home].run(f"{interrupter} {as_ops(command)}").stdout)
+
+    def rotate_with_interruptions(self, steps: str) -> str:
+        """After each kill, the operator and the holder of each token can log in."""
+        holders = [f"{name}:{path}" for name, machine in self.machines.items() for path in TOKENS
+                   if not machine.run(f"test -e {path}", check=False).returncode]
+        self.assertGreater(len(holders), 1)
+        check = as_ops(CLIENTS_WORK.format(home=self.home, holders=" ".join(holders)))
+        return self.type_with_interruptions("sudo aurora-setup rotate-credentials", steps, check)
 
     def wait_for(self, command: str, expected: str, on: str = "") -> None:
         on = on or self.home

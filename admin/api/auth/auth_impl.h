@@ -22,8 +22,8 @@ struct auth {
     struct kerberos *kerberos; /* NULL: users have passwords */
     struct accounts *accounts;
     struct buf rotating_passwords; /* the text of -rotating_passwords_file */
-    struct token_source tokens; /* zeroed: there are none */
-    struct kept_login *kept;    /* the oldest first */
+    struct token_source tokens;    /* zeroed: there are none */
+    struct kept_login *kept;       /* the oldest first */
     uint8_t secret[LOGIN_KEY_BYTES];
     bool reloading, reload_again;
     struct stat *failures, *bad_requests;
