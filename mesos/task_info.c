@@ -314,7 +314,7 @@ static void set_identity(struct builder *b)
 /* Gives a container the MAC address by which the machine knows its job. Returns why that is impossible, or NULL. */
 static const char *put_behind_wall(struct builder *b, struct str job_address)
 {
-    if (!job_address.p || !launch_gets_wall_mac(b->plan) || str_has_prefix(b->task->id, LOADER_TASK_PREFIX))
+    if (!job_address.p || !launch_gets_wall_mac(b->plan->task) || str_has_prefix(b->task->id, LOADER_TASK_PREFIX))
         return NULL;
     uint8_t address[4];
     if (inet_pton(AF_INET, job_address.p, address) != 1)

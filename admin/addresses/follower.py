@@ -10,13 +10,14 @@ from edge.scheduler import Scheduler
 from .state import Job, State, ipv4, read_job, read_ports, read_range
 
 WITHOUT_RANGE_S = 2
-TEXT_BYTES, REFUSALS_PER_CALL = 600, 100
+TEXT_BYTES, REFUSALS_PER_CALL, TASKS_PER_CALL = 600, 100, 100
 
 
 class Report(NamedTuple):
     error: str  # why the machine may have older rules
     warnings: list[str]
     refusals: list[dict[str, str]]
+    unconfined_tasks: list[str]
 
 
 class AddressFollower(Follower[Job]):
@@ -30,6 +31,7 @@ class AddressFollower(Follower[Job]):
         self.state = state  # is replaced, and never changed, so another thread may read it
         self.warning = ""
         self.takes_reports = False  # a leader of 0.8.0 would reject their fields
+        self.takes_tasks = False  # and one of 0.9.0 this one
         self.announced = dict(state.agents) if state else {}  # the addresses that machines have given themselves
         self.followers: set[str] = set()  # the machines that this leader has named
         self.resolver = Addresses({})
@@ -44,12 +46,15 @@ class AddressFollower(Follower[Job]):
                         "refusals": report.refusals[:REFUSALS_PER_CALL]}
         else:
             errors += warnings
-        self.takes_reports = False  # until a leader says so again
+        if self.takes_tasks:
+            request["unconfinedTasks"] = report.unconfined_tasks[:TASKS_PER_CALL]
+        self.takes_reports = self.takes_tasks = False  # until a leader says so again
         error = "; ".join(filter(None, errors))[:TEXT_BYTES]
         return request | {"error": error, "waitMs": 1000 * (1 if error else WAIT_S)}
 
     def merge(self, jobs: dict[str, Job], page: Any) -> None:
         self.takes_reports = page.get("takesReports") is True
+        self.takes_tasks = page.get("takesUnconfinedTasks") is True
         addresses = read_range(page.get("range"))
         for sent in page["jobs"]:
             jobs.pop(sent["job"], None)

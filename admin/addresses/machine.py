@@ -8,7 +8,7 @@ from pathlib import Path
 
 from edge.files import replace_file
 
-from . import flows, network, probe, rules, wall
+from . import census, flows, network, probe, rules, wall
 from .events import Events
 from .state import State
 
@@ -75,7 +75,8 @@ class Machine:
         self.state: State | None = None  # that it has applied; None: the last attempt has failed
         self.loaded: Ruleset | None = None  # None: unknown
         self.events: Events | None = None
-        self.probe = probe.Probe()
+        self.probe, self.census = probe.Probe(), census.Census()
+        self.published: rules.Shortcuts = {}
         self.containers: rules.Shortcuts = {}
         self.shortcuts: rules.Shortcuts = {}
         self.has_stale_flows = self.has_legacy_iptables = False
@@ -90,6 +91,7 @@ class Machine:
     def remove(self) -> None:
         NAMES_FILE.unlink(missing_ok=True)
         self.probe.stop()
+        self.census.note(is_closed=False, links_have_changed=False)
         if self.range:
             network.allow_loopback(False)
             network.set_input_rules({}, network.read_iptables(), self.range)
@@ -103,7 +105,7 @@ class Machine:
         """One server has its resolver in the range, and a Mesos agent on the bridge of CNI."""
         cni = None if self.address.startswith("127.") else network.address_of(rules.CNI_BRIDGE)
         resolver = cni.ip if cni else rules.own_address(addresses)
-        return wall.Site(self.address, str(resolver), network.mac_of(rules.DOCKER_BRIDGE).hex(":"))
+        return wall.Site(self.address, str(resolver), network.mac_of(rules.DOCKER_BRIDGE).hex(":"), self.published)
 
     # ---- the rules ----
 
@@ -137,14 +139,15 @@ class Machine:
                                         has_chain(wall.IPV6_TABLE, "wall", "reject"))
 
     def read_containers(self, saved: str) -> None:
-        containers, self.shortcuts = network.find_containers(saved, self.address)
+        self.published, on_bridge = network.find_containers(saved)
+        containers, self.shortcuts = (network.at_address(found, self.address) for found in (self.published, on_bridge))
         self.has_stale_flows |= not self.containers.items() <= containers.items()
         self.containers = containers
 
     def reconcile(self, state: State, table: rules.Table, rules_have_changed: bool) -> None:
         """Other programs may have changed their own rules, or ours."""
         assert state.range
-        site, old_range = self.site(state.range), self.range
+        old_range = self.range
         if rules_have_changed:
             saved = network.read_iptables()
             self.has_legacy_iptables = "(nf_tables)" not in saved
@@ -152,6 +155,7 @@ class Machine:
             if not self.rules_are_intact():
                 self.loaded = None
 
+        site = self.site(state.range)
         maps = rules.container_maps(self.shortcuts, rules.mirrors_of(state, table, self.containers))
         wanted = Ruleset(state.range, table, maps, wall.chains_of(state, site) if state.is_closed else {})
         if not self.change_rules(wanted):
@@ -201,6 +205,7 @@ class Machine:
 
         if links_have_changed and state.is_closed:
             network.forget_neighbors()
+        self.census.note(state.is_closed, links_have_changed)
         if links_have_changed or inspects:
             self.prepare_links(state)
         if inspects:

@@ -87,7 +87,7 @@ class Applier:
             is_attempted = self.progress.wait_for(lambda: self.attempted is state, APPLICATION_S)
             error = self.error if is_attempted else "the rules are still being loaded"
         refusals, self.machine.refusals = self.machine.refusals, []
-        return Report(error, self.machine.warnings, refusals)
+        return Report(error, self.machine.warnings, refusals, self.machine.census.unconfined_tasks)
 
 
 def serve(options: argparse.Namespace) -> None:

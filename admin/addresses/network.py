@@ -166,20 +166,22 @@ def set_input_rules(wanted: dict[str, str], saved: str, addresses: IPv4Network |
             run("iptables", "--wait", "--delete", *shlex.split(text))
 
 
-def find_containers(saved: str, own: str) -> tuple[Shortcuts, Shortcuts]:
-    """The container behind each mapped port, by the rules of Docker and CNI: all, and those on Docker's bridge.
-
-    own: the address under which the table has a port that is mapped on all addresses.
-    """
+def find_containers(saved: str) -> tuple[Shortcuts, Shortcuts]:
+    """The container behind each mapped port, by the rules of Docker and CNI: all, and those on Docker's bridge."""
     every, on_bridge = {}, {}
     for address, bridge, protocol, port, to_address, to_port in MAPPING.findall(saved):
-        host = Port(address or own, protocol, int(port))
+        host = Port(address or ALL_ADDRESSES, protocol, int(port))
         every[host] = Port(to_address, protocol, int(to_port))
         if bridge:
             on_bridge[host] = every[host]
 
     # Docker removes its rules for a moment whenever it starts.
     for (protocol, (published, number)), container in read_containers().items():
-        host = Port(own if published == ALL_ADDRESSES else published, protocol, number)
+        host = Port(published, protocol, number)
         every[host] = on_bridge[host] = Port(container[0], protocol, container[1])
     return every, on_bridge
+
+
+def at_address(mapped: Shortcuts, own: str) -> Shortcuts:
+    """own: the address under which the table has a port that is mapped on all addresses."""
+    return {host._replace(address=own) if host.address == ALL_ADDRESSES else host: to for host, to in mapped.items()}

@@ -16,6 +16,7 @@ class Forward(NamedTuple):
     port: int
     agent: str  # its host name
     host_port: int
+    is_unbound: bool  # its container has not started, so a program of the agent may have the port
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,8 @@ def read_ports(text: Any) -> tuple[int, ...]:
 
 def read_forwards(endpoints: Any) -> list[Forward]:
     return [Forward(checked(PROTOCOL, p["protocol"]), number(p["port"], 1, 65535), str(endpoint["host"]),
-                    number(p["hostPort"], 1, 65535)) for endpoint in endpoints for p in endpoint["ports"]]
+                    number(p["hostPort"], 1, 65535), endpoint.get("isUnbound") is True)
+            for endpoint in endpoints for p in endpoint["ports"]]
 
 
 def read_job(job: Any, addresses: IPv4Network | None) -> Job:

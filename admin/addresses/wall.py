@@ -8,14 +8,16 @@ import hashlib
 import json
 import pwd
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from edge.containers import ALL_ADDRESSES
+
 from .rules import BRIDGES, DOCKER_BRIDGE, TABLE, Port, key_of, own_address
-from .state import State, job_of
+from .state import Forward, Job, State, job_of
 
 BRIDGE_TABLE, IPV6_TABLE = "bridge aurora-addresses", "ip6 aurora-addresses"
 PUBLIC_PORTS = 80, 443, 8443  # those of the edge, and the scheduler's with logins
@@ -67,6 +69,7 @@ class Site(NamedTuple):
     address: str
     resolver: str
     bridge_mac: str  # of Docker's bridge; empty while that is missing
+    published: Collection[Port]  # the host ports of its containers, at the addresses where Docker has published them
 
 
 @dataclass
@@ -74,10 +77,14 @@ class Targets:
     """The ways to some jobs."""
     addresses: set[str] = field(default_factory=set)
     host_ports: set[Port] = field(default_factory=set)
+    # Of containers that have not started. They could lead to a program of the agent, so they are open to nobody.
+    unbound_addresses: set[str] = field(default_factory=set)
+    unbound_ports: set[Port] = field(default_factory=set)
 
     def add(self, other: "Targets") -> None:
         self.addresses |= other.addresses
         self.host_ports |= other.host_ports
+        self.unbound_addresses |= other.unbound_addresses
 
 
 def environment_of(key: str) -> str:
@@ -99,19 +106,36 @@ def rule(selector: str, values: Iterable[object], verdict: str = "") -> list[str
     return [f"{selector} {{ {listed} }} {verdict}"] if listed else []
 
 
-def host_port_rules(ports: set[Port], site: Site, verdict: str) -> list[str]:
-    """A port of this machine may be open at all its addresses."""
-    local = {port for port in ports if port.address == site.address or port.address.startswith("127.")}
+def host_port_rules(ports: set[Port], verdict: str) -> list[str]:
+    local = {port for port in ports if port.address == ALL_ADDRESSES}
     return [*rule("ip daddr . meta l4proto . th dport", map(key_of, ports - local), verdict),
             *rule(f"{IS_LOCAL} meta l4proto . th dport", (f"{p.protocol} . {p.number}" for p in local), verdict)]
 
 
-def targets_by_job(state: State) -> dict[str, Targets]:
+def places_of(forward: Forward, job: Job, state: State, site: Site) -> set[Port]:
+    """Where a host port can be called. ALL_ADDRESSES stands for those of this machine."""
+    assert state.range
+    address = state.agents.get(forward.agent, forward.agent if forward.agent.startswith("127.") else "")
+    everywhere = Port(ALL_ADDRESSES, forward.protocol, forward.host_port)
+
+    # A container on one server has only the loopback, unless its port is public. A command may listen anywhere.
+    if address.startswith("127.") and not job.runs_as_role and everywhere not in site.published:
+        return {everywhere._replace(address=one) for one in (address, str(own_address(state.range)))}
+    if address.startswith("127.") or address == site.address:
+        return {everywhere}
+    return {everywhere._replace(address=address)} if address else set()
+
+
+def targets_by_job(state: State, site: Site) -> dict[str, Targets]:
     targets: defaultdict[str, Targets] = defaultdict(Targets)
-    for key, job in state.jobs.items():
-        ports = {Port(state.agents.get(f.agent, ""), f.protocol, f.host_port) for f in job.forwards}
-        ports |= {Port("127.0.0.1", f.protocol, f.host_port) for f in job.loopback_forwards}
-        targets[job_of(key)].add(Targets({job.address}, {port for port in ports if port.address}))
+    for key, entry in state.jobs.items():
+        ways, job = targets[job_of(key)], state.jobs.get(job_of(key), entry)
+        ways.addresses.add(entry.address)
+        for forward in *entry.forwards, *entry.loopback_forwards:
+            ports = ways.unbound_ports if forward.is_unbound else ways.host_ports
+            ports |= places_of(forward, job, state, site)
+        if any(forward.is_unbound for forward in entry.forwards):
+            ways.unbound_addresses.add(entry.address)
     return targets
 
 
@@ -151,24 +175,24 @@ def mac_of(address: str) -> str:
     return f"{MAC_PREFIX}:{IPv4Address(address).packed[2:].hex(':')}:00:00"
 
 
-def uncontested_ports(state: State, targets: dict[str, Targets]) -> set[int]:
-    """The allowed ports at which no task listens, except containers whose ports are published on the loopback."""
-    return set(state.allowed_host_ports) - {
-        port.number for key, ways in targets.items() for port in ways.host_ports
-        if not port.address.startswith("127.") or key not in state.jobs or state.jobs[key].runs_as_role}
+def guarded_ports(state: State, targets: Iterable[Targets]) -> set[Port]:
+    """A port is guarded before its container starts, unless that would cut callers off an allowed program."""
+    return {port for ways in targets for port in ways.host_ports | ways.unbound_ports
+            if port in ways.host_ports or port.number not in state.allowed_host_ports}
 
 
 def chains_of(state: State, site: Site) -> Chains:
     assert state.range
     is_job = f"ip daddr {state.range} ip daddr != {own_address(state.range)}"
-    targets = targets_by_job(state)
+    targets = targets_by_job(state, site)
     patterns = targets_by_pattern(state, targets)
     environments = patterns_by_environment(state, patterns)
     roles = patterns_by_role(state, environments)
 
     # The callers share these chains, so a task that moves changes only those of its job's patterns.
-    chains = {f"{TABLE} open-{digest(pattern)}": [*rule("ip daddr", ways.addresses, "accept"),
-                                                 *host_port_rules(ways.host_ports, site, "accept")]
+    chains = {f"{TABLE} open-{digest(pattern)}": [*rule("ip daddr", ways.unbound_addresses, "goto deny"),
+                                                 *rule("ip daddr", ways.addresses, "accept"),
+                                                 *host_port_rules(ways.host_ports, "accept")]
               for pattern, ways in patterns.items()}
 
     # Each caller has a chain, which accepts what it may call, and notes which job it may not.
@@ -188,15 +212,13 @@ def chains_of(state: State, site: Site) -> Chains:
                                                            for uid, role in user_ids(roles).items()))
 
     # Containers reach only the listed ports of agents, so an agent with old rules opens no port of a new task.
-    chains[f"{TABLE} ports_of_tasks"] = host_port_rules({port for ways in targets.values() for port in ways.host_ports},
-                                                        site, "goto deny")
+    chains[f"{TABLE} ports_of_tasks"] = host_port_rules(guarded_ports(state, targets.values()), "goto deny")
     chains[f"{TABLE} other_of_command"] = ["jump ports_of_tasks", f"oifname {TASK_BRIDGES} goto deny", "accept"]
     chains[f"{TABLE} other_of_container"] = [
         f"ip daddr {site.resolver} {TRANSPORT} th dport 53 accept", f"{IS_LOCAL} goto agent",
         *rule("ip daddr", state.machines | set(state.agents.values()), "goto agent"),
         f"fib daddr oifname {TASK_BRIDGES} goto deny", "accept"]
     chains[f"{TABLE} agent"] = [
-        *rule(f"ip daddr != {state.range} {TRANSPORT} th dport", uncontested_ports(state, targets), "accept"),
         "jump ports_of_tasks", *rule("tcp dport", PUBLIC_PORTS, "accept"),
         *rule(f"{TRANSPORT} th dport", state.allowed_host_ports, "accept"), "goto deny"]
 

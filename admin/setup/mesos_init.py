@@ -154,6 +154,10 @@ def run(options: argparse.Namespace) -> None:
                    | {machine: [other_server_problems(machine, options)] for machine in servers[1:]}
                    | {machine: [unreachable_problems(cluster, machine, options)] for machine in unreachable})
     addresses.settle_for_cluster(cluster, options)
+
+    # Any run completes a closing that was interrupted, but an agent that is down must not hold up other changes.
+    if not options.agents and closed.is_closed(cluster.here) and services.is_active(cluster.here, MASTER):
+        options.agents = [machine for machine in addresses.agents_of(cluster) if machine.is_reachable()]
     closed.check(cluster.here, options.agents, options)
     is_adopted = adoption.was_on_mesos(cluster.here)
     perform(steps(cluster, servers, ip, options), options.dry_run)

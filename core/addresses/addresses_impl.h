@@ -75,6 +75,10 @@ void addresses_follow_brake(struct sched *s);
 bool wall_accepts_config(struct command *c, const struct api_task_config *task);
 /* Adds who may call the job, and how its tasks are recognized. */
 void wall_describe_job(struct command *c, const struct job *j, struct api_addressed_job *out);
+/* Whether the task's container belongs behind the wall, where Docker binds its host ports. */
+bool wall_confines(const struct sched *s, const struct task *t);
+/* Of these tasks, one on each line, a live one that a restart would put behind the wall; or NULL. */
+const struct task *wall_find_unconfined(const struct sched *s, struct str task_ids);
 void wall_note_refusals(struct sched *s, const struct api_address_request *request);
 
 /* ---- machines.c ---- */

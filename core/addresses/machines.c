@@ -18,6 +18,7 @@ enum {
     MAX_MACHINES = 20000,
     ERROR_BYTES = 600,
     MACHINES_IN_REASON = 3,
+    MAX_UNCONFINED_TASKS = 100,
 };
 
 /* The name under which a server calls, whose agents all have loopback addresses. */
@@ -27,10 +28,11 @@ struct machine {
     struct subject subject;  /* first member */
     struct map_link by_name; /* the one that has been silent for longest first */
     struct buf name, error, warning;
-    uint64_t version; /* of the feed, which it has applied */
-    bool is_closed;   /* as it last said; one of 0.8.0 says nothing */
-    uint32_t address; /* 0: it has not told */
-    int64_t heard_ms; /* on the monotonic clock */
+    struct buf unconfined_tasks; /* one id on each line */
+    uint64_t version;            /* of the feed, which it has applied */
+    bool is_closed;              /* as it last said; one of 0.8.0 says nothing */
+    uint32_t address;            /* 0: it has not told */
+    int64_t heard_ms;            /* on the monotonic clock */
 };
 
 /* A pass through the stored hosts. */
@@ -41,7 +43,8 @@ struct machine_sweep {
     uint32_t n_behind;
     struct confirmation present, absent; /* of the hosts so far */
     uint64_t last_confirmed;
-    bool is_urgent; /* the next pass begins after CONFIRMATION_MS */
+    int64_t unknown_heard_ms; /* the latest at which a machine can have called that is not in the table */
+    bool is_urgent;           /* the next pass begins after CONFIRMATION_MS */
 };
 
 static struct machine *find_machine(const struct addresses *all, struct str name)
@@ -67,6 +70,7 @@ static void free_machine(struct addresses *all, struct machine *m)
     buf_release(&m->name);
     buf_release(&m->error);
     buf_release(&m->warning);
+    buf_release(&m->unconfined_tasks);
     free(m);
 }
 
@@ -106,6 +110,10 @@ bool machines_note_call(struct command *c, const struct api_address_request *req
     m->address = address_parse(caller->address);
     feed_keep_report(&m->error, request->error, ERROR_BYTES);
     feed_keep_report(&m->warning, request->warning, ERROR_BYTES);
+    buf_reset(&m->unconfined_tasks);
+    for (uint32_t i = 0; i < request->n_unconfined_tasks && i < MAX_UNCONFINED_TASKS; i++)
+        if (store_task(c->s->store, request->unconfined_tasks[i]))
+            buf_addf(&m->unconfined_tasks, "%.*s\n", STR_ARG(request->unconfined_tasks[i]));
 
     /* A machine that reports an error may still have the rules of an earlier version. */
     uint64_t version = m->error.len ? 0 : feed_version_of(&all->feed, request->cursor);
@@ -143,6 +151,13 @@ static struct str describe_trouble(struct sched *s, struct str host, struct mach
         return arena_strf(&s->step.scratch,
                           "Agent %.*s does not close the environments: upgrade and restart its aurora-addresses.",
                           STR_ARG(host));
+
+    const struct task *outside = m ? wall_find_unconfined(s, str_c(buf_cstr(&m->unconfined_tasks))) : NULL;
+    if (outside)
+        return arena_strf(&s->step.scratch,
+                          "On agent %.*s, a container of %s runs outside the wall, and reaches other environments. "
+                          "'aurora-setup init' restarts all such services.",
+                          STR_ARG(outside->slave_host), job_key_text(task_job(outside), &s->step.scratch).p);
     if (m && m->warning.len)
         return arena_strf(&s->step.scratch, "On agent %.*s, %s.", STR_ARG(host), buf_cstr(&m->warning));
     return (struct str){ 0 };
@@ -155,6 +170,22 @@ static void note_version(struct confirmation *lowest, struct str host, uint64_t 
     feed_keep_report(&lowest->laggard, host, ERROR_BYTES);
 }
 
+/* Its containers may run on, with the rules of the last response that its machine has had. */
+static void note_absent_host(const struct sched *s, struct machine_sweep *sweep, struct str host,
+                             const struct machine *m)
+{
+    bool still_follows = m && m->version && !m->error.len && s->mono_ms - m->heard_ms <= SILENCE_MS;
+    if (still_follows) {
+        note_version(&sweep->present, host, m->version);
+        return;
+    }
+
+    int64_t heard_ms = m ? m->heard_ms : sweep->unknown_heard_ms;
+    int64_t informed_ms = s->wall_ms - (s->mono_ms - heard_ms) + SILENCE_MS;
+    if (informed_ms > sweep->absent.informed_ms) sweep->absent.informed_ms = informed_ms;
+    note_version(&sweep->absent, host, m ? m->version : 0);
+}
+
 /* Returns whether more hosts remain. */
 static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
 {
@@ -164,7 +195,7 @@ static bool examine_hosts(struct sched *s, struct machine_sweep *sweep)
     for (uint32_t i = 0; i < n; i++) {
         struct machine *m = machine_of_host(s->addresses, hosts[i]->host);
         if (roster_presence(s, hosts[i]) != AGENT_PRESENT) {
-            if (host_is_in_service(hosts[i])) note_version(&sweep->absent, hosts[i]->host, m ? m->version : 0);
+            if (host_is_in_service(hosts[i])) note_absent_host(s, sweep, hosts[i]->host, m);
             continue;
         }
 
@@ -187,6 +218,7 @@ static void forget_silent_machines(struct sched *s)
     for (int i = 0; i < HOSTS_PER_STEP && all->machines.first; i++) {
         struct machine *m = container_of(all->machines.first, struct machine, by_name);
         if (s->mono_ms - m->heard_ms <= FORGET_MS) return;
+        all->sweep->unknown_heard_ms = m->heard_ms;
         free_machine(all, m);
     }
 }
@@ -199,6 +231,7 @@ static void sweep_hosts(struct sched *s, struct sched_timer *t)
         sweep->present.version = sweep->absent.version = s->addresses->feed.version;
         buf_reset(&sweep->present.laggard);
         buf_reset(&sweep->absent.laggard);
+        sweep->absent.informed_ms = 0;
     }
     if (examine_hosts(s, sweep)) {
         sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, sweep_hosts);
@@ -230,6 +263,7 @@ void machines_start(struct sched *s)
 {
     struct addresses *all = s->addresses;
     if (!all->sweep) all->sweep = xcalloc(1, sizeof(*all->sweep));
+    all->sweep->unknown_heard_ms = s->mono_ms;
     sched_timer_set(s, &all->sweep->timer, TIMER_NEEDS_NOTHING, SWEEP_MS, sweep_hosts);
 }
 

@@ -7,6 +7,7 @@
 #include "core/store/job_names.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
+#include "core/tasks/status.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/reported_lost.h"
 
@@ -53,7 +54,12 @@ static void add_forward(struct forwards *f, struct str protocol, int32_t port, i
 
 static struct str protocol_of(const struct api_port_details *details)
 {
-    return str_eq(details->protocol, STR("udp")) ? STR("udp") : STR("tcp");
+    return details && str_eq(details->protocol, STR("udp")) ? STR("udp") : STR("tcp");
+}
+
+static struct str other_protocol(struct str protocol)
+{
+    return str_eq(protocol, STR("tcp")) ? STR("udp") : STR("tcp");
 }
 
 /* It has room for three forwards of each port. */
@@ -73,7 +79,7 @@ static void add_container_ports(struct forwards *f, const struct task *t)
     f->n_mapped = f->endpoint->n_ports;
 }
 
-static struct api_address_endpoint describe_endpoint(const struct task *t, struct arena *a)
+static struct api_address_endpoint describe_endpoint(const struct sched *s, const struct task *t, struct arena *a)
 {
     struct api_address_endpoint e = endpoint_without_ports(t, a);
     struct forwards f = { .endpoint = &e };
@@ -84,8 +90,8 @@ static struct api_address_endpoint describe_endpoint(const struct task *t, struc
         add_forward(&f, protocol_of(details), p->port, p->port);
 
         /* Without a mapping the task has the agent's port for both protocols, whichever its job names. */
-        bool is_tcp = str_eq(protocol_of(details), STR("tcp"));
-        if (!details->container) add_forward(&f, is_tcp ? STR("udp") : STR("tcp"), p->port, p->port);
+        if (!details->container && !wall_confines(s, t))
+            add_forward(&f, other_protocol(protocol_of(details)), p->port, p->port);
     }
     return e;
 }
@@ -96,20 +102,24 @@ static void describe_endpoints(struct command *c, const struct job *j, struct ap
     THRIFT_SET(out, endpoints, ARENA_ARRAY(c->a, struct api_address_endpoint, j->n_tasks - j->n_terminal));
     for (const struct task *t = NULL; (t = store_job_previous(j, t));)
         if (keeps_lost ? task_runs_healthy(t) : task_is_available(c->s, t))
-            out->endpoints[out->n_endpoints++] = describe_endpoint(t, c->a);
+            out->endpoints[out->n_endpoints++] = describe_endpoint(c->s, t, c->a);
     if (out->n_endpoints) return;
 
     /* An instance that waits for its agent may well run, and is better than none. */
     for (const struct task *t = NULL; (t = store_job_previous(j, t));)
-        if (task_keeps_name(t)) out->endpoints[out->n_endpoints++] = describe_endpoint(t, c->a);
+        if (task_keeps_name(t)) out->endpoints[out->n_endpoints++] = describe_endpoint(c->s, t, c->a);
 }
 
-/* For both protocols, since a task need not name the one that it uses. */
-static void add_host_ports(struct forwards *f, const struct task *t)
+/* For both protocols, since a task need not name the one that it uses. Behind the wall, a container's port leads only
+ * to that container: Docker binds the named protocol alone, and nothing before the start. */
+static void add_host_ports(const struct sched *s, struct forwards *f, const struct task *t)
 {
+    bool is_mapped = wall_confines(s, t);
+    if (is_mapped && !task_has_run(t)) THRIFT_SET(f->endpoint, is_unbound, true);
     for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
-        add_forward(f, STR("tcp"), p->port, p->port);
-        add_forward(f, STR("udp"), p->port, p->port);
+        struct str named = protocol_of(config_port_details(t->config, p->name));
+        add_forward(f, named, p->port, p->port);
+        if (!is_mapped) add_forward(f, other_protocol(named), p->port, p->port);
     }
 }
 
@@ -120,7 +130,7 @@ static void describe_loopback_endpoints(struct command *c, const struct job *j, 
         if (!host_is_loopback(t->slave_host)) continue;
         struct forwards f = { .endpoint = &out->loopback_endpoints[out->n_loopback_endpoints++] };
         *f.endpoint = endpoint_without_ports(t, c->a);
-        add_host_ports(&f, t);
+        add_host_ports(c->s, &f, t);
     }
 }
 
@@ -142,7 +152,7 @@ static void describe_instance(struct command *c, const struct job *j, int32_t in
     struct forwards f = { .endpoint = &out->endpoints[out->n_endpoints++] };
     *f.endpoint = endpoint_without_ports(t, c->a);
     add_container_ports(&f, t);
-    add_host_ports(&f, t);
+    add_host_ports(c->s, &f, t);
 }
 
 /* Returns the number of tasks that it has looked at. */
@@ -185,6 +195,7 @@ static void respond(struct command *c, struct feed_page *page)
     THRIFT_SET(state, takes_reports, true);
     if (c->s->config.closed_environments) {
         THRIFT_SET(state, is_closed, true);
+        THRIFT_SET(state, takes_unconfined_tasks, true);
         state->allowed_host_ports = arena_str(c->a, c->s->config.allowed_host_ports);
     }
 

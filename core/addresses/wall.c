@@ -84,6 +84,20 @@ void wall_describe_job(struct command *c, const struct job *j, struct api_addres
     while (list.n) out->allow[out->n_allow++] = arena_str(c->a, str_cut(&list, ','));
 }
 
+bool wall_confines(const struct sched *s, const struct task *t)
+{
+    return s->config.closed_environments && launch_gets_wall_mac(t->config->api);
+}
+
+const struct task *wall_find_unconfined(const struct sched *s, struct str task_ids)
+{
+    while (task_ids.n) {
+        const struct task *t = store_task(s->store, str_cut(&task_ids, '\n'));
+        if (t && status_in(t->status, TASKS_SLAVE_ASSIGNED) && wall_confines(s, t)) return t;
+    }
+    return NULL;
+}
+
 /* ---------------- refused calls ---------------- */
 
 /* NULL unless the key is that of a job with an address. */

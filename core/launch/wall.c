@@ -24,39 +24,41 @@ static bool gives_privilege(const struct api_docker_parameter *p)
     return is_relevant && !docker_parameter_is_harmless(p->name, p->value);
 }
 
-static struct str find_parameter(const struct launch_plan *plan, bool (*matches)(const struct api_docker_parameter *p))
+static struct str find_parameter(const struct api_task_config *task,
+                                 bool (*matches)(const struct api_docker_parameter *p))
 {
-    const struct api_docker_container *docker = plan->task->container->docker;
+    const struct api_docker_container *docker = task->container->docker;
     for (uint32_t i = 0; i < docker->n_parameters; i++)
         if (matches(&docker->parameters[i])) return docker->parameters[i].name;
     return (struct str){ 0 };
 }
 
-static bool is_docker_task(const struct launch_plan *plan)
+static bool is_docker_task(const struct api_task_config *task)
 {
-    return plan->kind == LAUNCH_DOCKER || plan->kind == LAUNCH_BARE_DOCKER;
+    if (!task->container || !task->container->docker) return false;
+    return launch_kind_of(task, &(struct api_command_task){ 0 }) != LAUNCH_EXECUTOR;
 }
 
-bool launch_gets_wall_mac(const struct launch_plan *plan)
+bool launch_gets_wall_mac(const struct api_task_config *task)
 {
-    return is_docker_task(plan) && !find_parameter(plan, chooses_network).p;
+    return is_docker_task(task) && !find_parameter(task, chooses_network).p;
 }
 
 static struct str find_escaping_parameter(const struct launch_plan *plan)
 {
-    struct str name = find_parameter(plan, chooses_network);
-    return name.p ? name : find_parameter(plan, gives_privilege);
+    struct str name = find_parameter(plan->task, chooses_network);
+    return name.p ? name : find_parameter(plan->task, gives_privilege);
 }
 
 bool launch_escapes_role(const struct launch_plan *plan)
 {
-    if (is_docker_task(plan)) return find_escaping_parameter(plan).p != NULL;
+    if (is_docker_task(plan->task)) return find_escaping_parameter(plan).p != NULL;
     return plan->kind != LAUNCH_HOST || command_task_maps_ports(launch_command(plan));
 }
 
 const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a)
 {
-    if (is_docker_task(plan)) {
+    if (is_docker_task(plan->task)) {
         struct str name = find_escaping_parameter(plan);
         if (!name.p) return NULL;
         return arena_strf(a, "with the Docker parameter %.*s, it can reach every job", STR_ARG(name)).p;

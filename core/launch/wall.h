@@ -13,7 +13,7 @@ enum { WALL_TAG_DIGITS = 4 };
 uint16_t wall_tag_of(struct str task_id);
 
 /* Whether its container is put on Docker's bridge, with such a MAC address. */
-bool launch_gets_wall_mac(const struct launch_plan *plan);
+bool launch_gets_wall_mac(const struct api_task_config *task);
 /* Whether its tasks can reach the jobs of other roles. */
 bool launch_escapes_role(const struct launch_plan *plan);
 /* What its tasks can reach in spite of the wall, for the job's users. NULL: nothing. */

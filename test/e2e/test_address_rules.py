@@ -400,6 +400,28 @@ class WallTest(Case):
         self.close(more=[mail | {"runsAsRole": True}], allowedHostPorts="25")
         self.assertEqual("refused", call("live", HERE, 25))
 
+    def test_a_fixed_port_leads_to_no_program_of_the_host(self):
+        def staged(agent, port, **fields):
+            ports = [endpoint | fields for endpoint in job("", "", *both(agent, port, port))["endpoints"]]
+            whole = job("", "198.19.2.9") | {"job": "shop/staging/x"}
+            instance = job("", "198.19.2.10") | {"job": "shop/staging/x/0", "endpoints": ports}
+            return [whole | {"loopbackEndpoints": ports if agent == LOOPBACK else []}, instance]
+
+        # On one server, the container has the number on the loopback, and the program at another address.
+        self.close(more=staged(LOOPBACK, 9100))
+        self.check_calls({(HERE, 9100): "refused"}, ["staged"])
+
+        # The container cannot start, since the program has its port.
+        for agent, address, port in (LOOPBACK, "198.19.0.1", 31005), ("here", HERE, 9100), ("there", THERE, 9100):
+            self.close(more=staged(agent, port, isUnbound=True))
+            self.assertEqual(["refused"] * 2, [call("staged", at, port) for at in (address, "198.19.2.10")], agent)
+        self.close(more=staged("here", 9100, isUnbound=True), allowedHostPorts="9100")
+        self.assertEqual("program", call("live", HERE, 9100))
+
+        # A public port is open at all addresses.
+        self.close(more=staged(LOOPBACK, 31003))
+        self.assertEqual(["public", "refused"], [call(caller, HERE, 31003) for caller in ("staged", "live")])
+
     def test_a_new_link_fails_no_call_whose_neighbor_is_being_asked_for(self):
         self.close()
         bridge = address_of("live").rpartition(".")[0]

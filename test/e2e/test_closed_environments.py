@@ -13,7 +13,7 @@ from cluster import wait_until
 from debian_image import debian, install_build
 from machines import Machines
 from real_mesos import has_container_exec
-from setup_cluster import WITHOUT_LIMITS, as_ops, install_mesos
+from setup_cluster import INTERRUPTER, WITHOUT_LIMITS, as_ops, install_mesos
 from test_job_addresses import Images
 
 TIER = "full"
@@ -25,6 +25,12 @@ CALLERS = [*JOBS, *(f"{environment}/worker" for environment in ENVIRONMENTS)]
 # Its first command is a call, whose result it keeps.
 FIRST_CALLS = ("for name in db.prod.shop.aurora mail.prod.infra.aurora; do "
                "wget -qO- http://$name:5432/ || echo refused; done >/www/first")
+VISITOR = ("while curl -so /dev/null -m 60 -w '%{http_code} ' -H 'Host: shop.test' http://127.0.0.1/; sleep 0.2; "
+           "do :; done >/srv/visits")
+UNTIL_RESTARTS = """import os, subprocess, sys
+run = subprocess.Popen(sys.argv[1:], stdout=subprocess.PIPE, text=True, start_new_session=True)
+assert any("wait until the environments are closed" in line for line in run.stdout)
+os.killpg(run.pid, 9)"""
 
 
 def container(key, command, **fields):
@@ -163,6 +169,34 @@ class Scenario:
         wait_until(lambda: '"allow"' in self.type("aurora job status shop/prod/db"), DEADLINE_S, pause=2,
                    what="the refusal is shown")
 
+    def test_2_interruptions_of_the_closing_fail_no_request(self):
+        self.type(f"{self.INIT} --closed-environments=off")
+        self.release("open")
+        site = service("shop/prod/web", routes=[{"host": "shop.test", "certificate": "none"}])
+        self.type(f"aurora job run --bind build=1 - <<<{shlex.quote(json.dumps(site))}")
+        self.server.run(f"systemd-run -q --unit=visitor sh -c {shlex.quote(VISITOR)}")
+
+        # A closing that stops before the restarts leaves a problem, which any later run cures.
+        first = shlex.join(["python3", "-c", UNTIL_RESTARTS])
+        self.server.run(f"{first} {as_ops(f'{self.INIT} --closed-environments')}")
+        wait_until(lambda: "runs outside the wall" in self.type("aurora status", check=False), DEADLINE_S, pause=2,
+                   what="the open containers are a problem")
+        self.type(self.INIT)
+        self.check_wall()
+
+        self.type(f"{self.INIT} --closed-environments=off")
+        self.release("open-again")
+        self.type("aurora job restart shop/prod/web")
+        interrupter = shlex.join(["python3", "-c", INTERRUPTER, ".", "true"])
+        output = self.server.run(f"{interrupter} {as_ops(f'{self.INIT} --closed-environments')}", timeout=1800).stdout
+        print(output)
+        self.assertRegex(output, "(?s)killed after.*restart the containers")
+        self.check_wall()
+        wait_until(lambda: "outside the wall" not in self.type("aurora status", check=False), DEADLINE_S, pause=2)
+        visits = self.server.run("systemctl stop visitor; cat /srv/visits").stdout.split()
+        print(f"{visits.count('200')} of {len(visits)} requests have succeeded")
+        self.assertEqual({"200"}, set(visits))
+
     def test_3_the_first_call_of_a_container_is_judged(self):
         self.release(2)
         self.assertEqual([["shop/prod/db", MAIL], ["refused"] * 2, ["refused"] * 2],
@@ -236,13 +270,7 @@ class OneServerTest(Scenario, unittest.TestCase):
 
         self.assertIn("a/prod/web", self.type(f"! {self.INIT} --closed-environments"))
         self.check_wall()
-
-        # This is what an interruption leaves: the flag is set, and containers are outside the wall.
-        self.type(f"{self.INIT} --closed-environments=off")
-        self.release(4)
-        self.server.run("sed -i /closed_environments/s/false/true/ /etc/aurora-setup/scheduler.flags")
         self.type(f"{self.INIT} --allow-host-ports 9100")
-        self.assertEqual(["refused"], [*self.fetch("shop/staging/worker", ["db.prod.shop.aurora:5432"]).values()])
 
 
 @unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")

@@ -363,6 +363,8 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
         if (withheld.port) a->port = withheld;
     }
     if (q->request->total[RES_PORTS] && q->horizon != FIT_SETTLED) {
+        struct port_obstacle awaited = random_ports_withheld(s, q->config, o, q->request);
+        if (!a->port.port && awaited.port) a->port = awaited;
         milli withheld = (milli)ports_withheld(s, o, q->config->api->job) * MILLI;
         a->free[RES_PORTS] -= withheld < a->free[RES_PORTS] ? withheld : a->free[RES_PORTS];
     }

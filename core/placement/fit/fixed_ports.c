@@ -99,16 +99,21 @@ const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str 
     return NULL;
 }
 
+/* Stands for the random ports of a task. */
+static const struct fixed_port any_port = { .label = { "port numbers", sizeof("port numbers") - 1 } };
+
+static struct port_obstacle absent_agent_obstacle(const struct sched *s, const struct fixed_port *port)
+{
+    return (struct port_obstacle){ .port = port, .laggard = freed_ports_absent_laggard(s), .laggard_is_absent = true };
+}
+
 struct port_obstacle fixed_port_withheld(const struct sched *s, const struct config *config, struct str host)
 {
     for (uint32_t i = 0; i < config_fixed_ports(config); i++) {
         const struct fixed_port *port = &config->ports->fixed[i];
         if (port_is_withheld(s, host, port->number, config->api->job))
             return (struct port_obstacle){ .port = port, .laggard = freed_ports_laggard(s) };
-        if (port_awaits_absent_agent(s, host, port->number, config->api->job))
-            return (struct port_obstacle){ .port = port,
-                                           .laggard = freed_ports_absent_laggard(s),
-                                           .laggard_is_absent = true };
+        if (port_awaits_absent_agent(s, host, port->number, config->api->job)) return absent_agent_obstacle(s, port);
     }
     return (struct port_obstacle){ 0 };
 }
@@ -118,9 +123,10 @@ struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena
     uint32_t number = obstacle->port->number;
     if (obstacle->laggard_is_absent)
         return arena_strf(a,
-                          "Port %u was another job's, and the absent agent %.*s may still send that job's calls there; "
+                          "%s was another job's, and the absent agent %.*s may still send that job's calls there; "
                           "if it runs no containers, say so with 'aurora agent drain %.*s'",
-                          number, STR_ARG(obstacle->laggard), STR_ARG(obstacle->laggard));
+                          obstacle->port == &any_port ? "Each free port" : arena_strf(a, "Port %u", number).p,
+                          STR_ARG(obstacle->laggard), STR_ARG(obstacle->laggard));
     if (obstacle->laggard.n)
         return arena_strf(a, "Port %u was another job's, and agent %.*s may still send that job's calls there", number,
                           STR_ARG(obstacle->laggard));
@@ -198,6 +204,27 @@ void fixed_ports_assign(const struct store *store, const struct config *config, 
     }
 }
 
+static bool must_wait_for_port(const struct sched *s, const struct config *config, struct str host, uint32_t port)
+{
+    return port_is_withheld(s, host, port, config->api->job) ||
+           port_awaits_absent_agent(s, host, port, config->api->job);
+}
+
+struct port_obstacle random_ports_withheld(const struct sched *s, const struct config *config,
+                                           const struct held_offer *o, const struct request *request)
+{
+    if (!o || !freed_ports_absent_laggard(s).n) return (struct port_obstacle){ 0 };
+    struct port_walk walk = { .bag = &o->bag, .revocable_task = request->revocable };
+    uint32_t lacking = (uint32_t)(request->total[RES_PORTS] / MILLI), n_awaited = 0;
+    for (uint32_t port; lacking && walk_next(&walk, &port);) {
+        if (port_awaits_absent_agent(s, o->offer.hostname, port, config->api->job))
+            n_awaited++;
+        else if (!port_is_withheld(s, o->offer.hostname, port, config->api->job))
+            lacking--;
+    }
+    return lacking && n_awaited ? absent_agent_obstacle(s, &any_port) : (struct port_obstacle){ 0 };
+}
+
 /* Random ports are chosen by these criteria, in this order. Less is better. */
 struct port_rank {
     bool is_withheld, is_fixed, is_low;
@@ -206,7 +233,7 @@ struct port_rank {
 
 static struct port_rank rank_of(const struct sched *s, const struct config *config, struct str host, uint32_t port)
 {
-    return (struct port_rank){ .is_withheld = port_is_withheld(s, host, port, config->api->job),
+    return (struct port_rank){ .is_withheld = must_wait_for_port(s, config, host, port),
                                .is_fixed = store_port_is_fixed(s->store, port),
                                .is_low = port < LOWEST_PREFERRED_PORT,
                                .freed_ms = port_freed_ms(s, host, port) };
@@ -244,7 +271,7 @@ void ports_prefer_longest_free(const struct sched *s, const struct config *confi
     for (uint32_t i = 0; i < n; i++) {
         if (!port_freed_ms(s, host, ports[i]) || fixed_number(config, assigned[i].name)) continue;
         improve_port(s, config, host, high, ports, n, i);
-        if (port_is_withheld(s, host, ports[i], config->api->job)) improve_port(s, config, host, any, ports, n, i);
+        if (must_wait_for_port(s, config, host, ports[i])) improve_port(s, config, host, any, ports, n, i);
         assigned[i].port = (int32_t)ports[i];
     }
 }

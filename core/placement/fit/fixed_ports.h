@@ -9,6 +9,7 @@
 #include "core/store/config_ports.h"
 
 struct held_offer;
+struct request;
 struct sched;
 
 /* ---- now ---- */
@@ -40,6 +41,9 @@ static inline bool port_is_not_offered(const struct port_obstacle *obstacle)
 }
 /* A fixed port that is free on the host, but withheld from the config's job. */
 struct port_obstacle fixed_port_withheld(const struct sched *s, const struct config *config, struct str host);
+/* Likewise if an absent agent leaves the job too few of the offer's ports. `o` may be NULL. */
+struct port_obstacle random_ports_withheld(const struct sched *s, const struct config *config,
+                                           const struct held_offer *o, const struct request *request);
 /* Why the task cannot have its ports when the agent's next offer has come, and the tasks have terminated for which
  * will_stop() is true. `o` may be NULL. Adds the tasks that it read to *looks. */
 struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *config, const struct held_offer *o,

@@ -8,12 +8,14 @@
 
 /* Beyond these numbers, the oldest confirmed port of a host is forgotten. */
 enum { KEPT_PER_HOST = 1024, KEPT_IN_ALL = 200 * 1000 };
+enum { CLOCK_JITTER_MS = 1000 };
 
 struct freed_port {
     struct map_link by_number; /* first member */
     uint32_t number;
     uint64_t version;
     int64_t freed_ms;
+    int64_t begun_ms;       /* of the first task that has had it since the absent agents' version */
     struct api_job_key job; /* points into `bytes` */
     char bytes[];
 };
@@ -59,21 +61,31 @@ static struct str copy_to(char **at, struct str text)
     return copy;
 }
 
+static bool is_known_to_absent_agent(const struct freed_ports *all, const struct freed_port *port)
+{
+    return all->absent.laggard.len && port->version > all->absent.version && port->begun_ms <= all->absent.informed_ms;
+}
+
 static void add_port(struct freed_ports *all, struct freed_host *host, const struct task *t, uint32_t number)
 {
     /* A new leader reads the history of jobs in any order. */
-    int64_t freed_ms = task_last_event_ms(t);
+    int64_t freed_ms = task_last_event_ms(t), begun_ms = t->n_events ? t->events[0].timestamp_ms : 0;
     struct freed_port *old = find_port(host, number);
+    if (old && old->version > all->absent.version) {
+        if (begun_ms < old->begun_ms) old->begun_ms = begun_ms;
+        begun_ms = old->begun_ms;
+    }
     if (old && old->freed_ms > freed_ms) return;
     if (old) forget_port(all, host, old);
 
     struct freed_port *oldest = (struct freed_port *)host->ports.first;
     bool is_full = map_count(&host->ports) >= KEPT_PER_HOST || all->n_ports >= KEPT_IN_ALL;
-    if (is_full && oldest && oldest->version <= all->present.version) forget_port(all, host, oldest);
+    if (is_full && oldest && oldest->version <= all->present.version && !is_known_to_absent_agent(all, oldest))
+        forget_port(all, host, oldest);
 
     const struct api_job_key *job = task_job(t);
     struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n);
-    *port = (struct freed_port){ .number = number, .version = all->newest, .freed_ms = freed_ms };
+    *port = (struct freed_port){ .number = number, .version = all->newest, .freed_ms = freed_ms, .begun_ms = begun_ms };
     char *at = port->bytes;
     port->job.role = copy_to(&at, job->role);
     port->job.environment = copy_to(&at, job->environment);
@@ -98,11 +110,12 @@ void freed_ports_add(struct sched *s, const struct task *t, uint64_t version)
     for (uint32_t i = 0; i < t->n_ports; i++) add_port(all, host, t, (uint32_t)t->ports[i].port);
 }
 
-/* Returns whether its version has advanced. */
+/* Returns whether that may release a port. */
 static bool take_confirmation(struct confirmation *own, const struct confirmation *given)
 {
-    bool has_advanced = given->version > own->version;
+    bool has_advanced = given->version > own->version || given->informed_ms < own->informed_ms - CLOCK_JITTER_MS;
     own->version = given->version;
+    own->informed_ms = given->informed_ms;
     buf_reset(&own->laggard);
     if (given->laggard.len) buf_add(&own->laggard, given->laggard.data, given->laggard.len);
     return has_advanced;
@@ -189,7 +202,7 @@ bool port_awaits_absent_agent(const struct sched *s, struct str host, uint32_t p
     struct freed_ports *all = all_of(s);
     struct freed_host *found = find_host(s, host);
     const struct freed_port *freed = find_port(found, port);
-    if (!freed || !all->absent.laggard.len || freed->version <= all->absent.version) return false;
+    if (!freed || !is_known_to_absent_agent(all, freed)) return false;
     if (str_eq(freed->job.role, job->role) && str_eq(freed->job.environment, job->environment)) return false;
     return note_withholding(all, found);
 }

@@ -1,7 +1,7 @@
 /* The host ports that tasks have had. With -job_addresses, an agent with old rules still leads a job's callers to such
  * a port, so no other job gets it until all present agents have confirmed the change. An absent agent may still run its
- * containers, so a fixed port also waits for those before it goes to another environment. Random ports do not, or one
- * dead agent would use them all up. core/addresses reports the ports and the confirmations. */
+ * containers, so a port that it may know of also waits for that agent before it goes to another environment. It knows
+ * of no task that has begun since, so it cannot use up the ports. core/addresses reports ports and confirmations. */
 #ifndef AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 #define AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 
@@ -14,8 +14,9 @@ struct sched;
 
 /* What a group of agents has applied. */
 struct confirmation {
-    uint64_t version;   /* of the addresses */
-    struct buf laggard; /* an agent that has no later one; may be empty */
+    uint64_t version;    /* of the addresses */
+    struct buf laggard;  /* an agent that has no later one; may be empty */
+    int64_t informed_ms; /* of the absent ones: none has heard of anything later; wall clock */
 };
 
 struct freed_ports {
@@ -38,7 +39,7 @@ int64_t port_freed_ms(const struct sched *s, struct str host, uint32_t port);
 bool port_is_withheld(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job);
 /* For how many ports of the offer that is so. */
 uint32_t ports_withheld(const struct sched *s, const struct held_offer *o, const struct api_job_key *job);
-/* The same as port_is_withheld() for a fixed port and the absent agents. */
+/* The same as port_is_withheld() for the absent agents. */
 bool port_awaits_absent_agent(const struct sched *s, struct str host, uint32_t port, const struct api_job_key *job);
 /* Empty until the agents have been examined. */
 struct str freed_ports_laggard(const struct sched *s);

@@ -2503,6 +2503,8 @@ struct AddressRequest {
   6: optional bool isClosed
   /** Those since the machine's last report. */
   7: optional list<RefusedCall> refusals
+  /** With closed environments: at most 100 tasks whose containers the machine does not recognize as callers. */
+  8: optional list<string> unconfinedTasks
 }
 
 struct AddressPort {
@@ -2518,6 +2520,8 @@ struct AddressPort {
 struct AddressEndpoint {
   1: string host
   2: list<AddressPort> ports
+  /** With closed environments: its container has not started, so a program of the agent may have these ports. */
+  3: optional bool isUnbound
 }
 
 struct AddressedJob {
@@ -2556,6 +2560,8 @@ struct AddressState {
   9: optional bool isClosed
   /** The value of -allowed_host_ports. */
   10: optional string allowedHostPorts
+  /** The leader accepts AddressRequest.unconfinedTasks. */
+  11: optional bool takesUnconfinedTasks
 }
 
 /** Not in Aurora. */

@@ -390,6 +390,125 @@ static void another_environment_waits_for_an_absent_agent(void **state)
     assert_int_equal(small_available(m, "cache"), 1);
 }
 
+static const char *many_ports(int n)
+{
+    const char *names = "p0";
+    for (int i = 1; i < n; i++) names = small_text(m, "%s, p%d", names, i);
+    return small_text(m, "ports: [%s]" ON_A0, names);
+}
+
+static void stop_staged(const char *name)
+{
+    const char *key = small_text(m, "{'job':{'role':'role','environment':'staging','name':'%s'}}", name);
+    assert_has(small_call(m, "stopJob", key), "OK");
+    small_run(m, MINUTE);
+    catch_up("host-a0", "");
+}
+
+static void lose_a1(void)
+{
+    catch_up("host-a1", "");
+    m->n_agents = 1;
+    rig_step(&m->rig, &(struct sched_event){ .type = EV_AGENT_LOST, .agent_lost = { STR("a1") } });
+    small_run(m, MINUTE);
+}
+
+static void random_ports_wait_for_an_absent_agent(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    deploy("staging/old", many_ports(PORTS_OF_AGENT));
+    lose_a1();
+
+    /* The ports have a second task meanwhile, of which that agent does not know. */
+    stop_staged("old");
+    deploy("staging/new", many_ports(PORTS_OF_AGENT));
+    stop_staged("new");
+
+    deploy("db", SQL ON_A0);
+    small_run(m, MINUTE);
+    assert_int_equal(small_available(m, "db"), 0);
+    assert_has(small_call_on(m, "explain", "db"), "OK");
+    struct buf text = { 0 };
+    (void)json_write(&text, &api_response_desc, m->rig.reply, JSON_PLAIN);
+    assert_has(buf_cstr(&text), "Each free port was another job's, and the absent agent host-a1");
+    assert_has(buf_cstr(&text), "aurora agent drain host-a1");
+    buf_release(&text);
+
+    small_drain(m, "'host-a1'", false);
+    small_run(m, 20 * SECOND);
+    assert_int_equal(small_available(m, "db"), 1);
+}
+
+static void an_absent_agent_withholds_only_the_ports_that_it_knows(void **state)
+{
+    (void)state;
+    start_cluster(RANGE);
+    deploy("staging/old", many_ports(PORTS_OF_AGENT - 2));
+    lose_a1();
+    stop_staged("old");
+
+    /* The two other ports go back and forth between the environments. */
+    for (int i = 0; i < 3; i++) {
+        deploy("db", many_ports(2));
+        assert_int_equal(small_available(m, "db"), 1);
+        forget("db");
+        catch_up("host-a0", "");
+        deploy("test/db", many_ports(2));
+        assert_has(small_call(m, "stopJob", "{'job':{'role':'role','environment':'test','name':'db'}}"), "OK");
+        small_run(m, MINUTE);
+        catch_up("host-a0", "");
+    }
+    deploy("db", many_ports(3));
+    assert_int_equal(small_available(m, "db"), 0);
+}
+
+#define BOX "docker: {image: box}\n"
+
+static void close_environments(void)
+{
+    start_cluster(RANGE);
+    m->rig.config.closed_environments = m->rig.config.allow_docker = true;
+    use_range(RANGE);
+}
+
+static void a_container_s_port_opens_with_it_and_for_its_protocol(void **state)
+{
+    (void)state;
+    close_environments();
+    (void)apply("db", BOX "ports: {sql: {host: 31005}}");
+    small_run(m, SECOND);
+    assert_true(told("db/0")->endpoints[0].is_unbound);
+
+    small_run(m, 2 * MINUTE);
+    for (const char *const *name = (const char *const[]){ "db", "db/0", NULL }; *name; name++) {
+        const struct api_address_endpoint *e = told(*name)->endpoints;
+        assert_false(e->is_unbound);
+        for (uint32_t i = 0; i < e->n_ports; i++) assert_string_equal(e->ports[i].protocol.p, "tcp");
+    }
+}
+
+static void a_container_outside_the_wall_is_a_problem(void **state)
+{
+    (void)state;
+    close_environments();
+    deploy("web", BOX);
+    deploy("command", "");
+    static const char call[] = "{'request':{'machine':{'name':'%s'},'unconfinedTasks':['%s','no-task']}}";
+    for (const char *const *name = (const char *const[]){ "command", "web", NULL }; *name; name++) {
+        const struct task *t = store_job_instance(job_named(*name), 0);
+        assert_has(small_call(m, "getAddressState", small_text(m, call, "host-a0", t->id.p)), "OK");
+        assert_has(small_call(m, "getAddressState", small_text(m, call, "host-a1", "")), "OK");
+        small_run(m, 6 * SECOND);
+        assert_int_equal(reason_of(PROBLEM_ADDRESSES_BEHIND) != NULL, strcmp(*name, "web") == 0);
+    }
+    assert_has(reason_of(PROBLEM_ADDRESSES_BEHIND), "a container of role/prod/web runs outside the wall");
+
+    assert_has(small_call_on(m, "stopJob", "web"), "OK");
+    small_run(m, 15 * SECOND);
+    assert_null(reason_of(PROBLEM_ADDRESSES_BEHIND));
+}
+
 static void the_port_that_has_been_free_for_longest_is_chosen(void **state)
 {
     (void)state;
@@ -554,6 +673,10 @@ int main(void)
         cmocka_unit_test_teardown(instances_leave_addresses_for_jobs, tear_down),
         cmocka_unit_test_teardown(a_port_is_withheld_while_an_agent_may_lead_to_it, tear_down),
         cmocka_unit_test_teardown(another_environment_waits_for_an_absent_agent, tear_down),
+        cmocka_unit_test_teardown(random_ports_wait_for_an_absent_agent, tear_down),
+        cmocka_unit_test_teardown(an_absent_agent_withholds_only_the_ports_that_it_knows, tear_down),
+        cmocka_unit_test_teardown(a_container_s_port_opens_with_it_and_for_its_protocol, tear_down),
+        cmocka_unit_test_teardown(a_container_outside_the_wall_is_a_problem, tear_down),
         cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
         cmocka_unit_test_teardown(machines_learn_who_may_call_a_job, tear_down),
         cmocka_unit_test_teardown(live_tasks_never_share_a_mac_address, tear_down),
