@@ -2,6 +2,7 @@
 #include "core/status/status.h"
 
 #include "core/gate/gate.h"
+#include "core/launch/wall.h"
 #include "core/record/record.h"
 #include "core/status/older_secrets.h"
 #include "core/status/secret_watch.h"
@@ -138,6 +139,22 @@ static uint32_t examine_secrets(struct attention_search *search, const struct sc
     return JUDGING_COST + looks / TASKS_PER_ROW;
 }
 
+/* Returns the cost. Likewise. */
+static uint32_t examine_wall(struct attention_search *search, const struct sched *s, const struct job_row *row)
+{
+    if (!s->config.closed_environments || search->result->n_notices >= LIMIT_STATUS_ROWS / 2) return 0;
+    if (!row->latest || !status_in(row->latest->status, TASKS_ACTIVE)) return 0;
+    if (!launch_escapes_role(config_plan(row->latest->config))) return 1;
+
+    struct api_cluster_notice notice = {
+        .job = thrift_clone(&api_job_key_desc, &row->job.key, search->arena),
+        .message = STR("It is not confined to its environment, and can reach every job. 'aurora job plan' says why."),
+    };
+    THRIFT_SET(&notice, is_warning, false);
+    add_notice(search, notice);
+    return JUDGING_COST;
+}
+
 bool attention_next_batch(struct attention_search *search, const struct sched *s)
 {
     struct brake_state brake;
@@ -148,6 +165,7 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
         if (!job_rows_has(&search->jobs, row)) continue;
         if (search->with_notices) cost += examine_launch(search, s, row);
         if (search->with_notices) cost += examine_secrets(search, s, row);
+        if (search->with_notices) cost += examine_wall(search, s, row);
         if (is_plainly_running(s, row) && !brake.waiting) continue;
         const struct job *j = store_job(s->store, &row->job.key);
         if (j) cost += examine_job(search, s, j);

@@ -509,6 +509,19 @@ static void a_container_outside_the_wall_is_a_problem(void **state)
     assert_null(reason_of(PROBLEM_ADDRESSES_BEHIND));
 }
 
+static void a_job_that_escapes_has_a_notice(void **state)
+{
+    (void)state;
+    close_environments();
+    deploy("web", BOX);
+    deploy("command", "");
+    deploy("mapped", SQL);
+    assert_has(small_call(m, "getClusterStatus", "{}"), "OK");
+    const struct api_cluster_status_result *status = m->rig.reply->result->cluster_status_result;
+    assert_int_equal(status->n_notices, 1);
+    assert_string_equal(status->notices[0].job->name.p, "mapped");
+}
+
 static void the_port_that_has_been_free_for_longest_is_chosen(void **state)
 {
     (void)state;
@@ -677,6 +690,7 @@ int main(void)
         cmocka_unit_test_teardown(an_absent_agent_withholds_only_the_ports_that_it_knows, tear_down),
         cmocka_unit_test_teardown(a_container_s_port_opens_with_it_and_for_its_protocol, tear_down),
         cmocka_unit_test_teardown(a_container_outside_the_wall_is_a_problem, tear_down),
+        cmocka_unit_test_teardown(a_job_that_escapes_has_a_notice, tear_down),
         cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
         cmocka_unit_test_teardown(machines_learn_who_may_call_a_job, tear_down),
         cmocka_unit_test_teardown(live_tasks_never_share_a_mac_address, tear_down),
