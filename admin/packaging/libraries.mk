@@ -9,7 +9,8 @@ ifneq ($(wildcard /usr/share/include/llhttp/llhttp.h),)
 LLHTTP_ARCHIVE := $(B)/libllhttp.a
 endif
 endif
-PKG_LLHTTP := $(if $(filter 12 12.% bookworm%,$(file </etc/debian_version)),node-llhttp,libllhttp-dev)
+# install-packages takes the first of these that apt offers.
+PKG_LLHTTP := libllhttp-dev,node-llhttp
 
 # ZooKeeper has no pkg-config file. Its two development packages conflict but have the same headers, so if the
 # multi-threaded one is installed, the build uses that with the single-threaded runtime library.

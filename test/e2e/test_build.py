@@ -57,6 +57,16 @@ class BuildTest(unittest.TestCase):
         self.assertRegex(p.stderr, "install .*--no-remove .*DPkg::Path=/.*/no-services:.* absent-a absent-b$")
         self.assertRegex(p.stdout, "installing.*: absent-a absent-b")
 
+    def test_of_alternatives_the_first_that_apt_offers_is_installed(self):
+        policy = 'case $2 in offered-*) echo "  Candidate: 1.0";; virtual-*) echo "  Candidate: (none)";; esac'
+        for name, script in [("apt-get", 'echo "$@" >&2'), ("id", "echo 0"), ("apt-cache", policy)]:
+            (self.dir / name).write_text(f"#!/bin/sh\n{script}\n")
+            (self.dir / name).chmod(0o755)
+        wanted = "offered-a,offered-b", "virtual-c,absent-c,offered-d", "absent-e,make", "offered-f,make"
+        p = subprocess.run(["sh", f"{ROOT}/admin/packaging/install-packages", *wanted],
+                           env={"PATH": f"{self.dir}:{os.defpath}"}, capture_output=True, text=True, check=True)
+        self.assertRegex(p.stderr, "/bin offered-a offered-d offered-f$")
+
     def test_installed_services_are_neither_enabled_nor_started(self):
         """Runs what debhelper puts into the script of a package, on a root directory of its own."""
         units, wanted = self.dir / "lib/systemd/system", self.dir / "etc/systemd/system/multi-user.target.wants"
