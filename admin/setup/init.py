@@ -2,7 +2,7 @@
 import argparse
 from collections.abc import Iterator
 
-from . import addresses, checks, closed, features, mesos_init, receivers, server
+from . import addresses, checks, closed, features, mesos_init, receivers, server, versions
 from .machine import Machine
 from .steps import Step, perform
 
@@ -28,11 +28,12 @@ def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step
 
 
 def run(options: argparse.Namespace) -> None:
+    machine = Machine()
+    versions.print_notes(machine)
     if options.mesos or options.ip:
         mesos_init.run(options)
         return
 
-    machine = Machine()
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
     addresses.settle_for_server(machine, options)
     closed.check(machine, [machine], options)

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, services, settings
+from . import addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, services, settings, versions
 from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
 from .paths import BUNDLES, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
@@ -180,5 +180,7 @@ def run(options: argparse.Namespace) -> None:
     if not options.no_probe:
         names = ",".join(agent.name for agent in agents)
         perform([client.probe_step(cluster.here, f"--hosts={names}")], options.dry_run)
+    for agent in agents:
+        versions.print_notes(agent.machine)
     for warning in warnings:
         say(f"WARNING: {warning}")

@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -20,7 +21,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import assignments, credentials, machine, mesos_add_agent, receivers, settings  # noqa: E402
+from setup import assignments, credentials, machine, mesos_add_agent, receivers, settings, versions  # noqa: E402
 
 TIER = "ci"
 
@@ -498,6 +499,21 @@ class FilesTest(unittest.TestCase):
             said = self.machine.run(os.path.abspath(f"{os.environ['BUILD']}/aurora-scheduler"), "restic",
                                     str(self.path), "--describe").splitlines()
             self.assertEqual((said[0], len(said)), ("sftp:", 1 if password in same else 2), password)
+
+    def test_versions_outside_the_manual_s_table_are_noted(self) -> None:
+        rows = Path(ROOT, "docs/compatibility.md").read_text(encoding="utf-8")
+        for one in versions.TESTED:
+            self.assertRegex(rows, rf"\| {one.name} \| ({one.oldest} to )?{one.newest}\b")
+
+        printed = {"dockerd": "Docker version 99.0.1, build 1", "haproxy": "HAProxy version 2.10.1 2025/01/01",
+                   "lego": "lego version dev linux/amd64", "restic": "restic 0.9.6 compiled with go1.19",
+                   "mesos-agent": "mesos 1.11.7"}
+        for name, text in printed.items():
+            self.path.with_name(name).write_text(f"#!/bin/sh\necho {text}\n", encoding="utf-8")
+            self.path.with_name(name).chmod(0o755)
+        with mock.patch.object(self.machine, "attempt", lambda *argv: subprocess.run(
+                argv, env={"PATH": f"{self.path.parent}:{os.defpath}"}, capture_output=True, check=False)):
+            self.assertEqual(list(versions.untested(self.machine)), ["Docker 99.0.1", "restic 0.9.6"])
 
     def test_other_logins_stay(self) -> None:
         old = b"default login me password x\nmachine a login operator password old"
