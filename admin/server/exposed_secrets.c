@@ -29,7 +29,7 @@ static bool may_deploy(struct token_search *x, const struct api_token *t, struct
 /* Whether the job is in production, and a valid token may deploy to its role, but not to its environment. */
 static bool is_exposed(struct token_search *x, const struct api_job_key *job)
 {
-    if (!str_has_prefix(job->environment, "prod")) return false;
+    if (!job_is_production(job)) return false;
     if (str_eq(x->role, job->role) && str_eq(x->environment, job->environment)) return x->has_outsider;
 
     x->role = job->role;

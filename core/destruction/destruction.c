@@ -35,11 +35,6 @@ struct destruction {
     int64_t stopped_ms;  /* when this leader found all jobs stopped, on the wall clock; 0: not yet */
 };
 
-static bool is_production(const struct api_job_key *key)
-{
-    return str_has_prefix(key->environment, "prod");
-}
-
 static struct api_stored_application *application_of(struct sched *s, const struct operation *op)
 {
     struct api_stored_application *app = application_load(s, op->record.destroyed);
@@ -153,7 +148,7 @@ static bool make_last_copies(struct sched *s, struct operation *op)
     struct destruction *d = (struct destruction *)op;
     const struct api_stored_application *app = application_of(s, op);
     const struct api_environment_data *planned = app->destruction->deleted;
-    if (!app->destruction->with_data || !planned || !is_production(app->key)) return true;
+    if (!app->destruction->with_data || !planned || !job_is_production(app->key)) return true;
     if (!d->stopped_ms) d->stopped_ms = s->wall_ms;
 
     for (uint32_t i = 0; i < planned->n_volumes + planned->n_directories; i++) {
@@ -224,7 +219,7 @@ static bool delete_shared_data(struct sched *s, struct operation *op)
     }
     for (uint32_t i = 0; i < unused->n_secrets; i++) {
         if (!has_name(planned->secrets, planned->n_secrets, unused->secrets[i])) continue;
-        if (is_production(app->key)) deleted_secret_keep(s, app->key->role, app->key->environment, unused->secrets[i]);
+        if (job_is_production(app->key)) deleted_secret_keep(s, app->key->role, app->key->environment, unused->secrets[i]);
         secret_remove(s, app->key->role, app->key->environment, unused->secrets[i]);
     }
     return true;

@@ -176,7 +176,7 @@ static enum status destroy(void)
     if (!app && !o.if_exists)
         return fail(STATUS_PARAMETER, "Application %s does not exist. See 'aurora app list'.", name_text());
 
-    if (app && o.with_data && str_has_prefix(o.key.job.environment, "prod"))
+    if (app && o.with_data && job_is_production(&o.key.job))
         st = leader_require_safety_nets(c, "making a last copy and keeping the secrets",
                                         "Upgrade it, or leave out --with-data, and delete the data yourself.");
     if (st) return st;

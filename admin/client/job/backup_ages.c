@@ -2,6 +2,7 @@
 
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
 enum { MOST_NAMED = 10 };
@@ -58,7 +59,7 @@ struct names {
 
 static void add_name(struct names *names, const struct cluster *c, const struct api_job_key *job, int32_t instance)
 {
-    if (names->wants_only_production && !str_has_prefix(job->environment, "prod")) return;
+    if (names->wants_only_production && !job_is_production(job)) return;
     if (names->n++ < MOST_NAMED) buf_addf(&names->text, ", %s", data_name(c, job, instance));
 }
 
