@@ -203,7 +203,8 @@ class Machine:
         elif inspects:
             self.next_inspection = now + INSPECTION_S
 
-        if links_have_changed and state.is_closed:
+        # MAC addresses also change with the first restart after the environments were opened.
+        if links_have_changed:
             network.forget_neighbors()
         self.census.note(state.is_closed, links_have_changed)
         if links_have_changed or inspects:

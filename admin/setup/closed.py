@@ -3,6 +3,7 @@ import argparse
 import json
 import re
 from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
 from ipaddress import IPv4Network
 from typing import Any
 
@@ -15,6 +16,7 @@ FLAG, PORTS_FLAG, ON, OFF = "closed_environments", "allowed_host_ports", "on", "
 MAC_PREFIX = "02:ae:"  # as in core/launch/wall.h, like the next line
 OWN_NETWORK = {"net", "network", "mac-address"}
 PUBLIC_PORTS = "80", "443", "8443"  # as in admin/addresses/wall.py
+ALLOW = "aurora.allow"  # as in core/thrift/job_options.h
 RESTART_TIMEOUT_S = 86400
 KERNEL_CHECK = b"""
 table bridge aurora-check { chain c { type filter hook prerouting priority 0; meta pkttype set host; }; }
@@ -128,6 +130,16 @@ def calls_of_machines(text: str, own_addresses: set[str], open_ports: set[str]) 
     return sorted({m[0] for m in found if m[1] in {*own_addresses, "host.docker.internal"} and m[2] not in open_ports})
 
 
+def dns_labels(key: str) -> tuple[str, ...]:
+    return tuple(re.sub("[_.]", "-", key.lower()).split("/"))
+
+
+def may_call(caller: str, called: tuple[str, ...], allowed: dict[tuple[str, ...], list[str]]) -> bool:
+    """called: the labels of a job. allowed: the patterns of each."""
+    environment = caller.rpartition("/")[0]
+    return called[:2] == dns_labels(environment) or any(fnmatchcase(environment, p) for p in allowed.get(called, []))
+
+
 def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> Iterator[str]:
     """Secrets, and what images contain, cannot be searched."""
     own_addresses = {str(address.ip) for machine in agents for _, address in mesos_checks.interfaces(machine)
@@ -138,11 +150,12 @@ def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Na
     configs |= {key_of(job["taskConfig"]): job["taskConfig"]
                 for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
     domain = settings.flags(here).get("dns_domain", "aurora")
-    pattern = re.compile(rf"[a-z0-9-]+\.([a-z0-9-]+)\.([a-z0-9-]+)\.{re.escape(domain)}\b")
+    patterns = {dns_labels(key): entry["value"].split(",") for key, config in configs.items()
+                for entry in config.get("metadata", []) if entry["key"] == ALLOW}
+    name = re.compile(rf"([a-z0-9-]+)\.([a-z0-9-]+)\.([a-z0-9-]+)\.{re.escape(domain)}\b")
     for key, config in sorted(configs.items()):
-        role, environment, _ = re.sub("[_.]", "-", key.lower()).split("/")
         text = re.sub(r"\\+[nrt]", " ", json.dumps(config).lower())
-        if names := sorted({m[0] for m in pattern.finditer(text) if m.groups() != (environment, role)}):
+        if names := sorted({m[0] for m in name.finditer(text) if not may_call(key, m.groups()[::-1], patterns)}):
             yield f"{key} names {', '.join(names)}. That call needs `allow` in the called job."
         if "docker" in config.get("container", {}) and (calls := calls_of_machines(text, own_addresses, open_ports)):
             yield f"{key} names {', '.join(calls)}. A call to a program of the machine needs --allow-host-ports."

@@ -160,7 +160,7 @@ class Scenario:
         for key in CALLERS:
             self.assertIn(f"    {key}\n", plan)
         self.assertIn("shop/staging/worker names db.prod.shop.aurora, mail.prod.infra.aurora", plan)
-        self.assertIn("shop/prod/worker names mail.prod.infra.aurora.", plan)
+        self.assertNotIn("shop/prod/worker names", plan)
 
         self.type(f"{self.INIT} --closed-environments")
         self.check_wall()
