@@ -10,7 +10,7 @@ LLHTTP_ARCHIVE := $(B)/libllhttp.a
 endif
 endif
 # install-packages takes the first of these that apt offers.
-PKG_LLHTTP := libllhttp-dev,node-llhttp
+PKG_LLHTTP := $(if $(LLHTTP_ARCHIVE)$(call pkg_config,--modversion libllhttp),,libllhttp-dev,node-llhttp)
 
 # ZooKeeper has no pkg-config file. Its two development packages conflict but have the same headers, so if the
 # multi-threaded one is installed, the build uses that with the single-threaded runtime library.
