@@ -1,4 +1,4 @@
-"""What a token of another role reads of a job. test/data/response_fields.txt classifies each field that may reach it."""
+"""What a token of another role reads of a job. test/data/response_fields.txt classifies each field."""
 import json
 import re
 import unittest

@@ -161,7 +161,8 @@ class LifeTest(VisitedCluster):
         tasks, command = self.running(), "sudo aurora-setup rotate-credentials"
         with self.nothing_changes():
             self.type(f"{command} --dry-run")
-        self.assertIn("killed after", self.rotate_with_interruptions("aurora1: (make|start aurora-sch|create the edge)"))
+        output = self.rotate_with_interruptions("aurora1: (make|start aurora-sch|create the edge)")
+        self.assertIn("killed after", output)
         self.assert_undisturbed(tasks)
 
     def test_9_the_agent_with_the_data_is_removed(self) -> None:
