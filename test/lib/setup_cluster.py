@@ -79,10 +79,11 @@ TOKENS = "/etc/aurora-edge.token", "/etc/aurora-addresses.token"
 # With AURORA_URL, the client knows the CA only from the token, like an edge. A scheduler may be starting.
 CLIENTS_WORK = """set -e
 soon() {{ for _ in $(seq 240); do "$@" >~/answer 2>&1 && return; sleep 0.5; done; cat ~/answer; return 1; }}
+log_in() {{ HOME=$(mktemp -d) AURORA_URL=https://{home}:8443 timeout 20 aurora login <<<"$1"; }}
 soon timeout 20 aurora job list
 for holder in {holders}; do
     token=$(ssh "${{holder%:*}}" sudo cat "${{holder#*:}}" | grep aurora_)
-    soon env HOME=/nonexistent AURORA_URL=https://{home}:8443 AURORA_TOKEN="$token" timeout 20 aurora job list
+    soon log_in "$token"
 done
 aurora status | grep -o 'rotation of the credentials has not ended' || true
 """
