@@ -55,10 +55,11 @@ begun = set()
 while True:
     run = subprocess.Popen(sys.argv[3:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                            start_new_session=True)
-    lines, counts = [], collections.Counter()
+    lines, counts, part = [], collections.Counter(), ""
     for line in run.stdout:
         lines.append(line)
-        text = line.removesuffix(" (already done)\n").strip()
+        part = line.strip() + ", " if line.startswith("Round ") else part
+        text = part + line.removesuffix(" (already done)\n").strip()
         counts[text] += 1
         is_new = "(already done)" not in line and (text, counts[text]) not in begun
         if is_new and re.match(sys.argv[1], line):
