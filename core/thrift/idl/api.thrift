@@ -648,7 +648,7 @@ struct TcpCheck {
   1: optional string port
 }
 
-/** One of http, tcp and command. */
+/** One of http, tcp, command and arguments. */
 struct HealthCheck {
   1: optional HttpCheck http
   2: optional TcpCheck tcp
@@ -664,6 +664,10 @@ struct HealthCheck {
   7: optional double gracePeriodSecs
   /** Failures in a row that are tolerated. Default: 2 */
   8: optional i32 maxConsecutiveFailures
+  /** A program and its arguments, which no shell reads. It succeeds as command does. */
+  9: optional list<string> arguments
+  /** An available instance stays available until this many checks in a row have failed. Default: 1 */
+  10: optional i32 unavailableAfter
 }
 
 /** More about one of the task's named ports. */
