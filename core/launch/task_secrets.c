@@ -17,6 +17,17 @@ bool secret_name_valid(struct str name)
     return identifier_valid(name) && name.p[0] != '.';
 }
 
+const char *secret_path(struct str role, struct str environment, struct str name, struct arena *a)
+{
+    if (!environment.p) return arena_strf(a, "%.*s/%.*s", STR_ARG(role), STR_ARG(name)).p;
+    return arena_strf(a, "%.*s/%.*s/%.*s", STR_ARG(role), STR_ARG(environment), STR_ARG(name)).p;
+}
+
+const char *secret_path_in_job(const struct api_job_key *job, const struct secret *secret, struct arena *a)
+{
+    return secret_path(job->role, secret->is_of_environment ? job->environment : (struct str){ 0 }, secret->name, a);
+}
+
 bool secret_from_metadata(const struct api_metadata *m, struct secret *ret)
 {
     struct str prefix = STR(SECRET_OPTION_PREFIX);
@@ -47,7 +58,7 @@ static struct secret_list copy_entries(struct secret_list from, struct arena *a)
     struct secret_list copy = { .v = from.n ? ARENA_ARRAY(a, struct secret, from.n) : NULL, .n = from.n };
     for (uint32_t i = 0; i < from.n; i++)
         copy.v[i] = (struct secret){ arena_str(a, from.v[i].variable), arena_str(a, from.v[i].name),
-                                     arena_str(a, from.v[i].value) };
+                                     arena_str(a, from.v[i].value), from.v[i].is_of_environment };
     return copy;
 }
 

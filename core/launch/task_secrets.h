@@ -12,7 +12,8 @@
 struct secret {
     struct str variable; /* of the main process; unset for a secret of a template, a file or a sidecar */
     struct str name;
-    struct str value; /* unset until it has been read */
+    struct str value;       /* unset until it has been read */
+    bool is_of_environment; /* that value is the one for the job's environment, and not the whole role's */
 };
 
 struct secret_list {
@@ -33,6 +34,10 @@ struct merged_files {
 bool variable_name_valid(struct str name);
 /* Whether a role or the name of a secret is safe as one component of a path. */
 bool secret_name_valid(struct str name);
+/* How commands and messages name a secret: "role/environment/name", or with an unset environment "role/name". */
+const char *secret_path(struct str role, struct str environment, struct str name, struct arena *a);
+/* The same for one that has been read for this job. */
+const char *secret_path_in_job(const struct api_job_key *job, const struct secret *secret, struct arena *a);
 /* False if the entry is no secret, or an invalid one. *ret points into the entry. */
 bool secret_from_metadata(const struct api_metadata *m, struct secret *ret);
 /* At most LIMIT_TASK_SECRETS, without values. */

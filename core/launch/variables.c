@@ -79,8 +79,8 @@ static void collect_file(struct collector *all, const struct secret *secret, str
 
     struct env_file file = **known;
     if (file.problem && !all->problem.p)
-        all->problem = arena_strf(all->arena, "Secret %.*s/%.*s is not valid for \"env_file\": line %u: %s",
-                                  STR_ARG(all->values->job->role), STR_ARG(secret->name), file.line, file.problem);
+        all->problem = arena_strf(all->arena, "Secret %s is not valid for \"env_file\": line %u: %s",
+                                  secret_path_in_job(all->values->job, secret, all->arena), file.line, file.problem);
     for (uint32_t i = 0; i < file.n; i++) set_entry(all, file.v[i].name, file.v[i].value, secret->name);
 }
 
@@ -106,7 +106,8 @@ static struct merged_files *merge_files(const struct launch_process *process, co
     struct secret_list list = { .v = ARENA_ARRAY(a, struct secret, map_count(&all.entries)) };
     while (all.entries.first) {
         struct entry *entry = (struct entry *)all.entries.first;
-        list.v[list.n++] = (struct secret){ entry->by_name.key, entry->secret, entry->value };
+        list.v[list.n++] =
+            (struct secret){ .variable = entry->by_name.key, .name = entry->secret, .value = entry->value };
         map_remove(&all.entries, &entry->by_name);
     }
     struct merged_files *merged = ARENA_NEW(a, struct merged_files);
@@ -203,14 +204,16 @@ static bool is_line_of_text(struct str s)
 }
 
 /* Docker reads one variable from each line of DOCKER_SECRETS_FILE. The name of a variable in a secret is secret too. */
-static struct str docker_problem(const struct launch_plan *plan, const struct entry *entry, struct arena *a)
+static struct str docker_problem(const struct launch_plan *plan, struct secret_list secrets, const struct entry *entry,
+                                 struct arena *a)
 {
     if (!plan->has_secrets_file || is_line_of_text(entry->value)) return (struct str){ 0 };
-    if (entry->secret.p)
+    const struct secret *secret = secret_list_find(secrets, entry->secret);
+    if (secret)
         return arena_strf(a,
-                          "Secret %.*s/%.*s must be one line of UTF-8 to be a variable with \"docker\" (a template "
+                          "Secret %s must be one line of UTF-8 to be a variable with \"docker\" (a template "
                           "in \"files\" can hold it)",
-                          STR_ARG(plan->task->job->role), STR_ARG(entry->secret));
+                          secret_path_in_job(plan->task->job, secret, a));
     return arena_strf(a,
                       "Variable %.*s must be one line of UTF-8, with its secrets, under \"docker\" (a template in "
                       "\"files\" can hold it)",
@@ -234,7 +237,7 @@ static struct str process_problem(const struct launch_plan *plan, const struct l
     while (all.entries.first) {
         struct entry *entry = (struct entry *)all.entries.first;
         bytes += entry->by_name.key.n + entry->value.n;
-        if (!all.problem.p) all.problem = docker_problem(plan, entry, a);
+        if (!all.problem.p) all.problem = docker_problem(plan, secrets, entry, a);
         map_remove(&all.entries, &entry->by_name);
     }
     if (all.problem.p) return all.problem;

@@ -25,8 +25,7 @@ static bool names_ok(struct command *c, struct str role, struct str environment,
 
 static const char *secret_text(struct command *c, struct str role, struct str environment, struct str name)
 {
-    if (!environment.p) return arena_strf(c->a, "%s/%s", role.p, name.p).p;
-    return arena_strf(c->a, "%s/%s of the environment %s", role.p, name.p, environment.p).p;
+    return secret_path(role, environment, name, c->a);
 }
 
 static bool keys_ok(struct command *c)
@@ -274,8 +273,9 @@ static void finish_deletion(struct command *c, struct batched_read *read)
         return;
     }
     if (secret->n_jobs && secret->environment.p)
-        command_warn(c, arena_strf(c->a, "new tasks of %s get the role's secret %s, or stay pending if it has none",
-                                   users_text(c, secret), secret->name.p));
+        command_warn(c,
+                     arena_strf(c->a, "new tasks of %s get the role's secret %s, or stay pending if it has none",
+                                users_text(c, secret), secret_text(c, secret->role, (struct str){ 0 }, secret->name)));
     else if (secret->n_jobs)
         command_warn(c, arena_strf(c->a, "new tasks of %s stay pending without %s, unless -secrets_dir has it",
                                    users_text(c, secret), name));

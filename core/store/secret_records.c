@@ -1,5 +1,6 @@
 #include "core/store/secret_records.h"
 
+#include "core/launch/task_secrets.h"
 #include "core/base/err.h"
 #include "core/launch/task_secrets.h"
 #include "core/store/store_impl.h"
@@ -52,8 +53,7 @@ const struct api_stored_secret *store_job_secret(const struct store *s, const st
 
 struct str stored_secret_key(const struct api_stored_secret *secret, struct arena *a)
 {
-    if (!secret->environment.p) return arena_strf(a, "%.*s/%.*s", STR_ARG(secret->role), STR_ARG(secret->name));
-    return arena_strf(a, "%.*s/%.*s/%.*s", STR_ARG(secret->role), STR_ARG(secret->environment), STR_ARG(secret->name));
+    return str_c(secret_path(secret->role, secret->environment, secret->name, a));
 }
 
 static struct map *table_of(struct store *s, const struct api_stored_secret *secret)

@@ -184,7 +184,7 @@ class DestroyTest(DirectoryCase):
         self.wait(lambda: not self.copies() and not list(self.scope.rglob("file")), "the spare is deleted")
 
         restart_later(self.c.scheduler, days=29)
-        self.assertIn("db@prod is deleted", self.aurora("secret list"))
+        self.assertIn("/prod/db is deleted", self.aurora("secret list"))
         restart_later(self.c.scheduler, days=31)
         self.assertIn("in the last 30 days", self.aurora("secret restore www-data/prod/db", status=10))
 

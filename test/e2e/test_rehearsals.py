@@ -275,7 +275,7 @@ class RehearsalTest(DumpCase):
         self.assertNotIn("destruction_failed", self.problems())
         self.assertEqual(self.listed("volumes"), [])
 
-        self.assertIn("www-data/key@prod is deleted", self.aurora("secret list"))
+        self.assertIn("www-data/prod/key is deleted", self.aurora("secret list"))
         self.assertIn("could no longer be restored",
                       self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1))
         self.aurora("secret restore www-data/prod/key")

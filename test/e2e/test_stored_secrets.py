@@ -168,7 +168,7 @@ class OneSchedulerTest(SecretsTest):
         self.wait_value("kept", b"file")
 
     def test_a_missing_secret_is_named_before_anything_stops(self):
-        job, problem = f"{self.ROLE}/prod/named", rb"www-data/named is missing"
+        job, problem = f"{self.ROLE}/prod/named", rb"www-data/prod/named is missing"
         self.set("named")
         self.use("named")
         host = self.c.tasks(jobName="named")[0]["assignedTask"]["slaveHost"]
@@ -205,7 +205,7 @@ class OneSchedulerTest(SecretsTest):
     def test_only_the_own_role_gets_it(self):
         self.aurora("secret", "set", "other/theirs", stdin=VALUE)
         self.use("theirs", until="PENDING")
-        self.wait_reason("theirs", "Secret www-data/theirs is missing")
+        self.wait_reason("theirs", "Secret www-data/prod/theirs is missing")
         self.assertNotIn("theirs", self.listed())
 
     def test_a_template_gets_it(self):

@@ -3,6 +3,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/launch/task_secrets.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/route_login.h"
 
@@ -17,10 +18,18 @@ static struct {
     bool force, replace;
 } o;
 
+/* For standard output, where scripts get the words of earlier releases. */
 static const char *secret_text(void)
 {
-    if (!o.environment) return arena_strf(&client.arena, "%s/%s", o.secret.role, o.secret.name).p;
-    return arena_strf(&client.arena, "%s/%s of the environment %s", o.secret.role, o.secret.name, o.environment).p;
+    if (o.environment && !output_is_for_people())
+        return arena_strf(&client.arena, "%s/%s of the environment %s", o.secret.role, o.secret.name, o.environment).p;
+    struct str environment = o.environment ? str_c(o.environment) : (struct str){ 0 };
+    return secret_path(str_c(o.secret.role), environment, str_c(o.secret.name), &client.arena);
+}
+
+static const char *path_of(const struct api_secret_summary *s)
+{
+    return one_line(str_c(secret_path(s->role, s->environment, s->name, &client.arena)));
 }
 
 /* The environment is a part of the path, or the value of --environment. */
@@ -144,8 +153,9 @@ static void print_secrets(const struct api_secrets_result *all)
     struct table_out table = { 0 };
     table_row(&table, "SECRET", "SET", "BY", "KEY", "USED BY", NULL);
     for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++) {
-        const char *name = arena_strf(&client.arena, "%s/%s", one_line(s->role), one_line(s->name)).p;
-        if (s->environment.p) name = arena_strf(&client.arena, "%s@%s", name, one_line(s->environment)).p;
+        const char *name = path_of(s);
+        if (s->environment.p && !output_is_for_people())
+            name = one_line(arena_strf(&client.arena, "%s/%s@%s", s->role.p, s->name.p, s->environment.p));
         const char *key = arena_strf(&client.arena, "%s%s", one_line(s->key_id), s->readable ? "" : " (missing)").p;
         table_row(&table, name, time_text(s->changed_ms), user_text(s->user), key, s->n_jobs ? jobs_text(s) : "-",
                   NULL);
@@ -174,8 +184,7 @@ static void print_deleted(const struct api_secrets_result *all)
 {
     (void)fflush(stdout);
     for (const struct api_secret_summary *s = all->deleted; s < all->deleted + all->n_deleted; s++)
-        say("%s/%s@%s is deleted. 'aurora secret restore' brings it back until %s.", one_line(s->role),
-            one_line(s->name), one_line(s->environment), time_text(s->expires_ms));
+        say("%s is deleted. 'aurora secret restore' brings it back until %s.", path_of(s), time_text(s->expires_ms));
 }
 
 static enum status list(void)

@@ -87,11 +87,13 @@ static const char *read_value(struct secret_files *f, int fd, struct secret *sec
     return spend(f, n, budget);
 }
 
-static const char *missing(struct secret_files *f, const struct secret *secret)
+static const char *missing(struct secret_files *f, struct secret *secret)
 {
+    /* It is named as the user should set it. Files belong to the whole role. */
+    secret->is_of_environment = f->has_keys;
     if (f->has_keys)
-        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s/%.*s%s%s')", f->read.role.p,
-                          STR_ARG(f->read.environment), f->read.environment.p ? "/" : "", secret->name.p)
+        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s')",
+                          secret_path(f->read.role, f->read.environment, secret->name, &f->arena))
             .p;
     if (f->directory) return "is missing (add its file to -secrets_dir; 'aurora secret set' needs -secrets_key_file)";
     return "is missing: the scheduler has no -secrets_dir, and no -secrets_key_file for 'aurora secret set'";
@@ -104,6 +106,7 @@ static const char *read_secret(struct secret_files *f, struct secret *secret, st
 
     /* A file wins, even if it is unusable: a task must not get another value because of a passing error.
      * But files are the role's, so a secret of the job's environment hides them. */
+    secret->is_of_environment = stored.is_of_environment;
     bool tries_file = f->directory && !stored.is_of_environment;
     int fd = tries_file ? open_secret(f, secret) : -1;
     if (fd >= 0) {
@@ -127,7 +130,9 @@ static void read_in_pool(uv_work_t *work)
     for (uint32_t i = 0; i < f->read.secrets.n && !f->read.error.p; i++) {
         struct secret *secret = &f->read.secrets.v[i];
         const char *error = read_secret(f, secret, f->stored[i], &budget);
-        if (error) f->read.error = arena_strf(&f->arena, "Secret %s/%s %s", f->read.role.p, secret->name.p, error);
+        struct api_job_key job = { .role = f->read.role, .environment = f->read.environment };
+        if (error)
+            f->read.error = arena_strf(&f->arena, "Secret %s %s", secret_path_in_job(&job, secret, &f->arena), error);
     }
 }
 

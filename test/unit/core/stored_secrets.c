@@ -29,7 +29,7 @@ static void note_effects(struct rig *r)
 
 static void answer_read(struct rig *r, const char *value)
 {
-    struct secret db = { STR("TOKEN"), STR("db"), str_c(value) };
+    struct secret db = { .variable = STR("TOKEN"), .name = STR("db"), .value = str_c(value) };
     struct secret_read result = { .id = open_read, .secrets = { &db, 1 } };
     assert_true(open_read);
     open_read = 0;

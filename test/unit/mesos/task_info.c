@@ -439,7 +439,8 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
     f->executor.name = STR("CommandExecutor");
     f->config.metadata = &(struct api_metadata){ STR("aurora.secret.TOKEN"), STR("name") };
     f->config.n_metadata = 1;
-    f->lt.secrets = (struct secret_list){ &(struct secret){ STR("TOKEN"), STR("name"), STR("hidden") }, .n = 1 };
+    struct secret token = { .variable = STR("TOKEN"), .name = STR("name"), .value = STR("hidden") };
+    f->lt.secrets = (struct secret_list){ &token, .n = 1 };
     for (int i = 0; i < 4; i++) {
         f->config.container = &containers[i % 2];
         f->executor.data = arena_strf(&f->a,
