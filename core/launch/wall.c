@@ -67,6 +67,6 @@ const char *launch_wall_gap(const struct launch_plan *plan, struct arena *a)
     if (launch_escapes_role(plan))
         return "with \"image\", \"sidecars\", \"executor\" or a network of its own, it can reach every job. Use "
                "\"docker\"";
-    return "the commands of a role cannot be told apart, so it reaches what any of them may, and the programs of its "
-           "machine; as root or -executor_user, every job. Use \"docker\"";
+    return "without \"docker\", it can reach other environments of its role, and the programs of its machine; as root "
+           "or -executor_user, every job";
 }

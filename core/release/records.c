@@ -96,10 +96,14 @@ struct api_stored_application *application_of_call(struct command *c, const stru
     if (!command_ready(c)) return NULL;
     if (application_find(c->s, key)) return application_load(c->s, key);
 
-    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                 "Application %s does not exist. If a leader before 0.7 or an earlier backup has dropped its releases, "
-                 "its jobs run on their own until its file is run again.",
-                 key_text(c->s, key).p);
+    const struct api_application_member *member = member_find(c->s, key);
+    const char *advice = "See 'aurora app list'.";
+    if (member)
+        advice = arena_strf(c->a, "That is a job; its application is %s.", key_text(c->s, member->application).p).p;
+    else if (store_job(c->s->store, key))
+        advice = "That is a job without an application; see 'aurora job status'.";
+    command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Application %s does not exist. %s", key_text(c->s, key).p,
+                 advice);
     return NULL;
 }
 

@@ -218,7 +218,7 @@ class Scenario:
 
     def test_5_a_plan_says_what_escapes(self):
         plan = "aurora job plan www-data/prod/a - <<<"
-        self.assertIn("cannot be told apart", self.type(plan + "'command: sleep 1'"))
+        self.assertIn("can reach other environments", self.type(plan + "'command: sleep 1'"))
         self.assertNotIn("not confined", self.type(plan + f"'docker: {{image: \"{IMAGE}\"}}'"))
 
     def test_6_the_wall_outlasts_a_reboot(self):

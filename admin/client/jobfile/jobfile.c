@@ -261,7 +261,8 @@ static enum status read_file(struct source *s, struct jobs *ret)
 
     if (is_compose_file(root))
         return fail(STATUS_CONFIG,
-                    "%s is a Docker Compose file. Convert it first:\n  aurora job import --key ROLE/ENV %s >jobs.yaml",
+                    "%s is a Docker Compose file. Convert it first:\n"
+                    "  aurora job import --application ROLE/ENV/NAME --host HOST %s >app.yaml",
                     s->path, s->path);
 
     struct jobspec_report found = { .arena = &client.arena };

@@ -12,11 +12,13 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define DEFAULT_URL "http://127.0.0.1:8081"
 #define BUNDLE_CA_FILE "/etc/aurora-bundles/ca.pem"
+#define SETUP_PROGRAM "/usr/sbin/aurora-setup"
 
 static struct {
     struct cluster **v;
@@ -85,6 +87,7 @@ enum status clusters_load(void)
 
         /* This machine's scheduler may redirect to its leader's HTTPS. Its CA says nothing about other clusters. */
         if (!url && access(BUNDLE_CA_FILE, R_OK) == 0) c->bundle_ca_file = BUNDLE_CA_FILE;
+        c->awaits_setup = !url && access(SETUP_PROGRAM, F_OK) == 0 && access(BUNDLE_CA_FILE, F_OK) && errno == ENOENT;
     }
     for (uint32_t i = 0; i < clusters.n; i++) choose_token(clusters.v[i]);
     return st;

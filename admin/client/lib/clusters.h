@@ -24,6 +24,7 @@ struct cluster {
     const char *auth_mechanism; /* "KERBEROS", or NULL for a password from ~/.netrc */
     const char *ca_file;        /* the CAs to trust for HTTPS; NULL: those of the environment or the system */
     const char *bundle_ca_file; /* trusted besides the system's CAs; NULL: none */
+    bool awaits_setup;          /* it is this machine's, which has the packages but no `aurora-setup init` */
     const char *slave_root;     /* for `task ssh`: the work_dir of agents */
     const char *slave_run_directory;
     const char *docker_registry; /* resolves {{docker.image[..][..]}}; NULL: Docker Hub */

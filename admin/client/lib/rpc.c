@@ -127,21 +127,23 @@ static const struct wait retries = {
     .pause_ms = FIRST_AGAIN_MS, .growth_percent = 100, .max_pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS
 };
 
-static void warn_of_retries(const char *why)
+static void warn_of_retries(const struct cluster *c, const char *why)
 {
     bool times_out_sooner = timeout_left_us() / 1000 < (int64_t)PATIENCE_MS;
     warn("%s. Retrying %s.", why, times_out_sooner ? "until the timeout" : "for 10 minutes");
+    if (c->awaits_setup) say("This server has not been set up. If it is new, run 'sudo aurora-setup init'.");
 }
 
 /* STATUS_OK: try again. */
-static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char *why, bool is_first)
+static enum status status_of(const struct cluster *c, enum outcome o, enum rpc_repeat repeat, const char *why,
+                             bool is_first)
 {
     if (o == FORBIDDEN) return fail(STATUS_AUTH, "%s", why);
     if (o == NONSENSE || o == NO_SUCH_METHOD) return fail(STATUS_UNKNOWN, "%s", why);
     if (o == AWAY && repeat == RPC_ONCE)
         return fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have been executed.", why);
     if (is_first)
-        warn_of_retries(why);
+        warn_of_retries(c, why);
     else
         note("%s", why);
     return STATUS_OK;
@@ -259,7 +261,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
             *ret = &no_such_method;
             o = ANSWERED;
         }
-        if (o != ANSWERED) st = status_of(o, repeat, buf_cstr(&x.error), w.rounds == 1);
+        if (o != ANSWERED) st = status_of(c, o, repeat, buf_cstr(&x.error), w.rounds == 1);
         if (o != ANSWERED) cluster_forget_url(c);
         http_release(&x);
     }
@@ -336,7 +338,7 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
             if (!(*ret)->result) (*ret)->result = ARENA_NEW(a, struct api_result);
             return rpc_check(*ret);
         }
-        enum status st = status_of(o, repeat, why.p, w.rounds == 1);
+        enum status st = status_of(c, o, repeat, why.p, w.rounds == 1);
         cluster_forget_url(c);
         if (st) return st;
     }
@@ -391,7 +393,7 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
         bool answered = x.is_untrusted || (x.status && x.status != 503);
         if (answered) buf_add(out, x.answer.data, x.answer.len);
         if (!answered && w.rounds == 1)
-            warn_of_retries(x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
+            warn_of_retries(c, x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
         if (!answered) cluster_forget_url(c);
         enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
         http_release(&x);

@@ -112,7 +112,14 @@ static void find_in_feature(struct check *c, uint32_t feature)
             check_add_finding(c, LEVEL_NOTE, a->host, "%s: a known limit: %s.", name, cell->reason);
         if (cell->state == CELL_UNKNOWN && *cell->reason)
             check_add_finding(c, LEVEL_NOTE, a->host, "%s: unknown: %s.", name, cell->reason);
-        if (cell->state == CELL_OFF)
+
+        /* Its name suggests that jobs cannot keep data. */
+        if (cell->state == CELL_OFF && strcmp(name, "volumes") == 0)
+            check_add_finding(c, LEVEL_NOTE, NULL,
+                              "volumes: off; jobs cannot mount any path of the host that they choose, which would need "
+                              "%s. This does not affect \"data\" and \"storage\".",
+                              cell->reason);
+        else if (cell->state == CELL_OFF)
             check_add_finding(c, LEVEL_NOTE, NULL, "%s: off; the scheduler would need %s.", name, cell->reason);
     }
 }

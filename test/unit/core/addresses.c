@@ -561,7 +561,7 @@ static void machines_learn_who_may_call_a_job(void **state)
 
     m->rig.config.closed_environments = true;
     use_range(RANGE);
-    assert_has(apply("worker", ""), "cannot be told apart");
+    assert_has(apply("worker", ""), "can reach other environments");
     small_run(m, 10 * SECOND);
     assert_true(told("worker")->runs_as_role);
     assert_null(told("worker")->name.p);
