@@ -2,12 +2,28 @@
 #include "core/jobspec/field.h"
 #include "core/thrift/task_allow.h"
 
+/* An address of IPv4 or IPv6, with or without a prefix. 10.0.0.0/8 would pass for a role and an environment. */
+static bool is_network(struct str text)
+{
+    struct str address = str_cut(&text, '/');
+    if (memchr(address.p, ':', address.n)) return strspn(address.p, "0123456789abcdefABCDEF:.") == address.n;
+
+    uint32_t n_dots = 0;
+    for (uint32_t i = 0; i < address.n; i++) n_dots += address.p[i] == '.';
+    return n_dots == 3 && strspn(address.p, "0123456789.*") == address.n;
+}
+
 static void read_allow(struct draft *d, const struct field *f, const struct node *n)
 {
     struct buf list = { 0 };
     uint32_t count = 0;
     for (const struct node *item = first_item(n); item; item = next_item(n, item)) {
-        if (item->kind != NODE_STRING || !allow_pattern_is_valid(item->string))
+        if (item->kind == NODE_STRING && is_network(item->string))
+            (void)report_error(d->report, item,
+                               "field \"allow\" takes environments as ROLE/ENVIRONMENT, not a network (got %s); it "
+                               "does not restrict visitors",
+                               report_quote(d->report, item->string));
+        else if (item->kind != NODE_STRING || !allow_pattern_is_valid(item->string))
             (void)report_mismatch(d, f, item, f->type->expected);
         else if (++count > MAX_ALLOW_PATTERNS)
             (void)report_error(d->report, item, "field \"allow\" has at most %d patterns", MAX_ALLOW_PATTERNS);

@@ -105,6 +105,14 @@ static void read_password(struct draft *d, const struct node *n, struct api_rout
     static const char *const known[] = { "secret", "except", NULL };
     if (!n) return;
 
+    /* Unlike other fields without a value, it does not count as absent: the site would be public. */
+    if (n->kind == NODE_NULL) {
+        (void)report_error(d->report, n,
+                           "field \"routes.password\" has no value; write {\"secret\": \"name\"}, or remove the field "
+                           "to make the route public");
+        return;
+    }
+
     /* The message quotes no value, which may be a password. */
     const struct node *secret = n->kind == NODE_OBJECT ? given_field(n, "secret") : NULL;
     if (!secret) {
@@ -156,7 +164,7 @@ static struct api_route read_route(struct draft *d, const struct field *f, const
     route.port = read_text(d, f, given_field(n, "port"));
     if (!route.port.p && !route.redirect.p) route.port = default_port(d->task);
     read_certificate(d, f, given_field(n, "certificate"), &route);
-    read_password(d, given_field(n, "password"), &route);
+    read_password(d, node_member(n, "password"), &route);
     read_rate(d, given_field(n, "rate"), &route);
 
     struct scalar secs;
