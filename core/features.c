@@ -32,6 +32,7 @@
 #include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
+#include "core/tasks/failed_checks.h"
 #include "core/tasks/full_disks.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
@@ -62,6 +63,7 @@ const struct sched_feature *const sched_features[] = {
     &task_timers_feature,
     &kills_feature,
     &members_feature,
+    &failed_checks_feature,
     &downloads_feature,
     &brake_feature,
     &full_disks_feature,

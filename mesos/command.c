@@ -145,6 +145,28 @@ static void set_command(Mesos__HealthCheck *m, struct str command, const Mesos__
     m->command->environment = task_command->environment;
 }
 
+/* An image need not have a shell. On the host, the script gives the program the variables of the job's command. */
+static void set_arguments(Mesos__CommandInfo *m, const struct process *p, struct arena *a)
+{
+    const struct api_health_check *h = p->planned->command.health_check;
+    const char *shell[] = { "/bin/sh", "-c", m->value, "sh" };
+    size_t n_shell = p->planned->has_image ? 0 : sizeof(shell) / sizeof(*shell);
+    m->arguments = ARENA_ARRAY(a, char *, n_shell + h->n_arguments);
+    for (size_t i = 0; i < n_shell; i++) m->arguments[m->n_arguments++] = (char *)shell[i];
+
+    struct placeholder_values values = task_placeholder_values(p->task, a);
+    for (uint32_t i = 0; i < h->n_arguments; i++)
+        m->arguments[m->n_arguments++] = proto_str(placeholders_expand(h->arguments[i], &values, a), a);
+
+    /* Mesos takes the program as `value` and again as argv[0]. Its Docker executor takes it only once. */
+    m->shell = false;
+    m->value = m->arguments[0];
+    if (p->plan->in_docker) {
+        m->arguments++;
+        m->n_arguments--;
+    }
+}
+
 static void set_http(Mesos__HealthCheck *m, const struct process *p, const Mesos__CommandInfo *task_command,
                      struct arena *a)
 {
@@ -190,10 +212,11 @@ Mesos__HealthCheck *command_health_check(const struct process *p, struct str scr
     if (!h) return NULL;
     Mesos__HealthCheck *m = proto_new(&mesos__health_check__descriptor, a);
     m->has_type = true;
-    if (h->command.p) set_command(m, script, task_command, a);
+    if (check_runs_command(h)) set_command(m, script, task_command, a);
+    if (h->has_arguments) set_arguments(m->command, p, a);
 
     /* `docker exec` has the variables of the container. These would go to its client, which is root on the host. */
-    if (h->command.p && p->plan->in_docker) m->command->environment = NULL;
+    if (m->command && p->plan->in_docker) m->command->environment = NULL;
     if (h->http) set_http(m, p, task_command, a);
     if (h->tcp) {
         m->type = MESOS__HEALTH_CHECK__TYPE__TCP;

@@ -66,7 +66,7 @@ void process_choose_docker_signal(Mesos__ContainerInfo *container, const struct 
 static struct str check_script(const struct process *p, struct arena *a)
 {
     const struct api_health_check *check = p->planned->command.health_check;
-    if (!check || !check->command.p) return (struct str){ 0 };
+    if (!check_runs_command(check)) return (struct str){ 0 };
     if (!p->plan->check_is_root || p->policy->allow_root) return fitting_check_script(p->plan, p->planned, a);
 
     /* The job was stored while the flag admitted it. Without any check, it would never become healthy. */

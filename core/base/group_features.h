@@ -12,7 +12,8 @@ enum group_features {
     GROUP_FEATURES_0_7 = 4,  /* the records of core/store/feature_records.h, and the job fields with .needs_0_7 */
     GROUP_FEATURES_0_8 = 5,  /* the addresses of jobs */
     GROUP_FEATURES_0_9 = 6,  /* addresses of instances; guards of routes; rehearsals; spares of deletions */
-    GROUP_FEATURES_OWN = GROUP_FEATURES_0_9,
+    GROUP_FEATURES_0_10 = 7, /* the job fields with .needs_0_10 */
+    GROUP_FEATURES_OWN = GROUP_FEATURES_0_10,
 };
 
 #endif

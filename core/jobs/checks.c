@@ -25,7 +25,8 @@ static struct validation validation_for(const struct command *c)
                                 .has_older_members = !sched_group_supports(c->s, GROUP_FEATURES_0_3),
                                 .has_members_before_0_4 = !sched_group_supports(c->s, GROUP_FEATURES_0_4),
                                 .has_members_before_0_6 = !sched_group_supports(c->s, GROUP_FEATURES_0_6),
-                                .has_members_before_0_7 = !sched_group_supports(c->s, GROUP_FEATURES_0_7) };
+                                .has_members_before_0_7 = !sched_group_supports(c->s, GROUP_FEATURES_0_7),
+                                .has_members_before_0_10 = !sched_group_supports(c->s, GROUP_FEATURES_0_10) };
 }
 
 static void add_warnings(struct command *c, const struct validation *v)

@@ -270,6 +270,8 @@ static bool docker_check_needs_0_4(const struct validation *v, const struct api_
 static bool check_older_leaders(struct validation *v, struct api_task_config *t)
 {
     const char *field = jobspec_name_executor(t, v->arena);
+    const char *field_of_0_10 = v->has_members_before_0_10 ? jobspec_field_of_0_10(t, v->arena) : NULL;
+    if (field_of_0_10) return needs_release(v, field_of_0_10, "0.10");
     const char *field_of_0_6 = v->has_members_before_0_6 ? jobspec_field_of_0_6(t, v->arena) : NULL;
     if (field_of_0_6) return needs_release(v, field_of_0_6, "0.6");
     const char *field_of_0_7 = v->has_members_before_0_7 ? jobspec_field_of_0_7(t, v->arena) : NULL;

@@ -14,6 +14,7 @@ struct validation {
     bool has_members_before_0_4;  /* the same for GROUP_FEATURES_0_4 */
     bool has_members_before_0_6;  /* and for GROUP_FEATURES_0_6 */
     bool has_members_before_0_7;  /* and for GROUP_FEATURES_0_7 */
+    bool has_members_before_0_10; /* and for GROUP_FEATURES_0_10 */
     struct str message;           /* of the first check that failed */
     struct jobspec_report report; /* has the warnings about a valid task */
 };

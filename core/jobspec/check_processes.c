@@ -105,6 +105,11 @@ static bool check_process(struct checked_task *t, const char *where, const struc
 
     if (!check_variables(t, where, c)) return false;
 
+    const struct api_health_check *check = c->health_check;
+    if (check && !check_arguments(t, arena_strf(r->arena, "%shealth.command", where).p, check->arguments,
+                                  check->n_arguments, &(bool){ false }))
+        return false;
+
     bool has_shell = false;
     return check_arguments(t, arena_strf(r->arena, "%sentrypoint", where).p, c->entrypoint, c->n_entrypoint,
                            &has_shell) &&

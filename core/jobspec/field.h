@@ -79,6 +79,8 @@ struct field {
     bool (*needs_0_6)(const struct draft *d, const struct field *f);
     /* The same for a leader of 0.6.0. */
     bool (*needs_0_7)(const struct draft *d, const struct field *f);
+    /* And for one of 0.9.0. */
+    bool (*needs_0_10)(const struct draft *d, const struct field *f);
     const char *partly; /* what makes either true, if not every value does; completes "if it has ..." */
     /* For the manual only: */
     const char *implied;    /* what applies without the field, if there is no .initial */
@@ -230,7 +232,9 @@ bool metadata_is_secret(const struct api_metadata *m);
 bool check_secrets(const struct api_task_config *task, struct jobspec_report *r);
 bool report_invalid_secret(struct jobspec_report *r, const char *where, struct str variable);
 
-/* older_leaders.c: values of field.needs_0_3 */
+/* older_leaders.c: values of field.needs_0_3. Those about checks also look at the sidecars. */
+bool has_check_arguments(const struct draft *d, const struct field *f);
+bool has_unavailable_after(const struct draft *d, const struct field *f);
 bool has_docker_secrets(const struct draft *d, const struct field *f);
 
 /* short_format.c */

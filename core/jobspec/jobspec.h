@@ -96,6 +96,8 @@ const char *jobspec_field_of_0_4(const struct api_task_config *task, struct aren
 const char *jobspec_field_of_0_6(const struct api_task_config *task, struct arena *a);
 /* The same for a leader of 0.6.0. */
 const char *jobspec_field_of_0_7(const struct api_task_config *task, struct arena *a);
+/* And for a leader of 0.9.0. */
+const char *jobspec_field_of_0_10(const struct api_task_config *task, struct arena *a);
 /* Gives a task of CommandExecutor the executor name that its fields call for (core/thrift/command_task.h), whichever
  * of the two it had. A Docker task without an executor gets one if it needs it. Returns jobspec_newer_field(). */
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a);

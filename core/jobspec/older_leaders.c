@@ -22,6 +22,28 @@ bool has_docker_secrets(const struct draft *d, const struct field *f)
     return false;
 }
 
+static bool check_has_arguments(const struct api_health_check *check)
+{
+    return check->has_arguments;
+}
+
+bool has_check_arguments(const struct draft *d, const struct field *f)
+{
+    (void)f;
+    return command_task_has_check(d->command, check_has_arguments);
+}
+
+static bool check_has_unavailable_after(const struct api_health_check *check)
+{
+    return check->has_unavailable_after;
+}
+
+bool has_unavailable_after(const struct draft *d, const struct field *f)
+{
+    (void)f;
+    return command_task_has_check(d->command, check_has_unavailable_after);
+}
+
 /* False, with an empty command, if the task has no valid one. That is rejected under either executor name. */
 static bool read_command(const struct api_task_config *task, struct api_command_task *command, struct arena *a)
 {
@@ -56,11 +78,17 @@ static const char *field_of_level(const struct api_task_config *task, enum group
 
     struct draft d = { .task = &copy, .command = &command, .arena = a };
     for (const struct field *f = job_fields; f->name; f++) {
-        bool (*needs)(const struct draft *, const struct field *) =
-            level == GROUP_FEATURES_0_6 ? f->needs_0_6 : f->needs_0_7;
+        bool (*needs)(const struct draft *, const struct field *) = f->needs_0_10;
+        if (level == GROUP_FEATURES_0_7) needs = f->needs_0_7;
+        if (level == GROUP_FEATURES_0_6) needs = f->needs_0_6;
         if (needs && needs(&d, f)) return quoted_row(f, a);
     }
     return NULL;
+}
+
+const char *jobspec_field_of_0_10(const struct api_task_config *task, struct arena *a)
+{
+    return field_of_level(task, GROUP_FEATURES_0_10, a);
 }
 
 const char *jobspec_field_of_0_7(const struct api_task_config *task, struct arena *a)

@@ -23,7 +23,14 @@ static void choose_health_port(struct draft *d, const struct node *group, struct
 void finish_health(struct draft *d, const struct node *group)
 {
     struct api_health_check *check = d->command->health_check;
-    if (check->command.p) {
+    int32_t failures = check->has_max_consecutive_failures ? check->max_consecutive_failures : CHECK_DEFAULT_FAILURES;
+    if (check->unavailable_after - 1 > failures)
+        report_error(d->report, node_member(group, "unavailable_after"),
+                     "field \"health.unavailable_after\" must be at most %d, because that failure kills the task (got "
+                     "%d); raise \"health.failures\", or set it to \"unlimited\"",
+                     failures + 1, check->unavailable_after);
+
+    if (check_runs_command(check)) {
         if (check->http || given_field(group, "port"))
             report_warning(d->report, group, "\"health\" has a \"command\", so its path, port and scheme are ignored");
         check->http = NULL;
@@ -71,6 +78,7 @@ static void add_health_check(struct buf *out, const struct api_health_check *h)
     add_optional_number(out, "gracePeriodSecs", h->has_grace_period_secs, h->grace_period_secs);
     add_optional_number(out, "maxConsecutiveFailures", h->has_max_consecutive_failures, h->max_consecutive_failures);
     add_optional_number(out, "delaySecs", h->has_delay_secs, h->delay_secs);
+    add_optional_number(out, "unavailableAfter", h->has_unavailable_after, h->unavailable_after);
 
     if (h->http) {
         json_add_name(out, STR("http"));
@@ -78,6 +86,10 @@ static void add_health_check(struct buf *out, const struct api_health_check *h)
     } else if (h->tcp) {
         json_add_name(out, STR("tcp"));
         json_write(out, &api_tcp_check_desc, h->tcp, JSON_PLAIN);
+    } else if (h->has_arguments) {
+        json_begin_array_field(out, "arguments");
+        for (uint32_t i = 0; i < h->n_arguments; i++) json_add_string_element(out, h->arguments[i]);
+        json_end_array(out);
     } else {
         json_add_string_field(out, "command", h->command);
     }
@@ -162,6 +174,22 @@ static void check_combinations(struct draft *d, const struct node *object)
     }
 }
 
+/* With `routes`, an update starts an extra instance unasked. A job with several instances shares its files anyway. */
+static void warn_of_second_writer(struct draft *d, const struct node *object)
+{
+    if (!task_has_routes(d->task) || task_data_mb(d->task) || task_is_per_agent(d->task)) return;
+    if (d->job->instance_count != 1 || given_field(given_field(object, "update"), "surge")) return;
+
+    for (uint32_t i = 0; i < d->command->n_storage; i++) {
+        const char *mode = strrchr(d->command->storage[i].p, ':');
+        if (mode && strcmp(mode, ":ro") == 0) continue;
+        report_warning(d->report, node_member(object, "storage"),
+                       "in an update, two instances use \"storage\" at the same time; set \"update.surge\" to 0 if the "
+                       "program locks its files, and otherwise to 1");
+        return;
+    }
+}
+
 static void complete_lifecycle(struct draft *d, const struct node *object)
 {
     struct api_task_config *task = d->task;
@@ -206,6 +234,7 @@ void short_format_read(struct draft *d, const struct node *object)
     if (d->report->error.text.p) return;
 
     complete_lifecycle(d, object);
+    warn_of_second_writer(d, object);
     if (d->task->executor_config) return;
 
     /* An image of the Docker containerizer needs no executor by itself, and earlier releases store it without one. */

@@ -15,7 +15,7 @@ static void read_headers(struct draft *d, const struct field *f, const struct no
     }
 
     const struct api_health_check *check = d->command->health_check;
-    if (!check->http || !check->http->path.p || check->command.p) {
+    if (!check->http || !check->http->path.p || check_runs_command(check)) {
         report_error(d->report, n,
                      "field \"health.headers\" requires \"health.path\", and excludes \"health.command\"");
         return;

@@ -1,4 +1,4 @@
-/* Field types for what runs besides a shell command: `args`, `entrypoint` and `sidecars`. */
+/* Field types for what runs besides a shell command: `args`, `entrypoint`, `health.command` and `sidecars`. */
 #include "core/jobspec/field.h"
 #include "core/launch/task_secrets.h"
 #include "core/thrift/value.h"
@@ -35,6 +35,34 @@ static void write_arguments(const struct draft *d, const struct field *f, struct
 
 const struct field_type field_type_arguments = { "a list of strings", .from_json = read_arguments,
                                                  .to_json = write_arguments };
+
+/* ---- health.command ---- */
+
+static const struct field check_arguments = { .name = "health.command",
+                                              .type = &field_type_check_command,
+                                              .stored = "command.healthCheck.arguments" };
+
+static void read_check_command(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind == NODE_STRING)
+        field_store(d, f, (struct scalar){ .text = n->string });
+    else if (n->kind == NODE_ARRAY && n->first)
+        read_arguments(d, &check_arguments, n);
+    else
+        report_mismatch(d, f, n, f->type->expected);
+}
+
+static void write_check_command(const struct draft *d, const struct field *f, struct buf *out)
+{
+    struct scalar value;
+    if (field_load(d, f, &value))
+        field_type_string.format(f, value, out);
+    else
+        write_arguments(d, &check_arguments, out);
+}
+
+const struct field_type field_type_check_command = { "a string, or a list with a program and its arguments",
+                                                     .from_json = read_check_command, .to_json = write_check_command };
 
 /* ---- sidecars ----
  *

@@ -78,7 +78,7 @@ static uint32_t features_of_process(const struct launch_plan *plan, const struct
     const struct api_health_check *check = p->command.health_check;
     uint32_t features = 0;
     if (check) features |= feature_bit(FEATURE_HEALTH);
-    if (check && check->command.p && plan->kind == LAUNCH_GROUP) features |= feature_bit(FEATURE_GROUP_CHECKS);
+    if (check_runs_command(check) && plan->kind == LAUNCH_GROUP) features |= feature_bit(FEATURE_GROUP_CHECKS);
     if (p->secrets.n && !plan->has_secrets_file) features |= feature_bit(FEATURE_SECRETS);
     if (p->sidecar.p && p->has_image) features |= feature_bit(FEATURE_IMAGE);
     return features;

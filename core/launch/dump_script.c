@@ -101,9 +101,11 @@ static void add_start(struct buf *script, const struct launch_plan *plan, const 
         buf_addf(script, "\naurora_await_port %d", temporary_secs(plan, dump, is_first_start));
 
     /* Go on even if the check keeps failing: it may need the data, or a network. A preset asks its server itself. */
-    if (dump->kind == API_DUMP_KIND_COMMANDS && command->health_check && command->health_check->command.p) {
+    const struct api_health_check *check = command->health_check;
+    if (dump->kind == API_DUMP_KIND_COMMANDS && check_runs_command(check)) {
         buf_addf(script, "\naurora_retry %d", HEALTH_ATTEMPTS);
-        add_shell_word(script, " /bin/sh -c -- ", command->health_check->command);
+        if (check->command.p) add_shell_word(script, " /bin/sh -c -- ", check->command);
+        for (uint32_t i = 0; i < check->n_arguments; i++) add_shell_word(script, " ", check->arguments[i]);
     }
     buf_addc(script, '\n');
 }

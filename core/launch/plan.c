@@ -196,9 +196,9 @@ struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_
     const struct secret *login = plan->registry_secret.p ? secret_list_find(values, plan->registry_secret) : NULL;
     if (login && !registry_logins(login->value, a).p)
         return arena_strf(a,
-                          "Secret %.*s/%.*s must be a Docker config.json with a login in \"auths\" to be "
+                          "Secret %s must be a Docker config.json with a login in \"auths\" to be "
                           "\"registry.secret\" (a credential helper does not work)",
-                          STR_ARG(plan->task->job->role), STR_ARG(login->name));
+                          secret_path_in_job(plan->task->job, login, a));
     return variables_problem(plan, values, a);
 }
 
@@ -228,7 +228,7 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     plan->variables = traits[plan->kind].variables;
     plan->stop = traits[plan->kind].stop;
     plan->stop_signal = stop_signal_of(task);
-    plan->check_is_root = traits[plan->kind].checks_as_root && command.health_check && command.health_check->command.p;
+    plan->check_is_root = traits[plan->kind].checks_as_root && check_runs_command(command.health_check);
     plan->always_pulls = str_eq(command.pull, STR("always"));
 
     plan_data_mounts(plan, &command, a);

@@ -305,12 +305,15 @@ struct str script_of_check(const struct launch_plan *plan, const struct launch_p
                            struct arena *a)
 {
     const struct api_health_check *check = process->command.health_check;
-    assert(check && check->command.p);
+    assert(check_runs_command(check));
     struct buf script = begin_script(plan, form), run = { 0 };
 
     /* The task can write that file, so root must not run it. */
     if (!plan->check_is_root) add_secrets_file(&script, plan, parts[form].read_secrets);
-    add_exec_of_shell(&run, check->command);
+    if (check->command.p)
+        add_exec_of_shell(&run, check->command);
+    else
+        buf_adds(&run, "exec \"$@\"");
     return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
 }
 

@@ -27,7 +27,8 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
                              const struct launch_policy *policy, enum script_form form, struct arena *a);
 /* The content of SCRIPT_SECRETS_FILE. */
 struct str script_of_secrets(struct variable_list secrets, struct arena *a);
-/* Runs the command check of the process, with the same variables. */
+/* Runs the command check of the process, with the same variables. A check with `arguments` must get them as the
+ * script's own. */
 struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, enum script_form form,
                            struct arena *a);
 /* Does what Mesos's HTTP check does, with the headers in the URL's fragment (check_headers.h). */

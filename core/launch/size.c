@@ -167,6 +167,7 @@ static const char *process_size_error(const struct launch_plan *plan, const stru
 
     const struct api_health_check *check = process->command.health_check;
     bytes = check && check->command.p ? fitting_check_script(plan, process, a).n + 1 : 0;
+    for (uint32_t i = 0; check && i < check->n_arguments; i++) bytes += check->arguments[i].n + 1 + sizeof(char *);
     if (bytes > LIMIT_LAUNCH_BYTES)
         return arena_strf(a, "healthCheck.command must have at most %u bytes at launch (got %llu)", LIMIT_LAUNCH_BYTES,
                           (unsigned long long)bytes)

@@ -7,6 +7,7 @@
 #ifndef AURORA_CORE_SCHED_SCHED_IMPL_H
 #define AURORA_CORE_SCHED_SCHED_IMPL_H
 
+#include "core/base/map.h"
 #include "core/base/rng.h"
 #include "core/base/timers.h"
 #include "core/sched/sched.h"
@@ -146,6 +147,7 @@ struct sched {
     struct task_timer *task_timers; /* those that are set */
     struct stray *strays;
     struct members *members;
+    struct map failing_tasks; /* core/tasks/failed_checks.h */
     struct downloads *downloads;
     struct placement *placement;
     struct storage_checks *storage_checks;

@@ -1,5 +1,5 @@
 /* The one definition of an available instance: its task is RUNNING (so it is reachable and not being stopped), its
- * latest health check has not failed, and Mesos has not reported it lost.
+ * latest health check has not failed (but see failed_checks.h), and Mesos has not reported it lost.
  *
  * Health is stored with the task (core/thrift/task_messages.h), and features see a change of it as a change from
  * RUNNING to RUNNING. A report of loss leaves a task RUNNING only while core/tasks/brake.h holds the report back. */

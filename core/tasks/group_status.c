@@ -68,7 +68,7 @@ static struct member member_new(struct str task_id, struct str sidecar, const st
                                 struct arena *a)
 {
     struct member m = { .id = member_task_id(task_id, sidecar, a), .sidecar = arena_str(a, sidecar), .has_check = h };
-    if (h && h->command.p) {
+    if (check_runs_command(h)) {
         double secs = h->delay_secs + h->grace_period_secs + 2 * (h->interval_secs + h->timeout_secs);
         m.check_due_ms = (int64_t)(secs * 1000) + CHECK_SLACK_MS;
     }
@@ -81,8 +81,7 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     const struct launch_plan *plan = config_plan(t->config);
     if (plan->kind != LAUNCH_GROUP) return NULL;
     const struct api_command_task c = *launch_command(plan);
-    bool has_command_check = c.health_check && c.health_check->command.p;
-    if (!c.n_sidecars && !launch_fetches(plan) && !has_command_check) return NULL;
+    if (!c.n_sidecars && !launch_fetches(plan) && !check_runs_command(c.health_check)) return NULL;
 
     struct instance *in = xcalloc(1, sizeof(*in));
     struct arena *a = &in->arena;

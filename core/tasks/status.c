@@ -5,6 +5,7 @@
 #include "core/launch/plan.h"
 #include "core/launch/task_members.h"
 #include "core/tasks/brake.h"
+#include "core/tasks/failed_checks.h"
 #include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
@@ -257,8 +258,12 @@ static uint32_t status_updates(struct sched *s, const struct status_update *v, u
     for (; i < n && !step_full(&s->step); i++) {
         if (i % STORE_FETCHED_AT_ONCE == 0 && n > 1) fetch_tasks(s, &v[i], n - i);
         count_receipt(s, &v[i]);
-        if (take_update_of_opener(s, &v[i]) || members_take_update(s, &v[i])) continue;
-        if (status_apply(s, &v[i], (struct str){ 0 })) status_acknowledge(s, &v[i]);
+        if (take_update_of_opener(s, &v[i])) continue;
+
+        struct status_update u = v[i];
+        u.health = failed_checks_count(s, &v[i]);
+        if (members_take_update(s, &u)) continue;
+        if (status_apply(s, &u, (struct str){ 0 })) status_acknowledge(s, &u);
     }
     return i;
 }

@@ -43,7 +43,7 @@ static void fill_in(struct api_health_check *h)
     default_secs(&h->has_interval_secs, &h->interval_secs, 5);
     default_secs(&h->has_timeout_secs, &h->timeout_secs, 5);
     default_secs(&h->has_grace_period_secs, &h->grace_period_secs, 15);
-    if (!h->has_max_consecutive_failures) h->max_consecutive_failures = 2;
+    if (!h->has_max_consecutive_failures) h->max_consecutive_failures = CHECK_DEFAULT_FAILURES;
     h->has_max_consecutive_failures = true;
     struct api_http_check *http = h->http;
     if (http && !http->port.p) http->port = STR("health");
@@ -81,14 +81,19 @@ static bool is_same_name(struct str a, struct str b)
 
 static bool check_has_headers(const struct api_health_check *check)
 {
-    return check && check->http && check->http->has_headers;
+    return check->http && check->http->has_headers;
+}
+
+bool command_task_has_check(const struct api_command_task *command, bool (*test)(const struct api_health_check *))
+{
+    for (uint32_t i = 0; i < command->n_sidecars; i++)
+        if (command->sidecars[i].health_check && test(command->sidecars[i].health_check)) return true;
+    return command->health_check && test(command->health_check);
 }
 
 bool command_task_has_check_headers(const struct api_command_task *command)
 {
-    for (uint32_t i = 0; i < command->n_sidecars; i++)
-        if (check_has_headers(command->sidecars[i].health_check)) return true;
-    return check_has_headers(command->health_check);
+    return command_task_has_check(command, check_has_headers);
 }
 
 int http_check_find_header(const struct api_http_check *http, struct str name)
@@ -124,8 +129,11 @@ const char *http_check_headers_problem(const struct api_http_check *http, struct
 static const char *wrong_in_check(const struct api_health_check *h, struct arena *a)
 {
     const struct api_http_check *http = h->http;
-    if ((h->http != NULL) + (h->tcp != NULL) + (h->command.p != NULL) != 1)
+    if ((h->http != NULL) + (h->tcp != NULL) + check_runs_command(h) != 1)
         return "healthCheck must have exactly one of http, tcp and command";
+    if (h->has_arguments && h->command.p) return "healthCheck must not have both command and arguments";
+    if (h->has_arguments && !(h->n_arguments && str_trim(h->arguments[0]).n))
+        return "healthCheck.arguments must start with a program";
     if (h->command.p && !str_trim(h->command).n) return "healthCheck.command must not be empty";
     if (http && !(http->path.n && http->path.p[0] == '/')) return "healthCheck.http.path must begin with /";
     if (http && !str_eq(http->scheme, STR("http")) && !str_eq(http->scheme, STR("https")))
@@ -142,6 +150,10 @@ static const char *wrong_in_check(const struct api_health_check *h, struct arena
     int failures = h->max_consecutive_failures;
     if (!wrong && failures < 0)
         wrong = arena_strf(a, "healthCheck.maxConsecutiveFailures must not be negative (got %d)", failures).p;
+    if (!wrong && h->has_unavailable_after && (h->unavailable_after < 1 || h->unavailable_after - 1 > failures))
+        wrong = arena_strf(a, "healthCheck.unavailableAfter must be from 1 to maxConsecutiveFailures + 1 (got %d)",
+                           h->unavailable_after)
+                    .p;
     return wrong;
 }
 

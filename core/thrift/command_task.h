@@ -31,6 +31,8 @@ static inline bool task_is_extended(const struct api_task_config *t)
 
 /* From SIGTERM to SIGKILL, without killGraceSecs. */
 #define COMMAND_TASK_DEFAULT_GRACE_SECS 5
+/* Without maxConsecutiveFailures. */
+enum { CHECK_DEFAULT_FAILURES = 2 };
 
 /* Fills in the defaults of a health check. ERR_INVALID, with the reason in err_text unless that is NULL, for an object
  * that is not a valid CommandTask. Whether the task has the ports is for command_task_port() to say. */
@@ -55,6 +57,14 @@ bool task_config_has_port(const struct api_task_config *t, struct str name);
 struct str command_task_port_variable(struct str name, struct arena *a);
 /* The port of an HTTP or TCP check: the name of a port of the task, or a number. */
 bool command_task_port(const struct api_health_check *h, struct str *ret_port);
+
+/* Whether it is a command check, with or without a shell. It may be NULL. */
+static inline bool check_runs_command(const struct api_health_check *check)
+{
+    return check && (check->command.p || check->has_arguments);
+}
+/* Whether the check of the main process or of a sidecar passes the test. */
+bool command_task_has_check(const struct api_command_task *command, bool (*test)(const struct api_health_check *));
 
 /* At a launch, it separates the path of a check from its headers: core/launch/check_headers.h. */
 #define CHECK_HEADERS_MARK "#aurora-headers="

@@ -133,6 +133,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "allow": ("list", one_or_list(STRING)),
     "parameters": ("list", one_or_list(STRING)),
     "arguments": ("list", one_or_list(WORD)),
+    "check_command": ("string or list", {"anyOf": [STRING, {"type": "array", "items": WORD, "minItems": 1}]}),
     "ports": ("list or object", {"anyOf": [one_or_list(STRING), by_name(PORT)]}),
     "env": ("object", by_name({"anyOf": [WORD, object_of(["template"], template=STRING)]})),
     "env_files": ("list", one_or_list(STRING, object_of(["secret"], secret=STRING), object_of(["values"], values=MAP))),
@@ -227,7 +228,8 @@ def older_leaders_page(fields: list[Field]) -> str:
                 text += f"| `{field.name}` | {release} | {field.options[option]} |\n"
         outcome = field.options.get("before_0_6") or field.options.get("before_0_7", "Rejected.")
         is_of_0_7 = "needs_0_7" in field.options or "before_0_7" in field.options
-        for release in ("0.7",) if is_of_0_7 else ("0.3", "0.4", "0.6"):
+        earlier = ("0.7",) if is_of_0_7 else ("0.3", "0.4", "0.6")
+        for release in ("0.10",) if "needs_0_10" in field.options else earlier:
             part = f" with {field.options['partly']}" if "partly" in field.options else ""
             if is_of_0_7 or "needs_" + release.replace(".", "_") in field.options:
                 text += f"| `{field.name}`{part} | {release} | {outcome} |\n"

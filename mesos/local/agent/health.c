@@ -69,8 +69,10 @@ static void set_command(struct health *h, const Mesos__CommandInfo *c)
     h->as_agent = h->config.container != NULL;
     if (h->as_agent) enter_container(h, h->config.container);
     if (c && c->value && !c->shell) {
+        /* The first argument is argv[0], except to Mesos's Docker executor. */
+        size_t skipped = c->n_arguments && !h->config.has_docker_executor ? 1 : 0;
         WORDS_ADD(&h->argv, c->value);
-        if (c->n_arguments) words_add_list(&h->argv, (const char *const *)c->arguments + 1, c->n_arguments - 1);
+        for (size_t i = skipped; i < c->n_arguments; i++) WORDS_ADD(&h->argv, c->arguments[i]);
     } else {
         WORDS_ADD(&h->argv, "/bin/sh", "-c", c && c->value ? c->value : "false", "sh");
     }

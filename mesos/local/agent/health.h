@@ -27,6 +27,7 @@ struct health_config {
     const struct isolation *isolation; /* for probes too, which the task's variables can steer */
     const struct container *container; /* in which a command runs; NULL: on the host */
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
+    bool has_docker_executor;          /* the task is one for Mesos's Docker containerizer */
     struct guard *guard;
     struct process_marks mark; /* of the task, if it is a process of the host */
     bool has_passed;           /* under an earlier mesos-local, so neither the delay nor the grace period applies */

@@ -37,6 +37,7 @@ void run_start_checks(struct run *run)
                                .isolation = &run->isolation,
                                .container = run->container,
                                .network = holder ? holder : run->container,
+                               .has_docker_executor = run->info->container && run->info->container->docker,
                                .guard = run->config->guard,
                                .mark = run->mark,
                                .has_passed = run->checks.was_healthy,
