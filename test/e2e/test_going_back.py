@@ -102,10 +102,20 @@ class GoingBackTest(SecretsTest):
         self.deploy("web", "sleep 999", "PENDING", cpus=999, ports=["http"], routes=[{"host": "a.test", "rate": "1/s"}])
         self.assert_warnings("0.8.0", "-closed_environments", "would lose all its routes")
 
+    def test_the_check_names_the_features_of_0_10(self):
+        self.start()
+        self.deploy("web", "sleep 999", "PENDING", cpus=999, ports=["http"], routes=[{"host": "a.test", "rate": "1/s"}],
+                    health={"command": "true"})
+        self.assert_warnings("0.9.0")
+        self.deploy("list", "sleep 999", "PENDING", cpus=999, health={"command": ["true"]})
+        self.deploy("slow", "sleep 999", "PENDING", cpus=999, health={"command": "true", "unavailable_after": 2})
+        self.assert_warnings("0.9.0", '"health.command" with a list', '"health.unavailable_after"')
+        self.assert_warnings("0.8.0", '"health.command" with a list', '"health.unavailable_after"', "all its routes")
+
     def test_the_check_names_what_each_release_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")
-        self.assertIn("0.3.0", self.admin("check", "--rollback-to=0.9.0", status=2))
+        self.assertIn("0.3.0", self.admin("check", "--rollback-to=0.5.1", status=2))
         self.set("token")
         self.use("web", "token")
         self.deploy("db", "sleep 999", "RUNNING", data={"size": "10 MB"})

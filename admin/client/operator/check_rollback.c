@@ -7,6 +7,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/transfer/transfer.h"
 #include "core/thrift/task_backup.h"
@@ -28,15 +29,16 @@ enum target {
     TARGET_0_6,
     TARGET_0_7,
     TARGET_0_8,
+    TARGET_0_9,
     N_TARGETS
 };
 static const char *const target_names[N_TARGETS] = { "java",  "0.1.0", "0.2.0", "0.3.0", "0.4.0",
-                                                     "0.5.0", "0.6.0", "0.7.0", "0.8.0" };
+                                                     "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0" };
 
 static const char *chosen;
 
 const struct option rollback_options[] = {
-    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0,0.7.0,0.8.0", &chosen,
+    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0,0.6.0,0.7.0,0.8.0,0.9.0", &chosen,
            "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
     OPTIONS_END,
 };
@@ -127,6 +129,62 @@ static void find_in_applications(struct check *c, enum target target)
     }
 }
 
+/* 0 stands for the newest one. */
+static const struct api_release *ask_release(struct check *c, struct api_job_key *application, int32_t number)
+{
+    struct api_get_release_args args = { .application = application };
+    THRIFT_SET(&args, number, number);
+    THRIFT_SET(&args, with_changes, true);
+    const struct api_release_result *result = ask(c, API_METHOD_GET_RELEASE, &args).release_result;
+    return result ? result->release : NULL;
+}
+
+/* Whether the job has another image than in the earlier release, under the same name. */
+static bool tag_has_moved(const struct api_release_job *j, const struct api_release *earlier)
+{
+    for (uint32_t i = 0; i < j->n_changes; i++)
+        if (str_eq(j->changes[i].field, STR("docker")) || str_eq(j->changes[i].field, STR("docker.image")))
+            return false;
+
+    for (const struct api_release_job *before = earlier->jobs; before < earlier->jobs + earlier->n_jobs; before++)
+        if (job_key_eq(before->key, j->key))
+            return before->image_id.p && j->image_id.p && !str_eq(before->image_id, j->image_id);
+    return false;
+}
+
+static void find_in_newest_release(struct check *c, struct api_job_key *application)
+{
+    const struct api_release *r = ask_release(c, application, 0);
+    if (!r || (!r->failure && !r->reverts_to)) return;
+
+    if (r->failure && r->failure->is_deployed) {
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "Release %d of %s would count as undone, although its jobs run. Repair %s, and run its file "
+                          "again.",
+                          r->number, job_text(c->cluster->name, application),
+                          job_text(c->cluster->name, r->failure->job));
+        return;
+    }
+
+    /* Earlier versions launch the tag. A failed release has moved that on, and a revert has not moved it back. */
+    const struct api_release *earlier = r->replaces ? ask_release(c, application, r->replaces) : NULL;
+    for (const struct api_release_job *j = r->jobs; earlier && j < r->jobs + r->n_jobs; j++)
+        if (tag_has_moved(j, earlier))
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "%s could start with the image that its tag names, which it does not run since release "
+                              "%d. Release it with a tag of its own first.",
+                              job_text(c->cluster->name, j->key), r->number);
+}
+
+static void find_in_releases(struct check *c)
+{
+    const struct api_applications_result *all =
+        ask(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 }).applications_result;
+    for (uint32_t i = 0; all && i < all->n_applications; i++) find_in_newest_release(c, all->applications[i].key);
+    if (all && all->n_applications)
+        check_add_finding(c, LEVEL_NOTE, NULL, "New tasks would run their tag, and not the image of their release.");
+}
+
 static void find_in_secrets(struct check *c, enum target target)
 {
     if (target >= TARGET_0_4 && !may_list(c, API_METHOD_LIST_SECRETS, "Secrets of environments")) return;
@@ -136,9 +194,8 @@ static void find_in_secrets(struct check *c, enum target target)
         const struct api_secret_summary *s = &all->secrets[i];
         if (s->environment.p)
             check_add_finding(c, LEVEL_WARNING, NULL,
-                              "The secret %s/%s of the environment %s would be lost. Its jobs would get the role's "
-                              "secret, or no longer start.",
-                              s->role.p, s->name.p, s->environment.p);
+                              "The secret %s would be lost. Its jobs would get the role's secret, or no longer start.",
+                              secret_path(s->role, s->environment, s->name, &client.arena));
         if (s->environment.p || target >= TARGET_0_4) continue;
 
         check_add_finding(c, LEVEL_WARNING, NULL, "The stored secret %s/%s would be lost. Keep a backup and its key.",
@@ -235,9 +292,9 @@ static void find_in_deleted_secrets(struct check *c)
     const struct api_secrets_result *all =
         ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 }).secrets_result;
     for (uint32_t i = 0; all && i < all->n_deleted; i++)
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "The deleted secret %s/%s of the environment %s could no longer be restored.",
-                          all->deleted[i].role.p, all->deleted[i].name.p, all->deleted[i].environment.p);
+        check_add_finding(
+            c, LEVEL_WARNING, NULL, "The deleted secret %s could no longer be restored.",
+            secret_path(all->deleted[i].role, all->deleted[i].environment, all->deleted[i].name, &client.arena));
 }
 
 /* ---- jobs ---- */
@@ -312,9 +369,27 @@ static void find_fields_of_0_9(struct check *c, const struct api_task_config *ta
                           job_text(c->cluster->name, task->job));
 }
 
+static void find_fields_of_0_10(struct check *c, const struct api_task_config *task)
+{
+    const char *field = jobspec_field_of_0_10(task, &client.arena);
+    if (field)
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start. %s is not supported there.",
+                          job_text(c->cluster->name, task->job), field);
+
+    /* Only the agent knows the VOLUMEs of an image. */
+    const struct launch_plan *plan = launch_plan_make(task, &client.arena);
+    if (plan->in_docker && (plan->has_data || launch_command(plan)->has_storage))
+        check_add_finding(c, LEVEL_NOTE, NULL,
+                          "If an image has a VOLUME below a mount of \"data\" or \"storage\", its job would no longer "
+                          "see the files there. See docs/reference/volumes.md.");
+}
+
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
+    find_fields_of_0_10(c, task);
+    if (target == TARGET_0_9) return;
+
     const struct api_backup_policy *policy = task_backup_policy(task, &client.arena);
     if (policy && policy->has_rehearse)
         check_add_finding(c, LEVEL_WARNING, NULL,
@@ -525,6 +600,13 @@ static void find_in_settings(struct check *c, enum target target)
 
 static void find_losses(struct check *c, enum target target)
 {
+    if (target >= TARGET_0_7) find_in_releases(c);
+    if (target == TARGET_0_9) {
+        find_in_jobs(c, target);
+        find_in_updates(c, target);
+        return;
+    }
+
     if (target >= TARGET_0_7) find_in_settings(c, target);
     if (target < TARGET_0_7) find_in_log(c);
     if (target < TARGET_0_5) find_in_access(c);
