@@ -165,6 +165,89 @@ class Application(TaskClientTest):
         self.load(web=labelled(), rival=labelled())
         self.assertRegex(self.notes, f"(web|rival) has no route for {HOST}, which leads to")
 
+    def test_nginx_forwards_nothing_after_a_return(self) -> None:
+        up, forward = "return 301 https://$host$request_uri;", "proxy_pass http://web:8000;"
+        hook = f"server {{ listen 443 ssl; location /hook {{ {forward} }} server_name {HOST}; }}"
+        proxy = NGINX | {"ports": ["80:80", "443:443"]}
+        for plain in (f"{up} location / {{ {forward} }}", f"location / {{ {forward} }} {up}",
+                      f"location / {{ {up} {forward} }}", f"location / {{ {forward} {up} }}"):
+            conf = f"server {{ listen 80; server_name {HOST}; {plain} }}\n{hook}"
+            self.assertEqual(self.load(conf=conf, proxy=proxy, web={}), {f"{HOST}/hook": "web:8000"}, plain)
+
+        # Only nginx can keep these paths from the service.
+        for closed in "location /admin { }", "location /admin { access_log off; }", f"location /admin {{ {up} }}":
+            self.assertEqual(self.load(conf=nginx_site(closed), proxy=NGINX, web={}), {HOST: "proxy:80"}, closed)
+
+    def test_a_site_of_caddy_that_only_redirects_gives_no_route(self) -> None:
+        hook = f"{HOST} {{\nreverse_proxy /hook/* web:8000\n}}\n"
+        for address, target in ((f"http://{HOST}", "{host}{uri}"), (f"{HOST}:80", f"{HOST}{{uri}} permanent"),
+                                (":80", "{http.request.host}{uri}")):
+            plain = f"{address} {{\n  redir https://{target} # up\n}}\n"
+            self.assertEqual(self.load(conf=plain + hook, proxy=CADDY, web={}), {f"{HOST}/hook": "web:8000"})
+            self.assertEqual(self.load(conf=caddy_site("file_server") + plain, proxy=CADDY, web={}), {HOST: "proxy:80"})
+            self.assertNotIn("redir", self.text)
+
+        self.load(conf=f"http://old.org {{\nredir https://{HOST}{{uri}}\n}}\n{hook}", proxy=CADDY, web={})
+        self.assertIn("redir", self.text)
+
+    def test_a_label_of_caddy_leads_to_its_target(self) -> None:
+        def label(value: str) -> dict[str, object]:
+            return {"labels": {"caddy": HOST, "caddy.reverse_proxy": value}}
+
+        self.assertEqual(self.load(web=label("api:9000"), api={}), {HOST: "api:9000"})
+        self.assertEqual(self.load(web=label("/a/* http://api:9000"), api={}), {f"{HOST}/a": "api:9000"})
+        self.assertEqual(self.load(web=label("https://elsewhere.org")), {})
+        self.assertIn(f"{HOST} has no route to https://elsewhere.org", self.notes)
+        self.assertEqual(self.load(web=label("/ {{upstreams 8000}}")), {})
+        self.assertIn("exact path", self.notes)
+
+    def test_a_long_guard_is_summarized(self) -> None:
+        conf = "include /a; limit_req_zone x;" + nginx_site("include /b; geo a; mirror b; auth_request /c;")
+        self.assertEqual(self.load(conf=conf, proxy=NGINX, web={}), {})
+        self.assertIn('kept out by nginx\'s "auth_request" and 4 other settings;', self.notes)
+        self.load(f"--host=proxy={HOST}", conf=conf, proxy=NGINX, web={})
+        self.assertEqual(self.notes.count('"include"'), 1)
+
+    def test_checks_behave_as_under_compose(self) -> None:
+        words = ["/app", "health check", "$$HOME", "", "http://localhost:8000/{{x}}"]
+        self.load(web={"healthcheck": {"test": ["CMD", *words], "retries": 25}},
+                  shell={"healthcheck": {"test": ["CMD-SHELL", "a || b"]}},
+                  once={"healthcheck": {"test": "a", "retries": 1}})
+        checks = {name: (job["health"]["command"], job["health"].get("unavailable_after"))
+                  for name, job in self.jobs.items()}
+        self.assertEqual(checks, {"web": (["/app", "health check", "$HOME", "", "http://localhost:8000/{{{{x}}"], 25),
+                                  "shell": ("a || b", 3), "once": ("a", None)})
+        self.assertEqual(self.notes.count("before its check passes"), 1)
+
+        (self.dir / ".env").write_text("API_TOKEN=open-sesame")
+        self.load(web={"healthcheck": {"test": ["CMD", "/app", "${API_TOKEN}"]}})
+        self.assertEqual(self.jobs["web"]["health"]["command"], '/app "$CHECK_API_TOKEN"')
+        self.assertIn("needs sh", self.notes)
+
+    def test_a_database_is_not_checked_through_its_socket(self) -> None:
+        for image, test, port, ram in (("mysql:8.4", ["CMD", "mysqladmin", "ping", "-h", "localhost"], "tcp3306", 512),
+                                       ("mariadb:11", "mariadb-admin ping", "tcp3306", 128),
+                                       ("postgres:17", ["CMD-SHELL", "pg_isready -U a"], "tcp5432", 64),
+                                       ("postgres:17", "pg_isready -h 127.0.0.1", None, 64),
+                                       ("mariadb:11", ["CMD", "healthcheck.sh", "--connect"], None, 128)):
+            self.load(db={"image": image, "healthcheck": {"test": test, "retries": 5}}, web={"depends_on": ["db"]})
+            health = self.jobs["db"]["health"]
+            self.assertEqual((health.get("port"), "command" in health, health["unavailable_after"]), (port, not port, 5))
+            self.assertEqual(self.jobs["db"]["ram"], f"{ram} MB")
+
+        self.load(backups={"image": "mariadb", "command": "sh -c 'mariadb-dump'"})
+        self.assertEqual(self.jobs["backups"]["ram"], "64 MB")
+
+        self.load(db=DB | {"command": "postgres -c listen_addresses=", "healthcheck": {"test": "pg_isready"}})
+        self.assertEqual(self.jobs["db"]["health"]["command"], "pg_isready")
+        self.assertIn("connect to 127.0.0.1", self.notes)
+
+    def test_a_site_with_shared_files_gets_no_extra_instance(self) -> None:
+        files = {"volumes": ["files:/data"]}
+        self.load(web=labelled() | files, worker=files)
+        self.assertEqual(self.jobs["web"]["update"]["surge"], 0)
+        self.assertRegex(self.notes, "web may lock its files.*surge")
+
     def test_no_route_bypasses_a_login(self):
         uses = "routers.web.middlewares=m"
         for services in (
@@ -303,7 +386,8 @@ class Application(TaskClientTest):
         self.load(conf=nginx_site() + "server { server_name b.org; return 301 https://$host$request_uri; }",
                   proxy=NGINX, web={})
         self.assertIn("route for b.org", self.notes)
-        for service in {"migrate": labelled()}, {"s3": {"image": "minio/minio", "environment": {"VIRTUAL_HOST": HOST}}}:
+        for service in ({"migrate": labelled()}, {"web": {"labels": {"virtual.host": HOST}}},
+                        {"s3": {"image": "minio/minio", "environment": {"VIRTUAL_HOST": HOST}}}):
             self.load(**service)
             self.assertIn(f"no route for {HOST}", self.notes)
 
@@ -475,8 +559,9 @@ class Application(TaskClientTest):
         self.assertIn("db", self.jobs)
         self.assertIn("in DB_HOST of web", self.notes)
 
-        self.load(db=db | {"healthcheck": {"test": "pg_isready -h box"}}, web={"environment": ["DB_HOST=db"]})
-        self.assertIn("in the health check of db", self.notes)
+        for test in "redis-cli -h box ping", ["CMD", "redis-cli", "-h", "box", "ping"]:
+            self.load(db=db | {"image": "redis", "healthcheck": {"test": test}}, web={"environment": ["DB_HOST=db"]})
+            self.assertIn("in the health check of db", self.notes)
 
     def test_host_names_of_containers(self) -> None:
         self.load(a={"hostname": "a"}, b={"image": "rabbitmq:4"}, c={"image": "rabbitmq:4", "hostname": "node"})

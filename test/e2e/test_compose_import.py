@@ -105,7 +105,7 @@ class Import(TaskClientTest):
         self.write({"compose.yaml": "name: shop\nservices:\n  web: {image: a}"})
         for verb in ("plan", "run", "inspect"):
             error = self.aurora("job", verb, str(self.dir / "compose.yaml"), status=3).stderr.decode()
-            self.assertRegex(error, "is a Docker Compose file.*\n  aurora job import --key ROLE/ENV .*compose.yaml")
+            self.assertRegex(error, "is a Docker Compose file.*\n  aurora job import --application .* --host .*compose.yaml")
 
     def test_commands(self):
         for fields, entrypoint, args in (
@@ -248,7 +248,9 @@ class Import(TaskClientTest):
             ("test: [NONE], interval: 1s", None),
             ("test: a, disable: true", None),
         ):
-            self.assertEqual((self.job(f"healthcheck: {{{check}}}").get("health"), self.notes), (health, ""))
+            self.assertEqual(self.job(f"healthcheck: {{{check}}}").get("health"), health)
+            self.assertEqual(re.findall("needs sh|before its check passes|not translated", self.notes),
+                             ["needs sh"] * ("[CMD," in check) + ["before its check passes"] * bool(health))
         self.job("healthcheck: {interval: 1s}")
         self.assert_noted("4: not translated: healthcheck")
         self.assertEqual(self.job("healthcheck: {test: a, interval: 1s}")["health"]["grace"], "60s")

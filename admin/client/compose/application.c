@@ -69,8 +69,26 @@ static void add_check_of_port(const struct project *p, struct service *s)
     job_set_watch(s);
 }
 
+/* A check through the socket would pass on the temporary server, and the release would go on too early. */
+static void check_database_over_tcp(struct project *p, struct service *s)
+{
+    /* With several ports, it may not listen on each. With these settings, it may listen on none. */
+    const char *words = command_line(item_find(s->job, STR("args"))).p;
+    if (s->ports->n != 1 || strstr(words, "networking") || strstr(words, "listen_")) {
+        translate_check_command(p, s, s->socket_check);
+        note_add(p, s->socket_check,
+                 "let this check connect to 127.0.0.1, or it may pass before the first start is over");
+        return;
+    }
+
+    struct item *health = item_find(s->job, STR("health"));
+    item_find(health, STR("command"))->name = STR("port");
+    item_set_text(health, "port", s->ports->v->name)->comment =
+        "in place of the project's check, which could pass before the first start is over";
+}
+
 /* A job with routes gets an extra instance during an update. Under Compose, two never had the same files open. */
-static void avoid_second_writer(struct service *s)
+static void avoid_second_writer(struct project *p, struct service *s)
 {
     if (!item_first(item_find(s->job, STR("routes"))) || item_first(item_find(s->job, STR("data")))) return;
     if (item_find(s->job, STR("instances"))->kind != ITEM_NULL) return;
@@ -78,6 +96,9 @@ static void avoid_second_writer(struct service *s)
         if (name_ends_in(directory->text, ":ro")) continue;
         item_set_number(item_field(s->job, STR("update"), ITEM_MAP), "surge", 0)->comment =
             "1 avoids the pause in a release, if two instances can share \"storage\"";
+        note_add(p, s->from, "%s may lock its files in \"storage\", so it has \"surge: 0\", and a release pauses it",
+                 s->job_name.p);
+        return;
     }
 }
 
@@ -113,8 +134,9 @@ void application_finish(struct project *p)
         if (++n_jobs > LIMIT_RELEASE_JOBS)
             project_error(p, s->from, "an application must have at most %d jobs", LIMIT_RELEASE_JOBS);
         if (s->caddyfile) replace_caddyfile(p, s);
+        if (s->socket_check) check_database_over_tcp(p, s);
         add_check_of_port(p, s);
-        avoid_second_writer(s);
+        avoid_second_writer(p, s);
         translate_backup(p, s);
         EACH_ITEM (field, s->job)
             if (!is_listed(field->name, "job routes")) escape_braces(field);

@@ -82,6 +82,20 @@ static void read_label(struct project *p, struct service *s, const struct item *
 
     struct site site = { .at = block, .service = s, .port = 80 };
     read_upstreams(label->text, &site);
+
+    /* Without {{upstreams}}, the label names its target, which need not be the service that has the label. */
+    if (forwards && !strstr(label->text.p, "upstreams")) {
+        struct str words = label->text, target = next_word(&words, BLANKS);
+        if (site.path.p) target = next_word(&words, BLANKS);
+        forwards = site_set_upstream(p, &site, target);
+        if (!forwards) {
+            guard_add(&guard, "the label %s", label->name.p);
+            note_action(p, label, "%s has no route to %s, which is no service of this file", block->text.p, target.p);
+        }
+    }
+    site.is_exact_path = site.path.n && !name_ends_in(site.path, "*");
+    if (site.is_exact_path && site.path.n == 1) site.guard = "the exact path of its label";
+
     struct str addresses = block->text.n ? block->text : STR(":80");
     for (struct str word; !p->status && (word = next_word(&addresses, BLANKS ",")).n;) {
         struct address a = parse_address(word);
@@ -93,12 +107,18 @@ static void read_label(struct project *p, struct service *s, const struct item *
         /* Caddy merges the labels of all services that name a host. A snippet counts only where it is imported. */
         if (guard && word.p[0] != '(') barrier_add(p, label, a.host, guard);
         if (forwards && (a.path.n > 1 || (port_of(a) != 80 && port_of(a) != 443)))
-            guard_add(&s->guard, "the address %s", word.p);
+            guard_add(&site.service->guard, "the address %s", word.p);
     }
 }
 
 void read_caddy_labels(struct project *p, struct service *s)
 {
+    /* The other labels of caddy-gen are not read, and may keep visitors out. */
+    const struct item *host = item_find(s->labels, STR("virtual.host"));
+    if (host)
+        note_action(p, s->from, "%s has no route for %s; for one, add --host %s=NAME", s->from->name.p, host->text.p,
+                    s->from->name.p);
+
     EACH_ITEM (block, s->labels) {
         if (!str_has_prefix(block->name, "caddy") || strchr(block->name.p, '.')) continue;
         const char *prefix = arena_strf(&client.arena, "%s.", block->name.p).p;
@@ -303,6 +323,29 @@ static void read_line(struct caddyfile *c, struct str written)
     if (c->block != BLOCK_GLOBAL || c->depth) buf_addf(part, "%.*s\n", STR_ARG(written));
 }
 
+/* For a line at the top level: if it begins a site that only redirects from HTTP to HTTPS, removes the rest of that
+ * block from the text. The edge does its work, and behind the edge it would redirect for ever. */
+static bool skip_redirect_to_https(struct caddyfile *c, struct str first_line, struct str *text)
+{
+    struct str addresses = expand_line(c, first_line), rest = *text;
+    if (!name_ends_in(addresses, "{") || addresses.n == 1 || addresses.p[0] == '(') return false;
+    for (struct str word, words = addresses; (word = next_word(&words, BLANKS ",{")).n;)
+        if (parse_address(word).is_https) return false;
+
+    bool redirects = false;
+    for (struct str line; rest.n && !str_eq(line = expand_line(c, str_cut(&rest, '\n')), STR("}"));) {
+        if (!line.n) continue;
+        if (!str_eq(next_word(&line, BLANKS), STR("redir"))) return false;
+
+        struct str target = next_word(&line, BLANKS), host = parse_address(target).host;
+        redirects = str_has_prefix(target, "https://") &&
+                    (matches_any(host, "{*host}*") || find_host(addresses, str_cut(&host, '{')));
+        if (!redirects) return false;
+    }
+    if (redirects) *text = rest;
+    return redirects;
+}
+
 void read_caddyfile(struct project *p, const struct service *s, struct str text, struct proxy_settings *out)
 {
     struct caddyfile c = { .p = p, .s = s, .out = out, .snippets.kind = ITEM_MAP };
@@ -318,7 +361,7 @@ void read_caddyfile(struct project *p, const struct service *s, struct str text,
             is_complete = false;
             continue;
         }
-        read_line(&c, line);
+        if (c.depth || !skip_redirect_to_https(&c, line, &text)) read_line(&c, line);
     }
 
     /* A single site serves any host, so that only the route names it. */

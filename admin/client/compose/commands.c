@@ -198,6 +198,43 @@ static struct str check_command(struct project *p, struct service *s, const stru
     return text;
 }
 
+/* Only a shell can put a secret into a word, and in a list a placeholder would be expanded. */
+static bool can_do_without_shell(const struct item *test)
+{
+    if (!item_is(item_first(test), "CMD") || !test->first->next) return false;
+    EACH_ITEM (word, test)
+        if (word->masked.p || placeholder_next(&(struct str){ word->text.p, word->text.n }, &(struct placeholder){ 0 }))
+            return false;
+    return str_trim(test->first->next->text).n > 0;
+}
+
+void translate_check_command(struct project *p, struct service *s, const struct item *test)
+{
+    struct item *health = item_find(s->job, STR("health"));
+    if (p->application && can_do_without_shell(test)) {
+        struct item *words = item_field(health, STR("command"), ITEM_LIST);
+        for (const struct item *word = test->first->next; word; word = word->next)
+            item_add_element(words, ITEM_TEXT, text_of(p, word));
+        return;
+    }
+
+    item_set_text(health, "command", check_command(p, s, test));
+    if (item_is(item_first(test), "CMD") && !service_is_backend(s))
+        note_add(p, test, "this check needs sh in the image; \"health.command\" as a list needs none");
+}
+
+/* At their first start, these images fill the database through a temporary server that has only a socket. */
+static bool may_check_temporary_server(const struct service *s, const struct item *test)
+{
+    if (!service_has_image(s, "postgres postgis timescaledb pgvector pgvecto-rs pgautoupgrade mysql mysql-server "
+                              "mariadb percona percona-server"))
+        return false;
+
+    /* MariaDB's script waits for the network. */
+    const char *check = command_line(test).p;
+    return !strstr(check, "127.0.0.1") && !(strstr(check, "healthcheck.sh") && strstr(check, "--connect"));
+}
+
 /* Docker takes 0 for its default too. */
 static double check_seconds(struct project *p, const struct item *check, const char *name, double default_secs)
 {
@@ -226,7 +263,12 @@ static void translate_health(struct project *p, struct service *s)
     if (attempts <= 0) attempts = CHECK_RETRIES;
 
     struct item *health = item_field(s->job, STR("health"), ITEM_MAP);
-    item_set_text(health, "command", check_command(p, s, test));
+    item_field(health, STR("command"), ITEM_NULL);
+    if (p->application && may_check_temporary_server(s, test))
+        s->socket_check = test;
+    else
+        translate_check_command(p, s, test);
+
     double every = check_seconds(p, check, "interval", CHECK_EVERY_SECS);
     job_set_duration(health, "every", p->application ? fmin(every, MOST_EVERY_SECS) : every);
     job_set_duration(health, "timeout", check_seconds(p, check, "timeout", CHECK_TIMEOUT_SECS));
@@ -236,6 +278,13 @@ static void translate_health(struct project *p, struct service *s)
     if (p->application) grace = fmax(grace, FIRST_START_SECS);
     job_set_duration(health, "grace", fmin(fmax(grace, LEAST_GRACE_SECS), MOST_GRACE_SECS));
     item_set_text(health, "failures", STR("unlimited"));
+    if (p->application && attempts > 1) item_set_number(health, "unavailable_after", (double)attempts);
+
+    if (p->has_noted_checks) return;
+    p->has_noted_checks = true;
+    note_add(p, check, "unlike in Compose, a job gets no requests or calls before its check passes, and %s",
+             p->application ? "after \"retries\" failures in a row"
+                            : "after a failure; see \"health.unavailable_after\"");
 }
 
 void translate_commands(struct project *p, struct service *s)

@@ -144,6 +144,14 @@ struct str keep_text(struct buf *text)
     return copy;
 }
 
+struct str command_line(const struct item *command)
+{
+    struct buf line = { 0 };
+    if (command) buf_addf(&line, "%.*s", STR_ARG(command->text));
+    EACH_ITEM (word, command) buf_addf(&line, " %.*s", STR_ARG(word->text));
+    return keep_text(&line);
+}
+
 struct str text_after(struct str text, size_t n)
 {
     assert(n <= text.n);

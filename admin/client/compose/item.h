@@ -60,6 +60,8 @@ struct item *item_add_element(struct item *list, enum item_kind kind, struct str
 
 /* Moves the content of the buffer into client.arena, and releases the buffer. */
 struct str keep_text(struct buf *text);
+/* A `command` as one line, whether it is a string or a list. Empty for NULL. */
+struct str command_line(const struct item *command);
 /* The text after the first `n` bytes. */
 struct str text_after(struct str text, size_t n);
 /* Removes the next word from the text. It is empty at the end. */

@@ -168,7 +168,7 @@ static void mention_check(struct project *p, struct service *s)
     const struct item *command = item_find(item_find(s->job, STR("health")), STR("command"));
     if (!command || !p->application) return;
 
-    struct str rest = command->text, previous = STR("");
+    struct str rest = command_line(command), previous = STR("");
     for (struct str word; (word = next_word(&rest, " \t\n\"'=")).n; previous = word) {
         if (is_listed(previous, "-h --host"))
             service_mention(s, word, "the health check")->name = STR("HOST");

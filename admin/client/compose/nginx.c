@@ -9,7 +9,7 @@ static const char tuning[] =
     "user pid events http worker_processes worker_connections access_log error_log log_format default_type sendfile "
     "tcp_nopush tcp_nodelay keepalive keepalive_timeout server_tokens client_max_body_size http2 resolver "
     "proxy_http_version proxy_redirect proxy_buffering proxy_request_buffering proxy_cache_bypass proxy_read_timeout "
-    "proxy_send_timeout proxy_connect_timeout send_timeout";
+    "proxy_send_timeout proxy_connect_timeout send_timeout chunked_transfer_encoding";
 
 /* Further directives that work the same behind the edge. is_harmless() checks the arguments of some more. */
 static const char harmless_directives[] =
@@ -17,7 +17,8 @@ static const char harmless_directives[] =
     "charset expires etag autoindex internal add_header auth_basic auth_basic_user_file log_not_found limit_except "
     "gzip* proxy_* fastcgi_* uwsgi_* client_* *_hash_* *_buffers *_timeout *_redirect sub_filter* open_file_cache* "
     "worker_* multi_accept use daemon ssl_certificate ssl_certificate_key ssl_trusted_certificate ssl_protocols "
-    "ssl_ciphers ssl_prefer_server_ciphers ssl_session_* ssl_dhparam ssl_ecdh_curve ssl_stapling*";
+    "ssl_ciphers ssl_prefer_server_ciphers ssl_session_* ssl_dhparam ssl_ecdh_curve ssl_stapling* "
+    "ssl_early_data lingering_*";
 /* Conditions of `if` and `map` that are the same for every visitor. */
 static const char harmless_conditions[] =
     "$host $uri $request_uri $request_method $http_upgrade $http_accept $http_x_forwarded_proto -[def] !-[def]";
@@ -111,26 +112,56 @@ struct nginx_file {
     const char *server_guard;
     uint16_t server_port; /* of its last `listen` */
     bool has_public_port;
+    struct site *forwarded; /* by its locations, without hosts */
+    bool server_returns;    /* before any location is chosen */
+
+    /* Of the open `location` block: */
+    int location_depth;        /* 0: there is none */
+    struct site upstream_site; /* from proxy_pass; without a service, there is none */
+    bool location_returns;
 };
 
 /* False if routes cannot do the same. */
 static bool read_proxy_pass(struct nginx_file *f, struct str url)
 {
-    if (!str_has_prefix(url, "http://")) return false;
+    if (!f->location_depth || !str_has_prefix(url, "http://")) return false;
     url = text_after(url, strlen("http://"));
 
     /* A path in the URL replaces that of the location. */
     if (str_eq(f->location, STR("/")) && name_ends_in(url, "/")) url.n--;
     const struct item *upstream = item_find(&f->upstreams, url);
-    struct site site = { .at = f->out->at, .path = f->location };
+    struct site site = { .at = f->out->at, .host = STR(""), .path = f->location };
     if (!site_set_upstream(f->p, &site, upstream ? upstream->text : url)) return false;
 
-    struct str hosts = f->hosts;
-    do {
-        site.host = next_word(&hosts, BLANKS);
-        if (!site_add(f->p, &f->out->sites, site)->path.p) return false;
-    } while (hosts.n && !f->p->status);
+    f->upstream_site = site;
     return true;
+}
+
+static void does_more(struct nginx_file *f, struct str directive)
+{
+    if (!f->out->extra.p) f->out->extra = directive;
+}
+
+/* `return` comes before `proxy_pass`, wherever it is written. In an `if`, it applies only to some requests. */
+static bool read_return(struct nginx_file *f, struct str target)
+{
+    f->server_returns |= f->server_depth && f->depth == f->server_depth;
+    f->location_returns |= f->location_depth && f->depth == f->location_depth;
+    return strstr(target.p, " https://$") && name_ends_in(target, "$request_uri");
+}
+
+static void end_location(struct nginx_file *f)
+{
+    bool forwards = f->upstream_site.service && !f->location_returns;
+    struct site **list = f->server_depth ? &f->forwarded : &f->out->sites;
+    if (forwards && !site_add(f->p, list, f->upstream_site)->path.p) does_more(f, STR("proxy_pass"));
+
+    /* Routes cannot keep the requests for such a path from the location above it. */
+    if (!forwards && !(f->location_returns && str_eq(f->location, STR("/")))) does_more(f, STR("location"));
+
+    f->location_depth = 0;
+    f->upstream_site.service = NULL;
+    f->location_returns = false;
 }
 
 static bool read_block(struct nginx_file *f, struct str name, struct str arguments)
@@ -143,8 +174,16 @@ static bool read_block(struct nginx_file *f, struct str name, struct str argumen
         f->has_public_port = false;
     }
     if (str_eq(name, STR("upstream"))) f->upstream = next_word(&arguments, BLANKS);
-    if (str_eq(name, STR("location"))) f->location = arguments;
     if (is_listed(name, "map types") || strstr(arguments.p, "acme-challenge")) f->skipped_depth = f->depth;
+    if (str_eq(name, STR("location")) && !f->skipped_depth) {
+        /* Only one location is followed at a time. */
+        if (f->location_depth) {
+            end_location(f);
+            does_more(f, name);
+        }
+        f->location = arguments;
+        f->location_depth = f->depth;
+    }
     return is_listed(name, "events http server upstream location map");
 }
 
@@ -178,7 +217,7 @@ static bool read_directive(struct nginx_file *f, struct str name, struct str arg
 
     if (str_eq(name, STR("proxy_pass"))) return read_proxy_pass(f, first);
     if (str_eq(name, STR("proxy_set_header"))) return is_forwarding_header(first);
-    if (str_eq(name, STR("return"))) return strstr(rest.p, " https://$") && name_ends_in(rest, "$request_uri");
+    if (str_eq(name, STR("return"))) return read_return(f, rest);
     if (str_eq(name, STR("include"))) return name_ends_in(first, "mime.types options-ssl-nginx.conf");
     return is_listed(name, tuning) || str_has_prefix(name, "ssl_") || str_has_prefix(name, "gzip");
 }
@@ -201,8 +240,15 @@ static void end_server(struct nginx_file *f)
         struct str host = next_word(&hosts, BLANKS);
         proxy_add_host(f->out, host, f->server_guard);
         if (!is_public) proxy_add_private_host(f->out, host, f->server_port);
+        for (const struct site *site = f->forwarded; site && !f->server_returns && !f->p->status; site = site->next) {
+            struct site copy = *site;
+            copy.host = host;
+            if (copy.path.p) site_add(f->p, &f->out->sites, copy);
+        }
     } while (hosts.n);
 
+    f->forwarded = NULL;
+    f->server_returns = false;
     f->server_depth = 0;
     f->server_guard = NULL;
 }
@@ -210,6 +256,7 @@ static void end_server(struct nginx_file *f)
 static void end_block(struct nginx_file *f)
 {
     if (!f->depth) return;
+    if (f->depth == f->location_depth) end_location(f);
     if (f->depth == f->server_depth) end_server(f);
     if (f->depth == f->skipped_depth) f->skipped_depth = 0;
     f->upstream = (struct str){ 0 };
@@ -231,7 +278,7 @@ static void read_statement(struct nginx_file *f, struct str words, char end)
     if (!is_harmless(name, arguments))
         guard_add(f->server_depth ? &f->server_guard : &f->out->guard, "nginx's \"%s\"", name.p);
     bool only_forwards = end == '{' ? read_block(f, name, arguments) : read_directive(f, name, arguments);
-    if (!only_forwards && !f->out->extra.p) f->out->extra = name;
+    if (!only_forwards) does_more(f, name);
 }
 
 void read_nginx_file(struct project *p, struct str text, struct proxy_settings *out)

@@ -301,7 +301,8 @@ static uint16_t port_after(const struct item *item, const char *addresses)
 static void add_own_ports(struct port_list *list)
 {
     struct service *s = list->s;
-    uint16_t checked = port_after(item_find(item_find(s->job, STR("health")), STR("command")), "localhost: 127.0.0.1:");
+    struct item check = { .text = command_line(item_find(item_find(s->job, STR("health")), STR("command"))) };
+    uint16_t checked = port_after(&check, "localhost: 127.0.0.1:");
     if (checked) add_port(list, (struct port){ .at = s->from, .container = checked });
 
     uint16_t port = 0;

@@ -52,8 +52,9 @@ struct service {
     const char *guard;     /* the settings of its proxy that may keep visitors out; NULL: none */
     struct service *front; /* the Traefik that gets its routes, on front_port; NULL: none */
     uint16_t front_port;
-    const struct item *caddyfile; /* the new text of the file that is mounted at its name; may be NULL */
-    unsigned web_signs;           /* routes.c */
+    const struct item *caddyfile;    /* the new text of the file that is mounted at its name; may be NULL */
+    const struct item *socket_check; /* the `test` of a database, which application.c translates; may be NULL */
+    unsigned web_signs;              /* routes.c */
 };
 
 /* What --set-secrets has done. */
@@ -107,6 +108,7 @@ struct project {
     struct compose_secret *secrets;
     struct map origins; /* of the variables that files build from others: passwords.c */
     struct compose_note *notes, *last_note;
+    bool has_noted_checks;
     struct item *not_needed; /* the names of such fields */
     struct item shared;      /* the names in `storage`, each with its mount.storage */
 
@@ -223,6 +225,8 @@ void note_losses(struct project *p, const struct service *s);
 bool service_listens(const struct project *p, const struct service *s);
 /* mounts.c: the path in the container of an entry of `secrets` or `configs`, which is the field. */
 struct str grant_target(const struct item *entry, const char *field);
+/* commands.c: sets health.command from the `test` of its check. */
+void translate_check_command(struct project *p, struct service *s, const struct item *test);
 /* commands.c: appends a part of a word, in quotes if a shell needs them. */
 void add_shell_text(struct buf *out, struct str text);
 /* settings.c: `restart`, or the condition in deploy.restart_policy, which wins. NULL: it has neither. */

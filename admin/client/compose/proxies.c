@@ -216,8 +216,7 @@ static void read_nginx(struct project *p, const struct service *s, struct proxy_
         guard_add(&settings->guard, "the settings in the image of %s", s->from->name.p);
     EACH_ITEM (path, mounted_paths(p, s)) {
         if (!matches_any(path->name, "/etc/nginx/*.conf /etc/nginx/*.template /etc/nginx/conf.d")) continue;
-        if (!mounted_texts(p, s, path->name.p)->first)
-            guard_add(&settings->guard, "%s, which cannot be read here", path->name.p);
+        if (!mounted_texts(p, s, path->name.p)->first) guard_add(&settings->guard, "the unreadable %s", path->name.p);
     }
 }
 

@@ -231,7 +231,8 @@ static void note_missing_route(struct project *p, const struct site *site, const
     if (site->is_replaced) return;
 
     const char *warning = "";
-    if (site->guard) warning = arena_strf(&client.arena, ", which publishes it without %s", site->guard).p;
+    if (site->guard)
+        warning = arena_strf(&client.arena, ", which publishes it without %s", guard_summary(site->guard)).p;
     if (site->written_host.n && !site->host.n) {
         note_action(p, site->at, "%s has no route for %s: %s; add --host %s=NAME%s", name, host,
                     host_problem(site->written_host), name, warning);
@@ -297,7 +298,7 @@ static bool may_publish(struct project *p, const struct site *route)
         note_action(p, s->from,
                     "%s has no route for %s%s, because visitors may have been kept out by %s; to publish it anyway, "
                     "add --host %s",
-                    name, route->host.p, path, route->guard, option_for(route));
+                    name, route->host.p, path, guard_summary(route->guard), option_for(route));
         return false;
     }
 

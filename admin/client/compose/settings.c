@@ -20,6 +20,17 @@ enum { WATCH_CHECKED_SECS = 10, WATCH_UNCHECKED_SECS = 30 };
 static const char large_images[] = "elasticsearch opensearch logstash kibana azure-sql-edge cassandra kafka cp-kafka "
                                    "redpanda keycloak mysql minecraft-server sonarqube gitlab-ce neo4j";
 
+/* Those that need more than SMALL_DATABASE_RAM_MB before they have any client. */
+static const struct {
+    const char *images;
+    int ram_mb;
+} idle_databases[] = {
+    { "mariadb influxdb couchdb minio rabbitmq", 128 },
+    { "mongo mongodb", 256 },
+    { "mysql mysql-server percona percona-server clickhouse clickhouse-server neo4j cockroach yugabyte", 512 },
+    { "elasticsearch opensearch cassandra azure-sql-edge", 1024 },
+};
+
 /* ---------------- values ---------------- */
 
 double duration_of(struct project *p, const struct item *item)
@@ -98,6 +109,13 @@ static void translate_image(struct project *p, struct service *s)
 
 static double small_reservation_mb(const struct service *s)
 {
+    /* With a script, the image of a database usually runs its client, such as for backups. */
+    const struct item *entrypoint = item_find(s->from, STR("entrypoint"));
+    struct str program = str_trim(command_line(entrypoint ? entrypoint : item_find(s->from, STR("command"))));
+    bool runs_script = is_listed(path_last_name(next_word(&program, " \n")), "sh bash");
+
+    for (size_t i = 0; i < sizeof(idle_databases) / sizeof(*idle_databases) && !runs_script; i++)
+        if (service_has_image(s, idle_databases[i].images)) return idle_databases[i].ram_mb;
     if (service_has_image(s, large_images)) return SMALL_LARGE_RAM_MB;
     return service_is_database(s) ? SMALL_DATABASE_RAM_MB : SMALL_RAM_MB;
 }

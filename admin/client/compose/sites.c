@@ -4,6 +4,10 @@
 #include "core/base/text.h"
 #include "core/thrift/task_routes.h"
 
+/* Those in a guard that most likely keep visitors out. */
+#define TELLING_SETTINGS "*auth* *allow* *deny* *whitelist* *remote_ip* *client* *private*"
+enum { MOST_SETTINGS_SHOWN = 3 };
+
 static const char *route_problem(struct str host, struct str path, enum api_route_certificate certificate)
 {
     struct api_route route = { .host = host, .path = path, .port = STR("http"), .certificate = certificate };
@@ -53,12 +57,13 @@ struct site *site_add(struct project *p, struct site **list, struct site site)
     return copy;
 }
 
-struct str command_line(const struct item *command)
+static struct str next_setting(struct str *guard)
 {
-    struct buf line = { 0 };
-    buf_addf(&line, "%.*s", STR_ARG(command->text));
-    EACH_ITEM (word, command) buf_addf(&line, " %.*s", STR_ARG(word->text));
-    return keep_text(&line);
+    const char *end = strstr(guard->p, ", ");
+    struct str setting =
+        arena_str(&client.arena, (struct str){ guard->p, end ? (uint32_t)(end - guard->p) : guard->n });
+    *guard = text_after(*guard, end ? setting.n + strlen(", ") : setting.n);
+    return setting;
 }
 
 void guard_add(const char **guard, const char *fmt, ...)
@@ -70,12 +75,27 @@ void guard_add(const char **guard, const char *fmt, ...)
     buf_vaddf(&text, fmt, ap);
     va_end(ap);
 
-    const char *setting = keep_text(&text).p;
-    if (*guard && strlen(*guard) > MAX_GUARD_BYTES) setting = "further settings";
-    if (!*guard)
-        *guard = setting;
-    else if (!strstr(*guard, setting))
-        *guard = arena_strf(&client.arena, "%s, %s", *guard, setting).p;
+    /* The text may be another guard, which has some of the same settings. */
+    for (struct str rest = keep_text(&text); rest.n;) {
+        const char *setting = next_setting(&rest).p;
+        if (*guard && strlen(*guard) > MAX_GUARD_BYTES) setting = "further settings";
+        if (!*guard)
+            *guard = setting;
+        else if (!strstr(*guard, setting))
+            *guard = arena_strf(&client.arena, "%s, %s", *guard, setting).p;
+    }
+}
+
+const char *guard_summary(const char *guard)
+{
+    struct str rest = str_c(guard), chosen = next_setting(&rest);
+    unsigned n_others = 0;
+    for (; rest.n; n_others++) {
+        struct str setting = next_setting(&rest);
+        if (!matches_any(chosen, TELLING_SETTINGS) && matches_any(setting, TELLING_SETTINGS)) chosen = setting;
+    }
+    if (n_others < MOST_SETTINGS_SHOWN) return guard;
+    return arena_strf(&client.arena, "%s and %u other settings", chosen.p, n_others).p;
 }
 
 void barrier_add(struct project *p, const struct item *at, struct str host, const char *guard)

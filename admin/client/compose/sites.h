@@ -56,10 +56,10 @@ struct host_option {
 
 /* Appends a copy, with its host and path in the form of a route. A path that no route can have is unset. */
 struct site *site_add(struct project *p, struct site **list, struct site site);
-/* A `command` as one line, whether it is a string or a list. */
-struct str command_line(const struct item *command);
 /* Adds a setting to a guard, which may be NULL. */
 void guard_add(const char **guard, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* For a note: a short guard as it is, and of a long one the setting that matters most. */
+const char *guard_summary(const char *guard);
 /* Guards the host for all services. An empty one stands for all hosts. */
 void barrier_add(struct project *p, const struct item *at, struct str host, const char *guard);
 /* Records that the proxy serves the host. The guard may be NULL. */
