@@ -9,7 +9,7 @@
 
 extern const struct sched_feature failed_checks_feature;
 
-/* Counts the result of a check in an update of a task or a sidecar. Returns the health that the task is to be told:
+/* Counts the result of a check in an update of a task or a sidecar. Returns the health that counts:
  * HEALTH_UNKNOWN for a failure that is tolerated, and otherwise that of the update. */
 enum task_health failed_checks_count(struct sched *s, const struct status_update *u);
 

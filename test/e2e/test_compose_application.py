@@ -232,7 +232,8 @@ class Application(TaskClientTest):
                                        ("mariadb:11", ["CMD", "healthcheck.sh", "--connect"], None, 128)):
             self.load(db={"image": image, "healthcheck": {"test": test, "retries": 5}}, web={"depends_on": ["db"]})
             health = self.jobs["db"]["health"]
-            self.assertEqual((health.get("port"), "command" in health, health["unavailable_after"]), (port, not port, 5))
+            self.assertEqual((health.get("port"), "command" in health), (port, not port))
+            self.assertEqual(health["unavailable_after"], 5)
             self.assertEqual(self.jobs["db"]["ram"], f"{ram} MB")
 
         self.load(backups={"image": "mariadb", "command": "sh -c 'mariadb-dump'"})

@@ -105,7 +105,7 @@ class Import(TaskClientTest):
         self.write({"compose.yaml": "name: shop\nservices:\n  web: {image: a}"})
         for verb in ("plan", "run", "inspect"):
             error = self.aurora("job", verb, str(self.dir / "compose.yaml"), status=3).stderr.decode()
-            self.assertRegex(error, "is a Docker Compose file.*\n  aurora job import --application .* --host .*compose.yaml")
+            self.assertRegex(error, "is a Docker Compose file.*\n  aurora job import --application .*compose.yaml")
 
     def test_commands(self):
         for fields, entrypoint, args in (

@@ -93,7 +93,8 @@ class Commands(test_containers.OnCluster):
         self.apply("kept", command="true", health=health, where={"host": "none"})
         done = run_aurora("job", "export", "www-data/prod/kept", env=client_env(self.c.scheduler.http_port))
         exported = json.loads(done.stdout)
-        self.assertEqual((exported["health"]["command"], exported["health"]["unavailable_after"]), (["true", *WORDS], 3))
+        self.assertEqual(exported["health"]["command"], ["true", *WORDS])
+        self.assertEqual(exported["health"]["unavailable_after"], 3)
         self.assertEqual(self.c.rpc("planJob", **exported)["result"]["planJobResult"]["action"], "NONE")
 
 
