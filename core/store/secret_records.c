@@ -1,6 +1,5 @@
 #include "core/store/secret_records.h"
 
-#include "core/launch/task_secrets.h"
 #include "core/base/err.h"
 #include "core/launch/task_secrets.h"
 #include "core/store/store_impl.h"

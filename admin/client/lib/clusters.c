@@ -12,7 +12,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
