@@ -457,6 +457,7 @@ const struct sched_feature addresses_feature = {
     .release = release,
     .on_event = on_event,
     .on_task_changed = on_task_changed,
+    .hears_rewrites = true,
     .on_job_changed = on_job_changed,
     .accepts_config = wall_accepts_config,
     .on_step_end = on_step_end,

@@ -8,6 +8,7 @@
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/status.h"
+#include "core/tasks/tasks.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/reported_lost.h"
 
@@ -115,7 +116,7 @@ static void describe_endpoints(struct command *c, const struct job *j, struct ap
 static void add_host_ports(const struct sched *s, struct forwards *f, const struct task *t)
 {
     bool is_mapped = wall_confines(s, t);
-    if (is_mapped && !task_has_run(t)) THRIFT_SET(f->endpoint, is_unbound, true);
+    if (is_mapped && !task_has_run(t) && !task_command_runs(t)) THRIFT_SET(f->endpoint, is_unbound, true);
     for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
         struct str named = protocol_of(config_port_details(t->config, p->name));
         add_forward(f, named, p->port, p->port);

@@ -22,7 +22,7 @@ struct task_changed {
     const struct task *task; /* as of the change; its last version if it was deleted. A counted reference. */
     int from;                /* enum api_schedule_status; -1: replayed from the log before this process led */
     bool deleted;
-    bool is_rewrite; /* only its config has changed: task_rewrite() */
+    bool is_rewrite; /* it has no new event: task_rewrite(), task_set_command_runs() */
 };
 
 struct host_changed {

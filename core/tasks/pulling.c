@@ -4,6 +4,7 @@
 #include "core/launch/plan.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/tasks.h"
 
 enum { USUAL_START_MS = 5000, EXAMINED_TASKS = 16 };
 
@@ -19,7 +20,7 @@ static uint32_t pulling_states(const struct task *t)
 
 bool task_may_be_pulling(const struct task *t)
 {
-    return status_in(t->status, pulling_states(t));
+    return status_in(t->status, pulling_states(t)) && !task_command_runs(t);
 }
 
 /* When the task's pull ended in a start, on the wall clock, or the present time while it lasts; 0: it had no pull. */
@@ -33,6 +34,7 @@ static int64_t pulled_until_ms(const struct sched *s, const struct task *t)
     if (next < t->n_events && !status_in(t->events[next].status, ST(STARTING) | ST(RUNNING))) return 0;
 
     int64_t end_ms = next < t->n_events ? t->events[next].timestamp_ms : s->wall_ms;
+    if ((states & ST(STARTING)) && task_command_runs(t)) end_ms = task_command_began_ms(t);
     int64_t lasted_ms = end_ms - t->events[first].timestamp_ms;
     return lasted_ms >= USUAL_START_MS && lasted_ms <= LIMIT_PULL_MS ? end_ms : 0;
 }

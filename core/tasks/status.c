@@ -9,6 +9,7 @@
 #include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
+#include "core/tasks/pulling.h"
 #include "core/tasks/launch_failures.h"
 #include "core/tasks/status.h"
 #include "core/tasks/status_message.h"
@@ -169,6 +170,11 @@ static void apply_update(struct sched *s, const struct status_update *u, struct 
         task_set_health(s, u->task_id, u->health == HEALTH_GOOD);
 
     const struct task *t = store_task(s->store, u->task_id);
+    if (t && u->state == MESOS_RUNNING && t->status == API_SCHEDULE_STATUS_STARTING && task_may_be_pulling(t)) {
+        task_set_command_runs(s, t);
+        return;
+    }
+
     bool is_over = !t || status_in(t->status, TASKS_TERMINAL);
     if (is_over && status_in(order.to, ST(STARTING) | ST(RUNNING)))
         kill_pursue_stray(s, u->task_id, u->agent_id);

@@ -269,12 +269,13 @@ static uint32_t first_event(const struct task *t, enum api_schedule_status statu
     return i;
 }
 
-static void save_facts(struct sched *s, const struct task *t, uint32_t event, struct api_task_event_facts facts)
+static const struct task *save_facts(struct sched *s, const struct task *t, uint32_t event,
+                                     struct api_task_event_facts facts)
 {
     step_pin(&s->step, t); /* the store replaces it by the new version */
     struct api_scheduled_task *d = draft_of(s, t);
     d->task_events[event].facts = draft_facts(s, facts);
-    save(s, d);
+    return save(s, d);
 }
 
 void task_set_image_id(struct sched *s, const struct task *t, struct str id)
@@ -284,13 +285,20 @@ void task_set_image_id(struct sched *s, const struct task *t, struct str id)
 
     struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
     facts.image_id = id;
-    save_facts(s, t, i, facts);
+    (void)save_facts(s, t, i, facts);
 }
 
 bool task_command_runs(const struct task *t)
 {
     uint32_t i = first_event(t, API_SCHEDULE_STATUS_STARTING);
     return i < t->n_events && task_event_facts(&t->events[i])->command_runs;
+}
+
+int64_t task_command_began_ms(const struct task *t)
+{
+    assert(task_command_runs(t));
+    const struct task_event *starting = &t->events[first_event(t, API_SCHEDULE_STATUS_STARTING)];
+    return starting->timestamp_ms + task_event_facts(starting)->wait_ms;
 }
 
 void task_set_command_runs(struct sched *s, const struct task *t)
@@ -300,7 +308,8 @@ void task_set_command_runs(struct sched *s, const struct task *t)
 
     struct api_task_event_facts facts = *task_event_facts(&t->events[i]);
     facts.command_runs = true;
-    save_facts(s, t, i, facts);
+    if (s->wall_ms > t->events[i].timestamp_ms) facts.wait_ms = s->wall_ms - t->events[i].timestamp_ms;
+    task_rewritten(s, save_facts(s, t, i, facts));
 }
 
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config)

@@ -47,8 +47,11 @@ void task_make_regular(struct sched *s, const struct task *t);
 void task_make_extra(struct sched *s, const struct task *t, int32_t instance);
 /* Stores task_image_id(), without an event. */
 void task_set_image_id(struct sched *s, const struct task *t, struct str id);
-/* Whether the main process of a task group was known to run while its task was STARTING. Storing it makes no event. */
+/* Whether its main process was known to run while it was STARTING. That is stored, without an event, for a task with
+ * an image and for a group that fetches. */
 bool task_command_runs(const struct task *t);
+/* Since when, on the wall clock. */
+int64_t task_command_began_ms(const struct task *t);
 void task_set_command_runs(struct sched *s, const struct task *t);
 /* Gives an active task a config that differs only in what it cannot see. It gets no event. */
 void task_rewrite(struct sched *s, const struct task *t, const struct config *config);

@@ -408,7 +408,7 @@ enum TaskEventNote {
 /** What the scheduler needs to know of an event later. */
 struct TaskEventFacts {
   1: optional TaskEventNote note
-  /** With PENALTY and RETRY_DELAY. */
+  /** With PENALTY and RETRY_DELAY. With commandRuns: from the event until then. */
   2: optional i64 waitMs
   /** In the first event: the task is an extra instance of update.surge. */
   3: optional bool isExtra
@@ -417,7 +417,7 @@ struct TaskEventFacts {
   15: optional bool followsFullDisk
   /** With ASSIGNED, in a job of an application: the id of the Docker image that the agent has started. */
   16: optional string imageId
-  /** With STARTING, in a task group: its main process runs, while the task awaits a sidecar or a health check. */
+  /** With STARTING, in a task group or with an image: its main process runs, while the task awaits a sidecar or a health check. */
   17: optional bool commandRuns
 }
 

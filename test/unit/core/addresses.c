@@ -5,6 +5,8 @@
 #include "core/launch/wall.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/pulling.h"
 #include "test/lib/small_cluster.h"
 
 #include <setjmp.h>
@@ -488,6 +490,30 @@ static void a_container_s_port_opens_with_it_and_for_its_protocol(void **state)
     }
 }
 
+/* The members of a cluster may become healthy only when they have found each other. */
+static void a_container_s_port_is_open_before_its_first_check(void **state)
+{
+    (void)state;
+    close_environments();
+    (void)apply("db", BOX SQL "\nhealth: {port: sql, grace: 1h}");
+    small_run(m, SECOND);
+    rig_status(&m->rig, small_text(m, "%s", store_job_instance(job_named("db"), 0)->id.p), RIG_STARTING);
+    small_run(m, MINUTE);
+    assert_true(told("db/0")->endpoints[0].is_unbound);
+    assert_string_equal(task_why_unavailable(m->rig.s, store_job_instance(job_named("db"), 0)), "is pulling its image");
+
+    const char *cursor = follow("host-a0", "", "")->cursor.p;
+    rig_status(&m->rig, small_text(m, "%s", store_job_instance(job_named("db"), 0)->id.p), RIG_RUNNING);
+    assert_true(follow("host-a0", cursor, "")->n_jobs > 0);
+    for (int leader = 0; leader < 2; leader++) {
+        small_run(m, MINUTE);
+        assert_false(told("db/0")->endpoints[0].is_unbound);
+        assert_string_equal(task_why_unavailable(m->rig.s, store_job_instance(job_named("db"), 0)), "is starting");
+        assert_in_range(job_since_pull_ms(m->rig.s, job_named("db")), MINUTE, 3 * MINUTE);
+        use_range(RANGE);
+    }
+}
+
 static void a_container_outside_the_wall_is_a_problem(void **state)
 {
     (void)state;
@@ -689,6 +715,7 @@ int main(void)
         cmocka_unit_test_teardown(random_ports_wait_for_an_absent_agent, tear_down),
         cmocka_unit_test_teardown(an_absent_agent_withholds_only_the_ports_that_it_knows, tear_down),
         cmocka_unit_test_teardown(a_container_s_port_opens_with_it_and_for_its_protocol, tear_down),
+        cmocka_unit_test_teardown(a_container_s_port_is_open_before_its_first_check, tear_down),
         cmocka_unit_test_teardown(a_container_outside_the_wall_is_a_problem, tear_down),
         cmocka_unit_test_teardown(a_job_that_escapes_has_a_notice, tear_down),
         cmocka_unit_test_teardown(the_port_that_has_been_free_for_longest_is_chosen, tear_down),
