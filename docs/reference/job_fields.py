@@ -45,7 +45,7 @@ it is an error with [`application`](releases.md#the-file), or if an unused `--bi
 An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.
 `a.b` below is the field `b` of the object `a`.
 
-During an upgrade, some fields [wait for the other schedulers](older-leaders.md).
+During an upgrade, some fields [wait for the other schedulers](older-releases.md#job-fields-and-older-leaders).
 
 Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or secret variables, and not
 `docker`, they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
@@ -74,9 +74,9 @@ stays as it is.
 
 """
 
-OLDER_LEADERS = """# Job fields and older leaders
-
-This page matters while a group is [upgraded or rolled back](../upgrading.md). Every [field](job-file.md) is stored in a
+OLDER_LEADERS_HEADING = "## Job fields and older leaders\n"
+OLDER_LEADERS = """
+This matters while a group is [upgraded or rolled back](../upgrading.md). Every [field](job-file.md) is stored in a
 form that older releases and Java Aurora load, but a leader honors only the fields of its own release.
 
 A job with a field that is marked *Rejected* cannot be deployed until every scheduler has the release shown. After a
@@ -220,7 +220,7 @@ def table_row(field: Field) -> str:
     return f"| `{field.name}` | {kind} | {default} | {field.description}{mark} |\n"
 
 
-def older_leaders_page(fields: list[Field]) -> str:
+def older_leaders_section(fields: list[Field]) -> str:
     text = OLDER_LEADERS
     for field in fields:
         for option, release in (("older", "0.2"), ("before_0_3", "0.3"), ("before_0_4", "0.4")):

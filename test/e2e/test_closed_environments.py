@@ -7,14 +7,17 @@ import os
 import shlex
 import subprocess
 import unittest
+from pathlib import Path
 
 import engines
 from cluster import wait_until
 from debian_image import debian, install_build
 from machines import Machines
 from real_mesos import has_container_exec
+from releases import RELEASES, build_release
 from setup_cluster import INTERRUPTER, WITHOUT_LIMITS, as_ops, install_mesos
 from test_job_addresses import Images
+from tree import ROOT
 
 TIER = "full"
 
@@ -238,6 +241,24 @@ class Scenario:
         for agent in self.agents:
             agent.run("iptables-save >/run/docker.rules; nft flush ruleset; iptables-restore </run/docker.rules")
             wait_until(lambda a=agent: "bridge aurora" in a.run("nft list tables").stdout, DEADLINE_S)
+        self.check_wall()
+
+    def test_z_the_way_back_keeps_the_containers_and_the_wall(self):
+        self.release("last")
+        before = {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS}
+        page = Path(ROOT, "docs/upgrading.md").read_text(encoding="utf-8").partition("## Rolling back")[2]
+        check, upgrade, status = "aurora_admin check --rollback-to=0.9.0", "sudo aurora-setup upgrade", "aurora status"
+        self.assertEqual([command for command in (check, upgrade, status) if command not in page], [])
+
+        self.assertIn("would keep all jobs", self.type(check))
+        for machine in {self.server, *self.agents}:
+            install_build(machine, Path(build_release(RELEASES[-1])))
+        self.type(upgrade)
+        self.assertIn("build.version 0.9.0", self.type("curl -s --netrc-file ~/.aurora/passwords 127.0.0.1:8081/vars"))
+        wait_until(lambda: "No job needs attention" in self.type(status, check=False), DEADLINE_S, pause=2)
+        self.assertEqual(before, {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS})
+        self.check_wall()
+        self.release("earlier")
         self.check_wall()
 
 

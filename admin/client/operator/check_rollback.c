@@ -625,7 +625,7 @@ static void find_losses(struct check *c, enum target target)
     if (target < TARGET_0_2) check_add_finding(c, LEVEL_NOTE, NULL, "The job history would be lost.");
     if (target < TARGET_0_7)
         check_add_finding(c, LEVEL_NOTE, NULL,
-                          "Some job fields would be ignored; see docs/reference/older-leaders.md.");
+                          "Some job fields would be ignored; see docs/reference/older-releases.md.");
 }
 
 void check_rollback(struct check *c)
