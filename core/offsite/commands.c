@@ -267,7 +267,10 @@ void cmd_restore_volume(struct command *c)
 
     struct item newest = offsite_item(c->s, source, args->shared ? SHARED_DIRECTORY : source_instance);
     bool is_newest = newest.api->copy_id.n && str_has_prefix(args->copy_id, newest.api->copy_id.p);
-    transfer_set_copy_time(c->s, t->id, is_newest ? newest.api->copied_ms : args->copied_ms);
+
+    /* The time of another job's copy does not tell which of this job's migrations it has. */
+    if (job_key_eq(source, args->job))
+        transfer_set_copy_time(c->s, t->id, is_newest ? newest.api->copied_ms : args->copied_ms);
     cancel_cleanup(c->s);
 
     /* Name the source item, for which the caller's permissions were checked. The file in a copy is named after its

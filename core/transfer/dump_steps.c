@@ -332,7 +332,8 @@ void dump_on_loader_exit(struct sched *s, struct operation *op, const struct sta
     struct str why = arena_strf(
         &s->step.scratch, "the job has terminated on the new volume (%.*s); its output is in the sandbox %.*s on %s",
         STR_ARG(reason), STR_ARG(u->task_id), op->record.transfer->target_host.p);
-    transfer_of(op)->blames_dump = u->state == MESOS_FAILED || u->state == MESOS_FINISHED;
+    bool has_started = !str_eq(u->reason_name, STR("REASON_CONTAINER_LAUNCH_FAILED"));
+    transfer_of(op)->blames_dump = has_started && (u->state == MESOS_FAILED || u->state == MESOS_FINISHED);
     (void)operation_fail(s, op, why.p);
 }
 

@@ -211,7 +211,8 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     if (!task || (!api->dump && !task->slave_id.p)) return true;
 
     struct str why;
-    enum gate_verdict v = gate_check_images(s, task, task->config, o->agent_id, op->began_ms, &why);
+    const struct config *next = api->dump ? t->wish.config : task->config;
+    enum gate_verdict v = gate_check_images(s, task, next, o->agent_id, op->began_ms, &why);
     if (v == GATE_ALLOWS) return true;
     if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, why.p);
 

@@ -225,6 +225,15 @@ class DockerTest(DumpCase):
         self.assertIn("overwritten", self.aurora(RESTORE, status=4))
         self.assertEqual(self.running("db"), task)
 
+    def test_a_new_image_that_is_missing_stops_nothing(self) -> None:
+        command, ram = "trap exit TERM; sleep 9999 & wait", 4096 - 32
+        self.deploy_container(command, "cat >/srv/rows", ram=ram)
+        task = self.running("db")
+        data = backup({"save": "cat /srv/rows", "load": "cat >/srv/rows"}, mount="/srv")
+        mistyped = service(command, docker={"image": "localhost/mistyped:1"}, data=data, ram=ram)
+        self.assertIn("localhost/mistyped", self.aurora(f"{RESTORE} --job-file", mistyped, status=4))
+        self.assertEqual(self.running("db"), task)
+
     def test_no_dump_goes_into_a_temporary_server(self) -> None:
         like_mongo = """trap exit TERM
             if mkdir /srv/journal; then httpd -f -p 127.0.0.1:27017 & sleep 4; kill $!; wait; fi

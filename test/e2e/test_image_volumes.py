@@ -122,6 +122,18 @@ class AgentTest(TransferCase):
         self.wait(lambda: self.c.tasks(jobName="db", statuses=["FAILED"]), "the launch fails")
         self.assertEqual(list(elsewhere.iterdir()), [])
 
+    def test_an_old_postgresql_does_not_start_beside_the_files_of_a_new_one(self):
+        data = {"size": 50, "mount": "/var/lib/postgresql"}
+        ENGINE.add_image("localhost/old:17", cmd=["/bin/sh"], settings=("VOLUME /var/lib/postgresql/data",))
+        self.start()
+        self.run_job(data=data)
+        (self.files("db") / "18/docker").mkdir(parents=True)
+        (self.files("db") / "18/docker/PG_VERSION").write_text("18\n")
+
+        old = service(IDLE, docker={"image": "localhost/old:17"}, data=data)
+        self.assertIn("newer PostgreSQL", self.aurora("job run @db", old, status=4))
+        self.assertFalse((self.files("db") / "data").exists())
+
     def test_a_container_that_has_the_volume_is_stopped_first(self):
         self.start()
         self.run_job()
@@ -205,6 +217,20 @@ class ServerTest(Case):
         wait_until(lambda: problems(self.c), DEADLINE_S)
         self.restart()
         wait_until(lambda: inside("cat /srv/db/wal/* || true") == "other\nrow\n", DEADLINE_S)
+
+    def test_files_that_docker_cannot_list_are_not_taken_for_none(self):
+        self.start_under_0_9(data={"size": 50, "mount": "/srv"}, files={"a": {"text": "a", "mount": "/etc/a.conf"}})
+        inside("echo row >/srv/db/rows")
+        with self.c.mesos_down(signal.SIGKILL):
+            (container,) = ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()
+            ENGINE.run("kill", container)
+            mounts = json.loads(ENGINE.run("inspect", "--format={{json .Mounts}}", container))
+            Path(next(mount["Source"] for mount in mounts if mount["Destination"] == "/etc/a.conf")).unlink()
+            self.program.write_text(self.present)
+
+        wait_until(lambda: container not in ENGINE.containers() or "containers-not-removed" in self.c.mesos_log,
+                   DEADLINE_S)
+        self.assertTrue(container in ENGINE.containers() or (self.volume() / "db/rows").exists())
 
     def test_a_rescue_after_a_reboot_waits_for_disk(self):
         self.start_under_0_9(data={"size": 50, "mount": "/srv"})

@@ -180,6 +180,16 @@ static void a_restore_from_before_a_migration_says_so_and_the_file_repeats_it(vo
     assert_non_null(strstr(restore(shop, "'copyId':'0000abcd'").p, "may be from before"));
 }
 
+static void a_copy_of_another_job_may_lack_any_migration(void **state)
+{
+    struct shop *shop = *state;
+    pass(shop, 3 * MINUTE);
+    const char *source = "'source':{'role':'web','environment':'test','name':'j1'}";
+    struct str arguments =
+        arena_strf(&shop->m->arena, "%s,'copyId':'0000abcd','copiedMs':%lld", source, (long long)shop->m->rig.now_ms);
+    assert_non_null(strstr(restore(shop, arguments.p).p, "may be from before"));
+}
+
 static void an_import_into_a_new_job_delays_no_release(void **state)
 {
     struct shop *shop = *state;
@@ -293,6 +303,7 @@ int main(int argc, char **argv)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_restore_from_before_a_migration_says_so_and_the_file_repeats_it, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_of_another_job_may_lack_any_migration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_import_into_a_new_job_delays_no_release, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_claim_of_a_restart_ends_with_its_abort, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_fix_of_the_database_passes_a_migration_that_waits_for_it, set_up, tear_down),

@@ -22,7 +22,7 @@ static struct {
     struct job_key key, from;
     const char *job_file;
     struct copy_choice choice;
-    int64_t copied_ms; /* of the copy that was chosen */
+    int64_t copied_ms; /* of the copy that was chosen; 0 if another cluster has made it */
     bool stop, live, yes, delete;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
@@ -344,11 +344,12 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
                     source->is_shared ? " --shared" : "");
     say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(source),
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
-    if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
+    bool is_own = str_eq(copy->cluster_id, all.cluster_id);
+    if (!is_own) say("Another cluster has made it.");
     name_passed_over(&all, copy, choice);
     warn_of_failed_rehearsal(&all, copy);
     *ret_id = copy->id;
-    o.copied_ms = copy->time_ms;
+    o.copied_ms = is_own ? copy->time_ms : 0;
     return STATUS_OK;
 }
 

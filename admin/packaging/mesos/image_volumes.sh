@@ -70,6 +70,12 @@ has_files() {
   "${engine[@]}" cp "$1:$2" - 2>/dev/null | tar -tv 2>/dev/null | grep -qv '^d'
 }
 
+# lacks_files CONTAINER PATH: the opposite, but only if the engine has listed the whole directory.
+lacks_files() (
+  set -o pipefail
+  "${engine[@]}" cp "$1:$2" - 2>/dev/null | tar -tv 2>/dev/null | awk '!/^d/ { exit 1 }'
+)
+
 # ---------------- the files of a container that an older version has started ----------------
 
 # move_entries BASE FROM TO: merges one directory into another. An entry whose name is taken stays where it is.
@@ -136,7 +142,7 @@ rescue_volume() {
   # The older version has reset such a VOLUME at each start, and this one does too.
   ! has_files "$helper" "$2" || return 0
 
-  if [[ ! -r ${3%/*} || -d $3 ]] && has_files "$1" "$2"; then
+  if [[ ! -r ${3%/*} || -d $3 ]] && ! lacks_files "$1" "$2"; then
     [[ $base != "$volume" || ! $below ]] || set_aside "$below" || return
     take_files "$@" || return
   fi
@@ -263,6 +269,9 @@ place_volume() {
   local source
   ! has_files "$helper" "$3" || return 0
   if [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
+    # Since version 18, PostgreSQL keeps its files beside the VOLUME of older versions, which would start without rows.
+    [[ $3 != */postgresql/data ]] || ! compgen -G "$base${below%/*}/*/docker/PG_VERSION" >/dev/null ||
+      complain "the volume has the files of a newer PostgreSQL, which this image cannot read" || return
     copy_directories "$3" || return
   fi
   source=$(fixed_source "$1" "$2") && echo "--volume=$source:$3${read_only[${mount:-/}]-}"

@@ -126,7 +126,9 @@ aurora_load_settings() {
 # Prints each database, and each of its tables.
 aurora_list() (
     PGCLIENTENCODING=SQL_ASCII
-    export PGCLIENTENCODING
+    # A restored setting must not change how the tables are named.
+    PGOPTIONS="${PGOPTIONS-} -c search_path=public"
+    export PGCLIENTENCODING PGOPTIONS
     aurora_names=$(aurora_psql -d template1 -c 'select datname from pg_database where datallowconn order by 1') || exit
     printf '%s\n' "$aurora_names" | while IFS= read -r aurora_name; do
         printf '%s\n' "$aurora_name"
