@@ -73,6 +73,7 @@ const char *exit_words(const struct api_task_exit *e, struct arena *a)
         const char *phrase, *words;
     } causes[] = {
         { MESSAGE_TIME_LIMIT, "exceeded its time limit" },
+        { MESSAGE_MACHINE_OUT_OF_MEMORY, "was killed because the machine ran out of memory" },
         { "Memory limit exceeded", "ran out of memory" },
         { "more memory than requested", "ran out of memory" },
         { MESSAGE_VOLUME_OVERFULL, "ran out of disk in its volume; raise \"data.size\"" },

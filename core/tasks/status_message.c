@@ -20,6 +20,11 @@ bool status_reports_memory_kill(const struct status_update *u)
     return str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
 }
 
+bool status_blames_machine(const struct status_update *u)
+{
+    return status_reports_memory_kill(u) && str_has_prefix(u->message, MESSAGE_MACHINE_OUT_OF_MEMORY);
+}
+
 struct memory_limit task_memory_limit(const struct task *t, struct str sidecar)
 {
     const struct launch_plan *plan = config_plan(t->config);
@@ -62,6 +67,7 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 
     /* A task that has only lost a process runs on: core/status/memory_kills.h. */
     if (is_out_of_memory && u->state == MESOS_RUNNING) return (struct str){ 0 };
+    if (status_blames_machine(u)) return utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
 
     /* Aurora's texts for updates without a message. */
     if (!u->message.p && is_out_of_memory) return STR("Task used more memory than requested.");

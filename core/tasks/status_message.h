@@ -13,6 +13,8 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 
 /* Begins the message of a task that was killed for memory. "FIELD: N MB)." follows. */
 #define MESSAGE_OUT_OF_MEMORY "Memory limit exceeded: the task ran out of memory ("
+/* Begins mesos-local's message, and so the task's, if no limit of the job was the cause. */
+#define MESSAGE_MACHINE_OUT_OF_MEMORY "The machine ran out of memory, and the kernel chose this task."
 
 /* The memory that a process of a task may use, and the field of the job that sets it. */
 struct memory_limit {
@@ -23,5 +25,7 @@ struct memory_limit {
 struct memory_limit task_memory_limit(const struct task *t, struct str sidecar);
 /* Of the task, or with TASK_RUNNING of one of its processes. */
 bool status_reports_memory_kill(const struct status_update *u);
+/* Whether such a kill was for the memory of the whole machine. Only one server tells. */
+bool status_blames_machine(const struct status_update *u);
 
 #endif

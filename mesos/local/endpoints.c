@@ -282,6 +282,7 @@ static void respond(struct http_request *r, int status, struct control *c)
 
 /* Files are read in the thread pool, since a download is large and a directory can be huge. */
 struct file_request {
+    bool needs_census;
     uv_work_t work;
     struct http_request *original; /* NULL once it is abandoned */
     struct http_request copy;      /* of its path and query, in the arena */
@@ -310,7 +311,7 @@ static void read_files(uv_work_t *work)
         return;
     }
     if (!f->c.w->runner) return; /* simulated tasks have no processes */
-    memory_census_take(&f->c.census);
+    if (f->needs_census) memory_census_take(&f->c.census);
     memory_census_apportion(&f->c.census);
     if (f->c.machine) machine_use_measure(f->c.machine);
 }
@@ -336,6 +337,7 @@ static void queue_file_request(const struct control *c)
     f->copy.query = arena_str(&f->arena, c->r->query);
     f->c.r = &f->copy;
     if (is_for_machine(c->r) && c->w->runner) f->c.machine = machine_use_begin(c->w->runner, &f->arena);
+    f->needs_census = c->w->runner && runner_needs_census(c->w->runner);
     LL_PREPEND(c->w->file_requests, f);
     uv_queue_work(c->w->loop, &f->work, read_files, on_files_read);
 }

@@ -202,7 +202,7 @@ int main(int argc, char **argv)
     if (o.verbose) logline_set_level(LOG_DEBUG);
 
     /* Without cgroups, services still run: their memory is polled, and `job plan` warns. */
-    char *cgroup_root = o.server ? cgroups_take_over(&err_text) : NULL;
+    char *cgroup_root = o.server ? cgroups_take_over(o.cgroup_parent, &err_text) : NULL;
     if (err_text.len) logline(LOG_ERROR, "no-cgroups", "why=%s", log_value(str_c(buf_cstr(&err_text))).text);
     buf_release(&err_text);
     o.cgroup_root = cgroup_root;

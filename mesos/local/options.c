@@ -79,7 +79,7 @@ static const struct option options[] = {
     { "max-processes", COUNT, AT(max_processes), "0",
       "processes and threads of a container, and with --server of a command; 0: any number" },
     { "cgroup-parent", TEXT, AT(cgroup_parent), NULL,
-      "cgroup or slice in which the engine runs the containers of tasks" },
+      "cgroup or slice for the containers of tasks; for commands too, if --server runs in it" },
     { "reserved-accounts", TEXT, AT(reserved_accounts), "",
       "users and groups as which no task runs, like \"aurora,docker\"; needs --private" },
     { "public-ports", TEXT, AT(public_ports), "",

@@ -160,10 +160,10 @@ static void on_task_health(struct task *t, bool healthy, bool kill, void *arg)
     master_task_health(w->m, t, healthy, kill, wire_now(w));
 }
 
-static void on_memory_kill(struct task *t, void *arg)
+static void on_memory_kill(struct task *t, const char *message, void *arg)
 {
     struct wire *w = arg;
-    master_task_memory_kill(w->m, t, wire_now(w));
+    master_task_memory_kill(w->m, t, message, wire_now(w));
 }
 
 /* ---------------- time ---------------- */

@@ -111,7 +111,7 @@ def measure_commands(rounds: int) -> None:
         set_up(server)
         shares, sizes = measure(server, ALL_UNITS, rounds)
         root = Path(f"/proc/{server.pid}/root")
-        has_task_cgroups = any(cgroup(root, "aurora-local").parent.glob("task-*"))
+        has_task_cgroups = any(cgroup(root, "aurora-local").parents[1].glob("task-*"))
 
     row(f"an idle server with {JOBS} jobs: resident memory", f"{sum(sizes.values()):.0f} MB",
         "; ".join(f"{unit}: {mb:.0f}" for unit, mb in sizes.items()), aim="< 150 MB")

@@ -1,5 +1,6 @@
 """Containers on one server, with a real Docker."""
 
+import json
 import os
 import signal
 import unittest
@@ -31,6 +32,16 @@ class Isolation(Case):
         command = "for n in $(seq 60); do sleep 99 & done"
         self.assertIn("can't fork", self.batch("many", command, docker=DOCKER))
         self.assertIn("from 1 to 50", self.batch("more", command, docker=DOCKER | {"parameters": ["pids-limit=99"]}))
+
+    @in_ci
+    def test_all_memory_of_a_container_shows(self):
+        nested = "setsid sh -c 'setsid sh -c \"dd if=/dev/zero bs=20M count=1 | sleep 999\" & wait'"
+        self.deploy("hidden", f"head -c 20971520 /dev/zero >/dev/shm/x; {nested} & wait", docker=DOCKER)
+
+        def shown_mb():
+            return json.loads(self.aurora("task", "top", "--json", "www-data/prod/hidden").stdout)[0].get("ramMb", 0)
+
+        wait_until(lambda: 40 <= shown_mb() < 46, DEADLINE_S)
 
     @extended
     def test_each_kind_of_container(self):

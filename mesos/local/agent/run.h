@@ -7,6 +7,7 @@
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
 #include "mesos/local/agent/process/isolation.h"
+#include "mesos/local/agent/process/meter.h"
 
 /* run/states.c has the steps between them. */
 enum run_state {
@@ -43,6 +44,16 @@ struct run_disk {
     int64_t volume_used_bytes, volume_limit_bytes;
 };
 
+enum memory_shortage { SHORTAGE_OF_TASK, SHORTAGE_OF_MACHINE };
+
+/* What the scheduler has been told of a meter's readings. */
+struct run_told {
+    uint64_t kills, shortages;
+    enum memory_shortage shortage; /* that of the last kill */
+    double cpu_secs;
+    uint64_t cpu_at_ms; /* in the time of uv_now() */
+};
+
 struct run {
     enum run_state state;
     const struct runtime *runtime; /* run/runtime.h; NULL before RUN_STARTING */
@@ -77,12 +88,16 @@ struct run {
     struct health *health; /* NULL: no checks, or no more */
     int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
     struct run_checks checks;
-    uint64_t launched_ms;        /* in the time of uv_now() */
-    bool has_own_network;        /* its ports are published at its agent's address */
-    bool ignores_image_user;     /* its image names a user, which the Mesos containerizer does not take */
-    uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now(); 0: it was never killed */
-    struct session_process used; /* by all processes together, when it was last measured */
-    struct outcome outcome;      /* if it is set before the start, the task does not start */
+    uint64_t launched_ms;           /* in the time of uv_now() */
+    bool has_own_network;           /* its ports are published at its agent's address */
+    bool ignores_image_user;        /* its image names a user, which the Mesos containerizer does not take */
+    uint64_t kill_at;               /* when SIGKILL follows, in the time of uv_now(); 0: it was never killed */
+    struct session_process used;    /* by all processes together, when it was last measured */
+    struct meter meter;             /* closed: it has no cgroup, and its processes are summed up instead */
+    uint64_t metered_ms, exited_ms; /* the meter's beginning and end, in the time of uv_now(); 0: not yet */
+    uint64_t kill_seen_ms;          /* of the first kill for memory that is not told yet; 0: none */
+    struct run_told told;
+    struct outcome outcome; /* if it is set before the start, the task does not start */
     struct run *prev, *next;
 };
 
@@ -118,6 +133,8 @@ int run_session(struct run *run, const struct memory_census *census);
 void runner_count_use(struct runner *r, const struct memory_census *census);
 bool run_stands_for_executor(const struct run *run);
 struct session_process run_executor_use(const struct run *run);
+/* statistics.c: what the executor has used since the last call. False if its peak is not known. */
+bool run_take_recent_use(struct run *run, struct recent_use *ret);
 /* statistics.c: the limits of the executor of a task group. */
 struct task_limits run_group_limits(const struct run *run);
 

@@ -28,7 +28,7 @@ struct runner_config {
     struct guard *guard;     /* outlives the runner */
 
     bool is_server;          /* isolate tasks; needs switch_user and is_private */
-    const char *cgroup_root; /* cgroups.h; NULL: commands get no cgroups */
+    const char *cgroup_root; /* cgroups.h; NULL: tasks get no cgroups of ours */
     uint32_t max_processes;  /* of a task; 0: any number */
     /* The options with these names, which outlive the runner. */
     const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent, *job_addresses;
@@ -40,7 +40,7 @@ struct runner_config {
     /* A result of the task's health checks. With `kill`, runner_kill() must follow. */
     void (*on_health)(struct task *t, bool healthy, bool kill, void *arg);
     /* The kernel has killed a process of the task for lack of memory, and that has not ended the task. */
-    void (*on_memory_kill)(struct task *t, void *arg);
+    void (*on_memory_kill)(struct task *t, const char *message, void *arg);
     void *arg;
 };
 
@@ -54,9 +54,12 @@ void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
 void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);
 void runner_release(struct runner *r, const struct task *t);
-/* Appends the answer to an agent's /monitor/statistics: what running tasks use. Only a server adds its machine. */
-void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool with_machine,
+/* Appends the answer to an agent's /monitor/statistics: what running tasks use. For the history, a server adds its
+ * machine, and the peak of each task since the last such answer. */
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool for_history,
                              struct buf *out);
+/* False if cgroups answer for all tasks, so that the census may be empty. */
+bool runner_needs_census(struct runner *r);
 
 enum stop_scope {
     STOP_ALL,

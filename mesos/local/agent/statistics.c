@@ -4,6 +4,8 @@
 
 #include "core/json/write.h"
 
+#include <math.h>
+
 static void add_usage(struct session_process *sum, const struct session_process *p)
 {
     sum->user_secs += p->user_secs;
@@ -23,7 +25,7 @@ int run_session(struct run *run, const struct memory_census *census)
 static bool is_of_run(const struct session_process *p, const struct run *run)
 {
     int session = run->shelter ? run->shelter : run->pid;
-    return run->pid && (session == p->session || session == p->outer_session);
+    return run->pid && !run->meter.memory && (session == p->session || session == p->outer_session);
 }
 
 static void add_process(const struct session_process *p, struct runner *runner)
@@ -88,15 +90,48 @@ static void write_disk(const struct run_disk *disk, struct buf *out)
                            (long long)disk->volume_used_bytes, (long long)disk->volume_limit_bytes);
 }
 
+static bool shares_executor(const struct run *run, const struct run *other)
+{
+    return other == run || (run->member.group && other->member.group == run->member.group && is_listed(other));
+}
+
+/* The commands of a group that share their memory have one cgroup, which counts once. */
+static bool shares_cgroup(const struct run *run, const struct run *other)
+{
+    return other != run && run->isolation.cgroup && other->isolation.cgroup &&
+           strcmp(run->isolation.cgroup, other->isolation.cgroup) == 0;
+}
+
 struct session_process run_executor_use(const struct run *run)
 {
-    struct session_process used = run->used;
-    for (const struct run *other = run->next; run->member.group && other; other = other->next)
-        if (other->member.group == run->member.group && is_listed(other)) add_usage(&used, &other->used);
+    struct session_process used = { 0 };
+    for (const struct run *other = run; other; other = other->next)
+        if (shares_executor(run, other) && !shares_cgroup(run, other)) add_usage(&used, &other->used);
     return used;
 }
 
-static void write_executor(const struct run *run, double now_secs, struct buf *out)
+bool run_take_recent_use(struct run *run, struct recent_use *ret)
+{
+    uint64_t now_ms = run->exited_ms ? run->exited_ms : uv_now(run->config->loop);
+    bool has_peak = true;
+    *ret = (struct recent_use){ .secs = fdim((double)now_ms, (double)run->told.cpu_at_ms) / 1000 };
+    for (struct run *other = runner_runs(run->r); other; other = other->next) {
+        if (!shares_executor(run, other)) continue;
+        struct meter *m = &other->meter;
+        double cpu_secs = m->last.user_secs + m->last.system_secs;
+        has_peak &= m->high_fd != 0;
+        if (!shares_cgroup(run, other)) {
+            ret->peak_mb += (double)m->peak_bytes / (1 << 20);
+            ret->cpu_secs += cpu_secs - other->told.cpu_secs;
+        }
+        m->peak_bytes = m->last.needed_bytes;
+        other->told.cpu_secs = cpu_secs;
+        other->told.cpu_at_ms = now_ms;
+    }
+    return has_peak;
+}
+
+static void write_executor(struct run *run, double now_secs, bool for_history, struct buf *out)
 {
     struct session_process used = run_executor_use(run);
     struct task_limits limits = run->sandbox.parent ? run_group_limits(run) : run->limits;
@@ -111,6 +146,9 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_add_raw_field(out, "cpus_system_time_secs", "%.2f", used.system_secs);
     json_add_raw_field(out, "cpus_soft_limit", "%g", limits.requested_cpus);
     json_add_int_field(out, "mem_rss_bytes", (int64_t)used.memory_bytes);
+    struct recent_use recent;
+    if (for_history && run_take_recent_use(run, &recent))
+        json_add_int_field(out, "mem_recent_peak_bytes", (int64_t)(recent.peak_mb * (1 << 20)));
     if (limits.memory_bytes) json_add_int_field(out, "mem_limit_bytes", (int64_t)limits.memory_bytes);
     if (limits.cpus > 0 && (run->container || run->isolation.cgroup))
         json_add_raw_field(out, "cpus_limit", "%g", limits.cpus);
@@ -118,22 +156,33 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_end_objects(out, 2);
 }
 
+bool runner_needs_census(struct runner *r)
+{
+    const struct run *run = runner_runs(r);
+    while (run && (run->meter.memory || run->state == RUN_ENDED)) run = run->next;
+    return run != NULL;
+}
+
 void runner_count_use(struct runner *r, const struct memory_census *census)
 {
     for (struct run *run = runner_runs(r); run; run = run->next) {
-        run->used = (struct session_process){ 0 };
+        const struct meter_reading *last = &run->meter.last;
+        if (!run->exited_ms) meter_read(&run->meter);
+        run->used = (struct session_process){ .user_secs = last->user_secs,
+                                              .system_secs = last->system_secs,
+                                              .memory_bytes = last->needed_bytes };
         if (run->pid) (void)run_session(run, census);
     }
     for (uint32_t i = 0; i < census->n; i++) add_process(&census->processes[i], r);
 }
 
-void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool with_machine,
+void runner_write_statistics(struct runner *r, const struct memory_census *census, double now_secs, bool for_history,
                              struct buf *out)
 {
     runner_count_use(r, census);
     buf_addc(out, '[');
-    if (with_machine && runner_config(r)->is_server) machine_write_as_executor(now_secs, out);
-    for (const struct run *run = runner_runs(r); run; run = run->next)
-        if (run_stands_for_executor(run)) write_executor(run, now_secs, out);
+    if (for_history && runner_config(r)->is_server) machine_write_as_executor(now_secs, out);
+    for (struct run *run = runner_runs(r); run; run = run->next)
+        if (run_stands_for_executor(run)) write_executor(run, now_secs, for_history, out);
     buf_adds(out, "]\n");
 }

@@ -123,7 +123,6 @@ static void describe_container(const struct container *container, struct progres
     to->has_out_of_memory = to->out_of_memory = from->out_of_memory;
     to->has_exit_status = from->has_exited;
     to->exit_status = from->status;
-    to->has_memory_kills = (to->memory_kills = from->memory_kills) != 0;
     if (from->pid) {
         to->has_pid = to->has_stop_signal = true;
         to->pid = from->pid;
@@ -148,6 +147,7 @@ static void describe_progress(const struct run *run, struct progress *p)
     if (run->container && container_is_detached(run->container)) describe_container(run->container, p);
     to->has_was_healthy = to->was_healthy = run->checks.was_healthy;
     to->has_failed_checks = to->failed_checks = run->checks.have_failed;
+    to->has_memory_kills = (to->memory_kills = (uint32_t)run->told.kills) != 0;
     to->has_has_ended = to->has_ended = run->state == RUN_ENDED;
     to->has_kill_at_ms = run->kill_at != 0;
     to->kill_at_ms = wall_clock_ms() + (int64_t)(run->kill_at - uv_now(run->config->loop));
@@ -255,8 +255,7 @@ struct container_progress stored_run_container_progress(const Mesos__Stored__Pro
                                      .status = progress->exit_status,
                                      .out_of_memory = progress->out_of_memory,
                                      .pid = progress->pid,
-                                     .stop_signal = progress->stop_signal,
-                                     .memory_kills = progress->memory_kills };
+                                     .stop_signal = progress->stop_signal };
     if (progress->container_id) (void)snprintf(to.id, sizeof(to.id), "%s", progress->container_id);
     for (size_t i = 0; i < progress->n_output && i < OUTPUT_STREAMS; i++)
         to.output[i] = (struct output_position){ progress->output[i]->time_ns, progress->output[i]->count };

@@ -9,6 +9,7 @@
 #ifndef AURORA_MESOS_LOCAL_MASTER_H
 #define AURORA_MESOS_LOCAL_MASTER_H
 
+#include "core/base/recent_use.h"
 #include "mesos/local/master/resources.h"
 
 #include "net/libprocess.h"
@@ -156,6 +157,8 @@ bool task_is_real(const struct task *t); /* it is not simulated, and its command
 void task_set_sandbox(struct task *t, const char *path);
 /* Sets the id of the image that the task's updates report, as those of Mesos's Docker executor do. Copies it. */
 void task_set_image(struct task *t, const char *name, const char *id, const char *digests);
+/* Its last update gets this as LABEL_LAST_USE. */
+void task_set_last_use(struct task *t, const struct recent_use *use);
 /* The state of a task has changed on its agent, which sends a status update. The reason may be -1 and the message NULL.
  * After a terminal state, further changes are ignored and the runner's handle is no longer used. TASK_DROPPED becomes
  * TASK_LOST for a framework that does not know it. */
@@ -165,8 +168,8 @@ void master_task_event(struct master *m, struct task *t, Mesos__TaskState state,
  */
 void master_task_health(struct master *m, struct task *t, bool healthy, bool kill, int64_t now_ms);
 /* A process of a running task has been killed for memory. Unlike Mesos, it tells the scheduler: by TASK_RUNNING with
- * REASON_CONTAINER_LIMITATION_MEMORY. */
-void master_task_memory_kill(struct master *m, struct task *t, int64_t now_ms);
+ * REASON_CONTAINER_LIMITATION_MEMORY. The message may be NULL. */
+void master_task_memory_kill(struct master *m, struct task *t, const char *message, int64_t now_ms);
 bool task_state_terminal(Mesos__TaskState s);
 
 /* ---------------- tasks of an earlier mesos-local ---------------- */

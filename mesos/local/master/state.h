@@ -186,6 +186,7 @@ struct task {
     void *run;                 /* the runner's handle; NULL: simulated, or ended */
     char *run_path;            /* the sandbox; NULL: simulated */
     struct buf inspection;     /* the part of `docker inspect` that its updates have as data; may be empty */
+    struct buf last_use;       /* the value of LABEL_LAST_USE; may be empty */
 
     /* the master's half */
     bool at_master, unreachable, kill_wanted;

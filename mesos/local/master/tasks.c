@@ -74,6 +74,11 @@ void task_set_image(struct task *t, const char *name, const char *id, const char
     buf_adds(&t->inspection, "}}}]");
 }
 
+void task_set_last_use(struct task *t, const struct recent_use *use)
+{
+    buf_addf(&t->last_use, "%.3f %.3f %.3f", use->peak_mb, use->cpu_secs, use->secs);
+}
+
 bool task_is_real(const struct task *t)
 {
     return t->run != NULL;
@@ -173,6 +178,7 @@ static void task_free(struct master *m, struct task *t)
     free(t->command);
     free(t->run_path);
     buf_release(&t->inspection);
+    buf_release(&t->last_use);
     free(t->executor_id);
     free(t->name);
     free(t->id);
@@ -283,6 +289,8 @@ struct status_parts {
     Mesos__ContainerID container_id;
     Mesos__ContainerID__Parent parent_id;
     Mesos__ContainerStatus container;
+    Mesos__Label label, *label_list;
+    Mesos__Labels labels;
     Mesos__TaskStatus status;
     Mesos__Internal__StatusUpdate update;
     Mesos__Internal__StatusUpdateMessage message;
@@ -336,6 +344,18 @@ static void status_container(struct status_parts *p, const struct task *t)
     p->status.container_status = &p->container;
 }
 
+static void status_label(struct status_parts *p, const char *key, const char *value)
+{
+    mesos__label__init(&p->label);
+    mesos__labels__init(&p->labels);
+    p->label.key = (char *)key;
+    p->label.value = (char *)value;
+    p->label_list = &p->label;
+    p->labels.labels = &p->label_list;
+    p->labels.n_labels = 1;
+    p->status.labels = &p->labels;
+}
+
 static void status_why(struct status_parts *p, Mesos__TaskStatus__Source source, int reason, const char *message)
 {
     p->status.has_source = true;
@@ -379,6 +399,7 @@ static void forward(struct master *m, struct task *t, const struct update *u)
     status_why(&p, u->source, u->reason, u->message);
     status_health(&p, u->health);
     status_container(&p, t);
+    if (t->last_use.len && task_state_terminal(u->state)) status_label(&p, LABEL_LAST_USE, buf_cstr(&t->last_use));
     p.status.has_data = t->inspection.len > 0;
     p.status.data = (ProtobufCBinaryData){ t->inspection.len, t->inspection.data };
     p.status.has_uuid = p.update.has_uuid = true;
@@ -549,7 +570,7 @@ void master_task_health(struct master *m, struct task *t, bool healthy, bool kil
     task_kill(m, t, -1);
 }
 
-void master_task_memory_kill(struct master *m, struct task *t, int64_t now_ms)
+void master_task_memory_kill(struct master *m, struct task *t, const char *message, int64_t now_ms)
 {
     m->now_ms = now_ms;
     if (!t->on_agent || t->run_state != MESOS__TASK_STATE__TASK_RUNNING || queue_full(t)) return;
@@ -558,7 +579,7 @@ void master_task_memory_kill(struct master *m, struct task *t, int64_t now_ms)
     enum health health = t->health;
     for (const struct update *u = t->queue; u; u = u->next) health = u->health;
     push_update(m, t, MESOS__TASK_STATE__TASK_RUNNING, MESOS__TASK_STATUS__SOURCE__SOURCE_SLAVE,
-                MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY, NULL, health);
+                MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY, message, health);
 }
 
 void task_missing(struct master *m, struct task *t)

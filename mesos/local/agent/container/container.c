@@ -141,13 +141,13 @@ static void on_poll(uv_timer_t *timer)
 {
     struct container *c = timer->data;
     if (c->detached && engine_is_down(c->config.engine)) container_look_at_process(c);
+}
 
-    /* A kill of the first process is reported with the container's end. */
-    uint32_t kills = first_process_memory_kills(&c->process);
-    if (kills <= c->progress.memory_kills || !first_process_is_alive(&c->process)) return;
-    c->progress.memory_kills = kills;
-    container_note_progress(c);
-    if (c->config.on_memory_kill) c->config.on_memory_kill(c->config.arg);
+/* All containers share one wakeup. */
+static void start_polls(struct container *c)
+{
+    uint64_t wait_ms = PROCESS_POLL_MS - uv_now(c->config.engine->loop) % PROCESS_POLL_MS;
+    uv_timer_start(&c->poll_timer, on_poll, wait_ms, PROCESS_POLL_MS);
 }
 
 /* Opens the way to a running container that does not pass through its engine. */
@@ -160,7 +160,7 @@ static void take_process(struct container *c, const cJSON *json, pid_t pid)
     c->progress.pid = first_process_open(&c->process, pid, c->progress.id) == ANSWER_YES ? pid : 0;
     if (!c->progress.pid) return;
 
-    uv_timer_start(&c->poll_timer, on_poll, PROCESS_POLL_MS, PROCESS_POLL_MS);
+    start_polls(c);
     if (!engine_keeps_containers(c->config.engine)) return;
     first_process_widen_output(pid);
     port_file_write(c->name, pid, container_json_text(first_network, "IPAddress"),
@@ -241,7 +241,6 @@ static void note_process_gone(struct container *c)
     c->end.has_run = c->progress.has_run;
     c->end.status = c->progress.has_exited ? c->progress.status : STATUS_KILLED;
     c->end.out_of_memory = c->progress.out_of_memory;
-    c->end.has_new_memory_kill = c->end.out_of_memory && (!c->progress.memory_kills || c->end.status == STATUS_KILLED);
 
     if (c->config.on_exit && c->end.has_run && c->order == ORDER_RUN) {
         container_enter(c, CONTAINER_KEPT);
@@ -310,6 +309,7 @@ static void on_created(const struct child_result *result, void *arg)
 
 static void release_request(struct container_request *request)
 {
+    words_release(&request->preparation);
     words_release(&request->options);
     words_release(&request->arguments);
     words_release(&request->client_env);
@@ -334,6 +334,14 @@ static void create(struct container *c)
     release_request(request);
 }
 
+static void add_printed_options(struct container *c, const struct child_result *result)
+{
+    for (struct str lines = str_c(result->output); lines.n;) {
+        struct str option = str_cut(&lines, '\n');
+        words_addf(&c->request.options, "%.*s", STR_ARG(option));
+    }
+}
+
 static void on_mounts_prepared(const struct child_result *result, void *arg)
 {
     struct container *c = arg;
@@ -346,10 +354,7 @@ static void on_mounts_prepared(const struct child_result *result, void *arg)
         return;
     }
 
-    for (struct str lines = str_c(result->output); lines.n;) {
-        struct str option = str_cut(&lines, '\n');
-        words_addf(&c->request.options, "%.*s", STR_ARG(option));
-    }
+    add_printed_options(c, result);
     create(c);
 }
 
@@ -363,6 +368,28 @@ static void prepare_mounts(struct container *c)
     words_release(&call);
 }
 
+static void continue_creation(struct container *c)
+{
+    if (c->request.has_kept_files)
+        prepare_mounts(c);
+    else
+        create(c);
+}
+
+static void on_prepared(const struct child_result *result, void *arg)
+{
+    struct container *c = arg;
+    c->step = NULL;
+    if (c->order != ORDER_RUN) {
+        release_request(&c->request);
+        container_remove(c);
+        return;
+    }
+    if (result->status) logline(LOG_WARN, "container-unprepared", "name=%s error=%s", c->name, result->error);
+    add_printed_options(c, result);
+    continue_creation(c);
+}
+
 static void begin_creation(struct container *c, const char *image_id)
 {
     bool is_detached = c->config.engine->daemon && !needs_attached_client(&c->request.options);
@@ -373,10 +400,12 @@ static void begin_creation(struct container *c, const char *image_id)
     c->config.engine->containers++;
     container_note_progress(c);
 
-    if (c->request.has_kept_files)
-        prepare_mounts(c);
-    else
-        create(c);
+    if (!c->request.preparation.n) {
+        continue_creation(c);
+        return;
+    }
+    struct child_config call = engine_call(c->config.engine, c->request.preparation.v, on_prepared, c);
+    c->step = child_start(&call);
 }
 
 static void on_image(const struct child_result *result, void *arg)
@@ -446,7 +475,7 @@ struct container *container_adopt(const struct container_config *config, const c
     if (progress->has_exited || first_process_open(&c->process, progress->pid, progress->id) == ANSWER_UNKNOWN)
         c->progress.pid = 0;
     c->pid = c->progress.pid;
-    if (c->pid) uv_timer_start(&c->poll_timer, on_poll, PROCESS_POLL_MS, PROCESS_POLL_MS);
+    if (c->pid) start_polls(c);
     detached_adopt(c);
     return c;
 }

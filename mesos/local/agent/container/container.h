@@ -1,6 +1,6 @@
 /* One container of the engine, from the pull of its image to its removal:
  *
- *   search for the engine ─ get the image ─ prepare mounts ─ create ─ start and watch ─ remove ─ on_end
+ *   search for the engine ─ get the image ─ prepare ─ prepare mounts ─ create ─ start and watch ─ remove ─ on_end
  *
  * Under Docker, no process of ours stays with a container that runs (detached.c). The other steps are calls of the
  * engine's client. After a failure or a kill, only the steps that clean up follow. */
@@ -29,6 +29,7 @@ struct container_request {
     enum container_network network; /* that which the options choose */
     bool has_kept_files;            /* it may have `data` or `storage` that needs image_volumes.sh */
     enum container_trust trust;
+    struct words preparation; /* a command that prints more options, and may fail; empty: none */
     struct words options;
     struct words arguments;  /* those that follow the image */
     struct buf variables;    /* lines NAME=value */
@@ -49,19 +50,17 @@ struct container_progress {
     /* With these, the kernel reaches it without the engine (first_process.h). */
     pid_t pid; /* 0: it cannot */
     char id[CONTAINER_ID_BYTES];
-    int stop_signal;       /* 0: only the engine knows its number */
-    uint32_t memory_kills; /* that on_memory_kill has reported */
+    int stop_signal; /* 0: only the engine knows its number */
 };
 
 struct container_end {
     const char *failure;    /* why it could not run; NULL if it has run, or was killed before */
     bool has_engine_failed; /* with a failure: Docker did not work during the launch */
     bool has_run;
-    bool is_missing;          /* the engine no longer has it, and its status is unknown */
-    bool has_exited_unseen;   /* at its stop signal, while Docker was down; its status is unknown too */
-    int status;               /* 128 + N also after signal N */
-    bool out_of_memory;       /* the kernel has killed one of its processes, at any time */
-    bool has_new_memory_kill; /* on_memory_kill has not reported that, or its status shows another one */
+    bool is_missing;        /* the engine no longer has it, and its status is unknown */
+    bool has_exited_unseen; /* at its stop signal, while Docker was down; its status is unknown too */
+    int status;             /* 128 + N also after signal N */
+    bool out_of_memory;     /* of any process at any time; on cgroups v2, an engine misses some */
 };
 
 enum container_stop {
@@ -86,8 +85,7 @@ struct container_config {
     void (*on_running)(void *arg);
     void (*on_progress)(void *arg); /* optional: it is about to be created, or its progress has changed */
     void (*on_vanished)(void *arg); /* optional: it no longer serves, but on_end must wait for Docker or its process */
-    void (*on_memory_kill)(void *arg); /* optional: the kernel has killed processes of it, and it runs on */
-    void (*on_exit)(void *arg);        /* optional: it has exited by itself, and now stays until container_kill() */
+    void (*on_exit)(void *arg);     /* optional: it has exited by itself, and now stays until container_kill() */
     /* The container has been removed, and is freed after the call. */
     void (*on_end)(const struct container_end *end, void *arg);
     void *arg;

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -358,6 +359,17 @@ static void add_ulimit(struct words *out, const char *name, int resource, rlim_t
     words_addf(out, "--ulimit=%s=%llu:%llu", name, value, value);
 }
 
+/* containerd 2.1.5 would leave a container 1,024 open files. Docker fails the start at a limit that it may not set,
+ * so try the limit here first. */
+static void add_open_files(struct words *out)
+{
+    struct rlimit own;
+    if (getrlimit(RLIMIT_NOFILE, &own)) return;
+    (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){ own.rlim_cur, MAX(own.rlim_max, OPEN_FILES_MAX) });
+    add_ulimit(out, "nofile", RLIMIT_NOFILE, OPEN_FILES_MAX);
+    (void)setrlimit(RLIMIT_NOFILE, &own);
+}
+
 void engine_create_words(const struct engine *e, const char *name, bool is_detached, struct words *out)
 {
     assert(e->program);
@@ -372,6 +384,7 @@ void engine_create_words(const struct engine *e, const char *name, bool is_detac
                   "--log-opt=compress=false");
     else
         WORDS_ADD(out, "--log-driver=none");
+    if (engine_keeps_containers(e)) add_open_files(out);
     if (!e->is_podman) return;
     WORDS_ADD(out, "--http-proxy=false");
     add_ulimit(out, "nofile", RLIMIT_NOFILE, OPEN_FILES_MAX);

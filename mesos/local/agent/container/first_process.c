@@ -1,6 +1,6 @@
 #include "mesos/local/agent/container/first_process.h"
 
-#include "core/base/buf.h"
+#include "mesos/local/agent/process/cgroups.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,37 +14,9 @@
 #include <unistd.h>
 
 enum {
-    KERNEL_FILE_BYTES = 8192,
     OUTPUT_PIPE_BYTES = 1 << 20, /* what is unread counts against the container's memory */
     FIRST_REALTIME_SIGNAL = 34,  /* to Docker, whatever the C library of the image reserves */
 };
-
-/* Empty on failure. */
-static const char *read_text(int fd, char text[KERNEL_FILE_BYTES])
-{
-    ssize_t n = pread(fd, text, KERNEL_FILE_BYTES - 1, 0);
-    text[n > 0 ? n : 0] = 0;
-    return text;
-}
-
-/* Each line of `cgroups` is NUMBER:CONTROLLERS:PATH. That of cgroups v2 names no controllers. */
-static int open_memory_events(struct str cgroups)
-{
-    int fd = -1;
-    while (cgroups.n && fd < 0) {
-        struct str line = str_cut(&cgroups, '\n');
-        (void)str_cut(&line, ':');
-        struct str controllers = str_cut(&line, ':');
-
-        struct buf path = { 0 };
-        if (!controllers.n) buf_addf(&path, "/sys/fs/cgroup%.*s/memory.events", STR_ARG(line));
-        if (str_eq(controllers, STR("memory")))
-            buf_addf(&path, "/sys/fs/cgroup/memory%.*s/memory.oom_control", STR_ARG(line));
-        if (path.len) fd = open(buf_cstr(&path), O_RDONLY | O_CLOEXEC);
-        buf_release(&path);
-    }
-    return fd < 0 ? 0 : fd;
-}
 
 enum answer first_process_open(struct first_process *p, pid_t pid, const char *container_id)
 {
@@ -55,24 +27,21 @@ enum answer first_process_open(struct first_process *p, pid_t pid, const char *c
     int fd = pidfd_open(pid, 0);
     if (fd < 0) return errno == ESRCH ? ANSWER_NO : ANSWER_UNKNOWN;
 
-    char text[KERNEL_FILE_BYTES];
-    (void)snprintf(text, sizeof(text), "/proc/%d/cgroup", (int)pid);
-    int cgroups_fd = open(text, O_RDONLY | O_CLOEXEC);
-    const char *cgroups = read_text(cgroups_fd, text);
-    if (cgroups_fd >= 0) close(cgroups_fd);
+    char process[sizeof("/proc/2147483647")], text[KERNEL_FILE_BYTES];
+    (void)snprintf(process, sizeof(process), "/proc/%d", (int)pid);
+    const char *cgroups = kernel_file_read(process, "cgroup", text);
     if (!strstr(cgroups, container_id)) {
         close(fd);
         return *cgroups ? ANSWER_NO : ANSWER_UNKNOWN;
     }
 
-    *p = (struct first_process){ fd, open_memory_events(str_c(cgroups)) };
+    p->fd = fd;
     return ANSWER_YES;
 }
 
 void first_process_close(struct first_process *p)
 {
     if (p->fd) close(p->fd);
-    if (p->memory_fd) close(p->memory_fd);
     *p = (struct first_process){ 0 };
 }
 
@@ -84,14 +53,6 @@ bool first_process_is_alive(const struct first_process *p)
 bool first_process_signal(const struct first_process *p, int signo)
 {
     return p->fd && signo && pidfd_send_signal(p->fd, signo, NULL, 0) == 0;
-}
-
-uint32_t first_process_memory_kills(const struct first_process *p)
-{
-    static const char field[] = "\noom_kill ";
-    char text[KERNEL_FILE_BYTES];
-    const char *found = p->memory_fd ? strstr(read_text(p->memory_fd, text), field) : NULL;
-    return found ? (uint32_t)strtoul(found + strlen(field), NULL, 10) : 0;
 }
 
 void first_process_widen_output(pid_t pid)

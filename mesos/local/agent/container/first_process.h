@@ -10,8 +10,7 @@
 
 /* A zeroed one is closed. */
 struct first_process {
-    int fd;        /* a pidfd, which never leads to a later process with the same number */
-    int memory_fd; /* the file of its cgroup that counts kills for memory; 0: there is none */
+    int fd; /* a pidfd, which never leads to a later process with the same number */
 };
 
 /* Whether the process with this number is in the cgroup of the container with this id. It is open only after a yes.
@@ -19,11 +18,9 @@ struct first_process {
 enum answer first_process_open(struct first_process *p, pid_t pid, const char *container_id);
 void first_process_close(struct first_process *p);
 
-/* These three return false or 0 for a closed one. */
+/* Both return false for a closed one. */
 bool first_process_is_alive(const struct first_process *p);
 bool first_process_signal(const struct first_process *p, int signo);
-/* How many processes of the container the kernel has killed for lack of memory. */
-uint32_t first_process_memory_kills(const struct first_process *p);
 
 /* Enlarges the pipes of its output, so that it can go on writing while Docker does not read them. */
 void first_process_widen_output(pid_t pid);

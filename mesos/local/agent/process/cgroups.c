@@ -9,12 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MOUNT_POINT "/sys/fs/cgroup"
 #define UNIFIED_PREFIX "0::"
 
 enum { CPU_PERIOD_US = 100000, WEIGHT_PER_CPU = 100, MAX_WEIGHT = 10000 };
 
-static int open_in(const char *directory, const char *name, int flags)
+int kernel_file_open(const char *directory, const char *name, int flags)
 {
     char path[PATH_MAX];
     if (snprintf(path, sizeof(path), "%s/%s", directory, name) >= PATH_MAX) return -1;
@@ -23,7 +22,7 @@ static int open_in(const char *directory, const char *name, int flags)
 
 bool kernel_file_write(const char *directory, const char *name, const char *format, ...)
 {
-    int fd = open_in(directory, name, O_WRONLY);
+    int fd = kernel_file_open(directory, name, O_WRONLY);
     if (fd < 0) return false;
 
     va_list ap;
@@ -34,11 +33,10 @@ bool kernel_file_write(const char *directory, const char *name, const char *form
     return ok;
 }
 
-/* Returns the text, which is empty on failure. */
-static const char *read_kernel_file(const char *directory, const char *name, char text[PATH_MAX])
+const char *kernel_file_read(const char *directory, const char *name, char text[static KERNEL_FILE_BYTES])
 {
-    int fd = open_in(directory, name, O_RDONLY);
-    ssize_t n = fd < 0 ? 0 : read(fd, text, PATH_MAX - 1);
+    int fd = kernel_file_open(directory, name, O_RDONLY);
+    ssize_t n = fd < 0 ? 0 : read(fd, text, KERNEL_FILE_BYTES - 1);
     if (fd >= 0) close(fd);
     text[n > 0 ? n : 0] = 0;
     return text;
@@ -46,15 +44,20 @@ static const char *read_kernel_file(const char *directory, const char *name, cha
 
 /* ---------------- the cgroup of mesos-local ---------------- */
 
+bool cgroups_are_v2(void)
+{
+    return access(CGROUPS_MOUNT "/cgroup.controllers", F_OK) == 0;
+}
+
 static bool find_own_cgroup(struct buf *path)
 {
-    if (access(MOUNT_POINT "/cgroup.controllers", F_OK) != 0) return false;
+    if (!cgroups_are_v2()) return false;
 
-    char text[PATH_MAX];
-    for (struct str rest = str_c(read_kernel_file("/proc/self", "cgroup", text)); rest.n;) {
+    char text[KERNEL_FILE_BYTES];
+    for (struct str rest = str_c(kernel_file_read("/proc/self", "cgroup", text)); rest.n;) {
         struct str line = str_cut(&rest, '\n');
         if (!str_has_prefix(line, UNIFIED_PREFIX)) continue;
-        buf_adds(path, MOUNT_POINT);
+        buf_adds(path, CGROUPS_MOUNT);
         buf_add(path, line.p + strlen(UNIFIED_PREFIX), line.n - strlen(UNIFIED_PREFIX));
         return true;
     }
@@ -63,8 +66,8 @@ static bool find_own_cgroup(struct buf *path)
 
 static bool is_alone_in(const char *cgroup)
 {
-    char text[PATH_MAX], *end;
-    return strtol(read_kernel_file(cgroup, "cgroup.procs", text), &end, 10) == getpid() && strcmp(end, "\n") == 0;
+    char text[KERNEL_FILE_BYTES], *end;
+    return strtol(kernel_file_read(cgroup, "cgroup.procs", text), &end, 10) == getpid() && strcmp(end, "\n") == 0;
 }
 
 /* Leaves the root first, because only a cgroup without processes can give controllers to its children. */
@@ -83,7 +86,12 @@ static bool enable_controllers(const char *root)
     return ok;
 }
 
-char *cgroups_take_over(struct buf *why)
+bool cgroups_are_in_parent(const char *root, const char *parent)
+{
+    return root && parent && strcmp(strrchr(root, '/') + 1, parent) == 0;
+}
+
+char *cgroups_take_over(const char *parent, struct buf *why)
 {
     struct buf path = { 0 };
     char *root = NULL;
@@ -96,10 +104,20 @@ char *cgroups_take_over(struct buf *why)
     else
         root = xstrdup(buf_cstr(&path));
     buf_release(&path);
+    if (!root) return NULL;
+
+    char *last_slash = strrchr(root, '/');
+    *last_slash = 0;
+    if (!cgroups_are_in_parent(root, parent)) *last_slash = '/';
     return root;
 }
 
 /* ---------------- the cgroups of tasks ---------------- */
+
+int cgroup_weight(const struct task_limits *limits)
+{
+    return (int)fmin(fmax(round(limits->requested_cpus * WEIGHT_PER_CPU), 1), MAX_WEIGHT);
+}
 
 bool cgroup_create(const char *path, const struct task_limits *limits, uint32_t max_processes)
 {
@@ -111,8 +129,7 @@ bool cgroup_create(const char *path, const struct task_limits *limits, uint32_t 
 
     /* These files are optional: a kernel may be built without swap, or without control of the CPU. */
     (void)kernel_file_write(path, "memory.swap.max", "0");
-    (void)kernel_file_write(path, "cpu.weight", "%.0f",
-                            fmin(ceil(limits->requested_cpus * WEIGHT_PER_CPU), MAX_WEIGHT));
+    (void)kernel_file_write(path, "cpu.weight", "%d", cgroup_weight(limits));
     if (limits->cpus > 0)
         (void)kernel_file_write(path, "cpu.max", "%.0f %d", fmax(limits->cpus, 0.01) * CPU_PERIOD_US, CPU_PERIOD_US);
 
@@ -123,12 +140,4 @@ bool cgroup_create(const char *path, const struct task_limits *limits, uint32_t 
 bool cgroup_enter(const char *path)
 {
     return kernel_file_write(path, "cgroup.procs", "0");
-}
-
-bool cgroup_is_out_of_memory(const char *path)
-{
-    /* A kill without an event `oom` means that the machine has run out, and not this cgroup. */
-    char text[PATH_MAX];
-    const char *events = read_kernel_file(path, "memory.events", text);
-    return *events && !strstr(events, "\noom 0\n") && !strstr(events, "\noom_kill 0\n");
 }

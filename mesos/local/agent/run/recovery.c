@@ -4,6 +4,7 @@
 #include "core/base/logline.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/container/port_files.h"
+#include "mesos/local/agent/container/task_cgroup.h"
 #include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/stored_run.h"
 
@@ -77,6 +78,7 @@ void runner_start(struct runner *r, struct master *m)
     for (size_t i = 0; i < n; i++) recover(r, m, tasks[i]);
     r->engine.is_adopting = false;
     if (r->config.is_server) port_files_keep(&r->engine.adopted);
+    task_cgroups_sweep(r);
     if (n) r->sequence = tasks[n - 1].launch->sequence;
     if (n) logline(LOG_INFO, "recovered", "tasks=%zu containers=%zu", n, r->engine.adopted.n);
     arena_release(&a);

@@ -71,6 +71,18 @@ void run_note_health(bool healthy, bool kill, void *run);
 /* Immediately ends whatever the runtime has of the task. run_finish() follows. */
 void run_kill_now(struct run *run);
 
+/* ---------------- metering.c ---------------- */
+
+/* When the task runs, and its meter is open if it has one. It takes the run's timer. */
+void run_start_metering(struct run *run);
+/* Takes the last reading. Call it before the task's files are deleted, which would pass their cache off as need. */
+void run_end_metering(struct run *run);
+/* Whether the last reading has new kills for memory. It adds them to `told`. */
+bool run_take_memory_kills(struct run *run);
+/* Both are about the last kill in `told`. The first only writes to the task's stderr. */
+void run_complain_of_memory(const struct run *run);
+void run_report_lost_process(struct run *run);
+
 /* ---------------- status.c ---------------- */
 
 void run_report(struct run *run, Mesos__TaskState state, int reason, const char *message);
@@ -84,6 +96,7 @@ void run_set_outcome(struct run *run, Mesos__TaskState state, int reason, const 
 void run_set_launch_failure(struct run *run, const char *why);
 /* The task is lost, which is no failure of its job. */
 void run_set_engine_failure(struct run *run, const char *why);
+/* Blames whoever `told` names. */
 void run_set_out_of_memory(struct run *run, uint64_t used_bytes);
 
 /* Nothing of the task runs any more. Without an outcome, it was killed before it started. */

@@ -2,9 +2,11 @@
 #include "mesos/local/agent/run/run_impl.h"
 
 #include "core/launch/transfer_task.h"
+#include "core/tasks/status_message.h"
 #include "mesos/image_labels.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/container/registry_login.h"
+#include "mesos/local/agent/container/task_cgroup.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
 #include "mesos/local/agent/stored_run.h"
@@ -12,6 +14,7 @@
 #include <assert.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* An engine reports the end by signal N as this status plus N. */
 enum { STATUS_SIGNAL = 128 };
@@ -45,6 +48,7 @@ static bool describe_container(const cJSON *image, struct container_request *out
     /* When Docker itself stops the task, it gives it its grace period. Podman would also wait in a removal by force. */
     if (!run->r->engine.is_podman)
         words_addf(&out->options, "--stop-timeout=%lld", (long long)((run_grace_ms(run) + 999) / 1000));
+    task_cgroup_add_creation(run, &out->preparation);
     names_add_to_container(run->names, out);
     run->has_own_network = out->network != CONTAINER_ON_HOST;
     const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
@@ -55,15 +59,33 @@ static bool describe_container(const cJSON *image, struct container_request *out
     return true;
 }
 
+/* Without a cgroup of ours, the engine's answers while the container runs. */
+static void open_meter(struct run *run)
+{
+    if (run->meter.memory) return;
+    const struct container_progress *progress = container_progress(run->container);
+    char *cgroup = task_cgroup_find(run);
+    if (cgroup)
+        meter_open(&run->meter, cgroup);
+    else if (progress->pid)
+        meter_open_container(&run->meter, progress->pid, progress->id);
+    free(cgroup);
+}
+
 static void on_container_running(void *arg)
 {
     struct run *run = arg;
+    run_start_metering(run);
     run_set_running(run, container_pid(run->container));
 }
 
 static void on_container_progress(void *arg)
 {
-    stored_run_update(arg);
+    struct run *run = arg;
+    const struct container_progress *progress = container_progress(run->container);
+    if (progress->has_run && !run_is_running(run)) open_meter(run);
+    if (progress->has_exited) run_end_metering(run);
+    stored_run_update(run);
 }
 
 /* It must not count as available while its end waits. */
@@ -73,32 +95,45 @@ static void on_container_vanished(void *arg)
     run_note_health(false, false, arg);
 }
 
-static void on_memory_kill(void *arg)
-{
-    struct run *run = arg;
-    run_complain(run, "mesos-local", "the container has exceeded its memory limit");
-    if (run->task) run->config->on_memory_kill(run->task, run->config->arg);
-}
-
 /* For a Docker task that has exited. Scripts rely on its status, so the message keeps it. */
 static void note_last_memory_kill(struct run *run, int status)
 {
     if (status == 0 || run_is_killed(run)) {
-        on_memory_kill(run);
+        run_report_lost_process(run);
         return;
     }
 
-    char text[64];
-    (void)snprintf(text, sizeof(text), "Memory limit exceeded. Container exited with status %d", status);
-    run_complain(run, "mesos-local", "the container has exceeded its memory limit");
+    char text[128];
+    const char *cause =
+        run->told.shortage == SHORTAGE_OF_MACHINE ? MESSAGE_MACHINE_OUT_OF_MEMORY : "Memory limit exceeded.";
+    (void)snprintf(text, sizeof(text), "%s Container exited with status %d", cause, status);
+    run_complain_of_memory(run);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
                     text);
+}
+
+static void note_memory_kills(struct run *run, const struct container_end *end)
+{
+    /* The engine's word counts too, since a meter misses the end of a cgroup that is not ours. */
+    bool has_new_kill = run_take_memory_kills(run) || (end->out_of_memory && !run->told.kills);
+    if (!has_new_kill && !run->told.kills) return;
+
+    if (!task_info_is_docker(run->info)) {
+        if (!run_is_killed(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
+        return;
+    }
+
+    /* A first process that dies slowly has been reported as one that the task survives. */
+    if (has_new_kill || (end->status == STATUS_SIGNAL + SIGKILL && !run_is_killed(run)))
+        note_last_memory_kill(run, end->status);
 }
 
 static void on_container_end(const struct container_end *end, void *arg)
 {
     struct run *run = arg;
     run->container = NULL;
+    if (end->has_run) run_end_metering(run);
+    task_cgroup_remove(run);
     if (end->is_missing && !run_is_killed(run))
         run_set_outcome(run, MESOS__TASK_STATE__TASK_LOST, -1, "Docker no longer has the container");
     if (!end->has_run) {
@@ -112,8 +147,7 @@ static void on_container_end(const struct container_end *end, void *arg)
     if (end->status && !run_is_killed(run) && run->ignores_image_user)
         run_complain(run, "mesos-local", "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
     bool is_docker = task_info_is_docker(run->info);
-    if (is_docker && end->has_new_memory_kill) note_last_memory_kill(run, end->status);
-    if (end->out_of_memory && !is_docker && !run_is_killed(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
+    note_memory_kills(run, end);
     if (end->has_exited_unseen)
         run_set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, -1,
                         "Container exited while Docker was down, so its status is unknown");
@@ -143,7 +177,6 @@ static struct container_config container_config_of(struct run *run)
                                       .on_running = on_container_running,
                                       .on_progress = on_container_progress,
                                       .on_vanished = on_container_vanished,
-                                      .on_memory_kill = on_memory_kill,
                                       .on_end = on_container_end,
                                       .arg = run };
 }
@@ -174,6 +207,14 @@ void runtime_adopt_container(struct run *run, const Mesos__Stored__Progress *sto
     struct container_config config = container_config_of(run);
     struct container_progress progress = stored_run_container_progress(stored);
     run->container = container_adopt(&config, stored->container, &progress);
+
+    /* The first reading covers its whole life, which matters only if it has ended while mesos-local was down. */
+    open_meter(run);
+    meter_read(&run->meter);
+    const struct meter_reading *last = &run->meter.last;
+    if (container_is_alive(run->container) != ANSWER_NO) run->meter.peak_bytes = last->needed_bytes;
+    run->told = (struct run_told){ .kills = stored->memory_kills, .cpu_secs = last->user_secs + last->system_secs };
+    run_start_metering(run);
 }
 
 static void terminate(struct run *run)

@@ -4,7 +4,6 @@
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/environment.h"
-#include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
 
 #include <assert.h>
@@ -20,8 +19,8 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
     process_marks_kill(run->mark);
     guard_remove(run->config->guard, p->pid);
     uv_close((uv_handle_t *)p, run_handle_closed);
-    if (run->isolation.cgroup && cgroup_is_out_of_memory(run->isolation.cgroup))
-        run_set_out_of_memory(run, run->limits.memory_bytes);
+    run_end_metering(run);
+    if (run_take_memory_kills(run)) run_set_out_of_memory(run, run->limits.memory_bytes);
     run_finish_exited(run, exit_status, term_signal);
 }
 
@@ -74,6 +73,7 @@ static bool isolate(struct run *run)
     struct buf why = { 0 };
     bool ok = isolation_begin(&run->isolation, &c, &why);
     if (!ok) run_set_launch_failure(run, buf_cstr(&why));
+    if (ok && run->isolation.cgroup) meter_open(&run->meter, run->isolation.cgroup);
     buf_release(&why);
     return ok;
 }
@@ -117,7 +117,8 @@ static void start_process(struct run *run)
 
     guard_add(run->config->guard, run->process.pid);
     run_set_running(run, run->process.pid);
-    if (run->config->enforce_memory && run->limits.memory_bytes)
+    run_start_metering(run);
+    if (run->config->enforce_memory && run->limits.memory_bytes && !run->meter.memory)
         uv_timer_start(&run->timer, on_memory_poll, MEMORY_POLL_MS, MEMORY_POLL_MS);
 }
 

@@ -1,6 +1,7 @@
 /* What the master hears of a run: its start, its outcome and its end. */
 #include "mesos/local/agent/run/run_impl.h"
 
+#include "core/tasks/status_message.h"
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/local/agent/sandbox/executor_log.h"
@@ -66,7 +67,10 @@ void run_set_engine_failure(struct run *run, const char *why)
 void run_set_out_of_memory(struct run *run, uint64_t used_bytes)
 {
     struct buf text = { 0 };
-    memory_limit_text(run->limits.memory_bytes, used_bytes, &text);
+    if (run->told.shortage == SHORTAGE_OF_MACHINE)
+        buf_adds(&text, MESSAGE_MACHINE_OUT_OF_MEMORY);
+    else
+        memory_limit_text(run->limits.memory_bytes, used_bytes, &text);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
                     buf_cstr(&text));
     buf_release(&text);
@@ -92,6 +96,10 @@ void run_finish(struct run *run)
 {
     run_set_outcome(run, MESOS__TASK_STATE__TASK_KILLED, MESOS__TASK_STATUS__REASON__REASON_TASK_KILLED_DURING_LAUNCH,
                     "Killed before delivery to the executor");
+    struct recent_use use;
+    if (run->task && run->exited_ms && run_take_recent_use(run, &use)) task_set_last_use(run->task, &use);
+    meter_close(&run->meter);
+
     run_enter(run, RUN_ENDED);
     stored_run_update(run);
     run_stop_checks(run);
