@@ -9,6 +9,7 @@
 #include <cjson/cJSON.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { MOST_INSPECTION_BYTES = 1 << 20, IMAGE_ID_DIGITS = 64 };
 
@@ -84,6 +85,23 @@ static void read_image(ProtobufCBinaryData data, struct status_update *ret)
     cJSON_Delete(all);
 }
 
+static bool read_figure(char **text, double *ret)
+{
+    const char *start = *text;
+    *ret = strtod(start, text);
+    return *text != start && *ret >= 0 && *ret < 0x1p40;
+}
+
+static void read_last_use(const Mesos__Labels *labels, struct status_update *ret)
+{
+    for (size_t i = 0; i < labels->n_labels; i++) {
+        char *text = labels->labels[i]->value;
+        if (!text || strcmp(labels->labels[i]->key, LABEL_LAST_USE) != 0) continue;
+        ret->has_last_use = read_figure(&text, &ret->last_use.peak_mb) && read_figure(&text, &ret->last_use.cpu_secs) &&
+                            read_figure(&text, &ret->last_use.secs);
+    }
+}
+
 void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status_update *ret)
 {
     const Mesos__Internal__StatusUpdate *u = m->update;
@@ -103,6 +121,7 @@ void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status
         .exceeded_volume = names_volume(s->limitation),
     };
     if (s->has_data) read_image(s->data, ret);
+    if (s->labels) read_last_use(s->labels, ret);
     if (ret->reason >= 0) ret->reason_name = proto_enum_name(&mesos__task_status__reason__descriptor, ret->reason);
     ret->has_uuid = u->has_uuid && u->uuid.len == sizeof(ret->uuid) && agent && from_agent(m);
     if (ret->has_uuid) memcpy(ret->uuid, u->uuid.data, sizeof(ret->uuid));

@@ -14,7 +14,7 @@
 #include "admin/server/process/procstats.h"
 #include "admin/server/token_watch.h"
 #include "admin/server/trial_advice.h"
-#include "admin/server/usage/history.h"
+#include "admin/server/usage/exchange.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/origin.h"
@@ -213,6 +213,7 @@ static void start_usage_history(struct app *a)
                                       .log_directory = flag_text(a->flags, FLAG_native_log_file_path),
                                       .now_ms = app_now_ms };
     a->usage_history = usage_history_start(&c);
+    usage_exchange_fetch(a->usage_exchange, a->usage_history);
 }
 
 /* The log is replayed, and this process is its writer. */
@@ -404,6 +405,9 @@ static int open_standby(struct app *a, struct buf *err_text)
     a->lead = standby_lead(a->standby);
     a->peers = standby_peers(a->standby);
     if (err) return err;
+
+    const char *log_directory = flag_text(a->flags, FLAG_native_log_file_path);
+    if (a->peers) a->usage_exchange = usage_exchange_new(a->loop, a->lp, a->peers, a->log, log_directory);
 
     err = start_master(a);
     if (err) buf_adds(err_text, "flag -mesos_master_address: the ZooKeeper servers cannot be used");
@@ -679,6 +683,7 @@ static void close_parts(uv_timer_t *t)
         a->trial_advice = NULL;
     }
     usage_history_stop(a->usage_history);
+    usage_exchange_close(a->usage_exchange);
     if (a->http) http_server_close(a->http, part_closed, a);
     if (a->thrift) http_server_close(a->thrift, part_closed, a);
     if (a->https) http_server_close(a->https, part_closed, a);

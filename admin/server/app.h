@@ -90,7 +90,8 @@ struct app {
     struct agent_survey *survey;
     struct sandbox *sandbox;
     struct job_usages *job_usages;
-    struct usage_history *usage_history; /* from PHASE_LEADING on */
+    struct usage_history *usage_history;   /* from PHASE_LEADING on */
+    struct usage_exchange *usage_exchange; /* NULL: the only replica */
     struct execs *execs;
     struct auth *auth;
     struct token_watch *token_watch;

@@ -13,6 +13,7 @@
 #ifndef AURORA_CORE_SCHED_SCHED_H
 #define AURORA_CORE_SCHED_SCHED_H
 
+#include "core/base/recent_use.h"
 #include "core/base/arena.h"
 #include "core/base/stats.h"
 #include "core/base/str.h"
@@ -110,6 +111,8 @@ struct status_update {
     int64_t timestamp_ms; /* -1 = unset */
     bool never_ran;       /* set by group_status.c: the main process of a group has ended, and was only seen starting */
     bool exceeded_volume; /* the limit for which the agent has killed the task is that of its persistent volume */
+    bool has_last_use;
+    struct recent_use last_use;
 };
 
 /* What a client may ask for with any call. */

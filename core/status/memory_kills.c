@@ -51,7 +51,8 @@ static void expire(struct sched *s, struct sched_timer *t)
     free_kills(s, k);
 }
 
-static void report_lost_process(struct sched *s, struct job_kills *k, const struct task *t, struct str sidecar)
+static void report_lost_process(struct sched *s, struct job_kills *k, const struct task *t, struct str sidecar,
+                                bool blames_machine)
 {
     struct arena *a = &s->step.scratch;
     struct memory_limit limit = task_memory_limit(t, sidecar);
@@ -60,10 +61,12 @@ static void report_lost_process(struct sched *s, struct job_kills *k, const stru
     buf_add_str(&k->sidecar, sidecar);
 
     const char *whose = sidecar.n ? arena_strf(a, "the sidecar %.*s of ", STR_ARG(sidecar)).p : "";
-    problem_set(
-        s, PROBLEM_JOB_OUT_OF_MEMORY, k->by_job.key, s->wall_ms,
-        arena_strf(a, "A process of %sinstance %d ran out of memory, and was killed; raise \"%s\", which is %lld MB.",
-                   whose, t->instance_id, limit.field, (long long)limit.mb));
+    struct str cause = blames_machine
+                           ? STR("was killed because the machine ran out of memory")
+                           : arena_strf(a, "ran out of memory, and was killed; raise \"%s\", which is %lld MB",
+                                        limit.field, (long long)limit.mb);
+    problem_set(s, PROBLEM_JOB_OUT_OF_MEMORY, k->by_job.key, s->wall_ms,
+                arena_strf(a, "A process of %sinstance %d %s.", whose, t->instance_id, cause.p));
 }
 
 static void note_kill(struct sched *s, const struct status_update *u)
@@ -82,12 +85,14 @@ static void note_kill(struct sched *s, const struct status_update *u)
     k->n++;
     memcpy(k->last_uuid, u->uuid, sizeof(u->uuid));
     sched_timer_set(s, &k->expiry, TIMER_NEEDS_NOTHING, KEPT_MS, expire);
-    usage_count(s, job, t->slave_host,
-                &(struct usage_row){ .memory_kills = 1, .ram_limit_mb = instance_limit_mb(config_plan(t->config)) });
+    struct usage_row counts = { .memory_kills = 1,
+                                .has_hit_limit = !status_blames_machine(u),
+                                .ram_limit_mb = instance_limit_mb(config_plan(t->config)) };
+    usage_count(s, job, t->slave_host, &counts);
 
     if (u->state != MESOS_RUNNING) return;
     logline(LOG_WARN, "process-out-of-memory", "task=%s", log_value(u->task_id).text);
-    report_lost_process(s, k, t, sidecar);
+    report_lost_process(s, k, t, sidecar, status_blames_machine(u));
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)

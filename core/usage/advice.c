@@ -1,7 +1,7 @@
 #include "core/usage/advice.h"
 
 #include "core/launch/task_group.h"
-#include "core/store/store.h"
+#include "core/sched/sched_impl.h"
 
 #include <math.h>
 
@@ -9,7 +9,7 @@
 #define HEADROOM 1.5
 #define NEARLY_FULL 0.9
 #define NEARLY_ALWAYS 0.95
-enum { WEEK_DAYS = 7, ROUND_MB = 32 };
+enum { WEEK_DAYS = 7, ROUND_MB = 32, COMMAND_EXECUTOR_MB = 32 };
 
 void memory_history_add(struct memory_history *h, int64_t start_ms, const struct usage_row *row)
 {
@@ -19,16 +19,18 @@ void memory_history_add(struct memory_history *h, int64_t start_ms, const struct
 
     d->n_rows++;
     d->peak_mb = fmax(d->peak_mb, row->peak_ram_mb);
+    d->is_sampled |= row->is_sampled;
     if (row->has_ram && (!d->first_sample_ms || start_ms < d->first_sample_ms)) d->first_sample_ms = start_ms;
     if (!row->memory_kills) return;
     if (start_ms > d->last_kill_ms) d->last_kill_ms = start_ms;
-    if (row->ram_limit_mb > d->killed_at_mb) d->killed_at_mb = row->ram_limit_mb;
+    if (row->has_hit_limit && row->ram_limit_mb > d->killed_at_mb) d->killed_at_mb = row->ram_limit_mb;
 }
 
 struct findings {
     double peak_mb;
     int64_t killed_at_mb;
     bool has_quiet_week; /* it was measured for a week, and not killed in the last one */
+    bool is_sampled;     /* some peak of that week is not a true one */
 };
 
 static struct findings examine(const struct memory_history *h, int64_t now_ms)
@@ -43,13 +45,14 @@ static struct findings examine(const struct memory_history *h, int64_t now_ms)
         if (d->killed_at_mb > f.killed_at_mb) f.killed_at_mb = d->killed_at_mb;
         measured_days += d->first_sample_ms != 0;
         is_week_old |= d->first_sample_ms && d->first_sample_ms <= week_ago_ms;
+        f.is_sampled |= d->is_sampled && d->day >= today - WEEK_DAYS;
         has_recent_kill |= d->last_kill_ms + USAGE_INTERVAL_MS > week_ago_ms;
     }
     f.has_quiet_week = is_week_old && measured_days >= WEEK_DAYS && !has_recent_kill;
     return f;
 }
 
-static bool has_led_all_week(const struct memory_history *cluster, int64_t now_ms)
+static bool knows_whole_week(const struct memory_history *cluster, int64_t now_ms)
 {
     int64_t today = now_ms / DAY_MS, first_day = today - WEEK_DAYS + 1, n_rows = 0;
     for (const struct memory_day *d = cluster->days; d <= cluster->days + USAGE_DAYS; d++)
@@ -71,6 +74,18 @@ int64_t instance_limit_mb(const struct launch_plan *plan)
     /* `limits` are those of the main process. */
     const struct api_command_task *command = launch_command(plan);
     return request_mb - group_main_share(plan->task, command).ram_mb + command->limits->ram_mb;
+}
+
+int64_t executor_share_mb(const struct sched *s, const struct launch_plan *plan)
+{
+    /* The executor of a group is part of what the job requests. */
+    if (plan->kind == LAUNCH_GROUP) return 0;
+    if (plan->kind != LAUNCH_EXECUTOR) return COMMAND_EXECUTOR_MB;
+
+    const struct api_executor_config *own = plan->task->executor_config;
+    for (uint32_t i = 0; own && i < s->config.n_executors; i++)
+        if (str_eq(s->config.executors[i].name, own->name)) return s->config.executors[i].ram_mb / 1000;
+    return 0;
 }
 
 static int64_t with_headroom(double mb)
@@ -99,17 +114,18 @@ struct ram_advice advise_ram(const struct memory_history *h, const struct memory
         return advise_more(plan, needed_mb, "killed for memory; it may need more", a);
     if (f.peak_mb > NEARLY_FULL * (double)limit_mb) return advise_more(plan, needed_mb, "peak above 90%", a);
 
-    if (!f.has_quiet_week || !has_led_all_week(cluster, now_ms)) return (struct ram_advice){ 0 };
+    if (!f.has_quiet_week || !knows_whole_week(cluster, now_ms)) return (struct ram_advice){ 0 };
 
     /* Samples can miss all of a run's work. */
-    if (!plan->task->is_service) return (struct ram_advice){ 0 };
+    if (f.is_sampled && !plan->task->is_service) return (struct ram_advice){ 0 };
 
     /* A database also needs the page cache, which no figure includes. Of sidecars only the sum is known. */
     if (plan->has_data || launch_has_sidecars(plan)) return (struct ram_advice){ 0 };
 
     long long mb = with_headroom(needed_mb);
     if (3 * mb > 2 * config_usage(plan->task).ram_mb) return (struct ram_advice){ 0 };
-    return (struct ram_advice){ mb, arena_strf(a, "lower ram to %lldMB (sampled for a week without a kill)", mb) };
+    const char *source = f.is_sampled ? "sampled for " : "";
+    return (struct ram_advice){ mb, arena_strf(a, "lower ram to %lldMB (%sa week without a kill)", mb, source) };
 }
 
 void warn_below_peak(const struct memory_history *h, const struct launch_plan *present, const struct launch_plan *next,

@@ -12,6 +12,7 @@ struct memory_history {
         int64_t day; /* since the epoch */
         int32_t n_rows;
         double peak_mb;
+        bool is_sampled;
         int64_t first_sample_ms; /* 0: it has none */
         int64_t last_kill_ms;    /* likewise */
         int64_t killed_at_mb;    /* the highest limit that has proved too low */
@@ -23,11 +24,14 @@ void memory_history_add(struct memory_history *h, int64_t start_ms, const struct
 /* The memory that an instance may use with its sidecars, since agents measure only their sum. */
 int64_t instance_limit_mb(const struct launch_plan *plan);
 
+/* What an agent allows beyond that, for the executor that it adds. */
+int64_t executor_share_mb(const struct sched *s, const struct launch_plan *plan);
+
 struct ram_advice {
     int64_t mb; /* 0: there is none */
     struct str text;
 };
-/* The cluster's history tells whether this scheduler has led long enough to have seen each kill. */
+/* The cluster's history tells whether enough of the week is known to have each kill. */
 struct ram_advice advise_ram(const struct memory_history *h, const struct memory_history *cluster,
                              const struct launch_plan *plan, int64_t now_ms, struct arena *a);
 

@@ -1,7 +1,9 @@
 #include "core/usage/rows.h"
 
 #include "core/base/limits.h"
+#include "core/launch/task_members.h"
 #include "core/sched/sched_impl.h"
+#include "core/usage/advice.h"
 
 #include <math.h>
 
@@ -10,11 +12,12 @@ enum { MAX_ROWS = 10 * (LIMIT_HISTORY_JOBS + LIMIT_HISTORY_MACHINES) };
 
 void usage_row_merge(struct usage_row *row, const struct usage_row *more)
 {
-    row->cpu_samples += more->cpu_samples;
-    row->cpu_sum += more->cpu_sum;
+    row->cpu_secs += more->cpu_secs;
+    row->measured_secs += more->measured_secs;
     row->peak_cpus = fmax(row->peak_cpus, more->peak_cpus);
 
     row->has_ram |= more->has_ram;
+    row->is_sampled |= more->is_sampled;
     row->ram_mb = fmax(row->ram_mb, more->ram_mb);
     row->peak_ram_mb = fmax(row->peak_ram_mb, more->peak_ram_mb);
     if (more->instances > row->instances) row->instances = more->instances;
@@ -29,6 +32,7 @@ void usage_row_merge(struct usage_row *row, const struct usage_row *more)
 
     row->restarts += more->restarts;
     row->memory_kills += more->memory_kills;
+    row->has_hit_limit |= more->has_hit_limit;
     row->releases += more->releases;
     row->dumps += more->dumps;
 
@@ -91,6 +95,33 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     usage_count(s, store_job_of(ancestor)->text, ancestor->slave_host, &(struct usage_row){ .restarts = 1 });
 }
 
+static void note_last_use(struct sched *s, const struct status_update *u)
+{
+    struct str sidecar;
+    const struct task *t = store_task(s->store, member_id_split(u->task_id, &sidecar));
+    if (!t) return;
+
+    const struct job *j = store_job_of(t);
+    double secs = fmax(u->last_use.secs, USAGE_SHORTEST_SECS);
+    struct usage_row row = { .cpu_secs = u->last_use.cpu_secs,
+                             .peak_cpus = u->last_use.cpu_secs / secs,
+                             .has_ram = true,
+                             .ram_mb = u->last_use.peak_mb,
+                             .peak_ram_mb = u->last_use.peak_mb,
+                             .ram_limit_mb = instance_limit_mb(config_plan(t->config)),
+                             .instances = 1 };
+
+    /* The same time must not count again for each instance, so only the last one adds it. */
+    if (!j->n_in[API_SCHEDULE_STATUS_RUNNING] && !j->n_in[API_SCHEDULE_STATUS_KILLING]) row.measured_secs = secs;
+    count_in(s, USAGE_OF_JOB, j->text, &row);
+}
+
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    for (uint32_t i = 0; ev->type == EV_STATUS && i < s->step.update->statuses_taken; i++)
+        if (ev->status.v[i].has_last_use) note_last_use(s, &ev->status.v[i]);
+}
+
 static void init(struct sched *s)
 {
     s->usage_rows = xcalloc(1, sizeof(*s->usage_rows));
@@ -102,4 +133,6 @@ static void release(struct sched *s)
     free(s->usage_rows);
 }
 
-const struct sched_feature usage_feature = { .init = init, .release = release, .on_task_changed = on_task_changed };
+const struct sched_feature usage_feature = {
+    .init = init, .release = release, .on_event = on_event, .on_task_changed = on_task_changed
+};

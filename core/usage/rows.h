@@ -16,17 +16,22 @@ enum { USAGE_INTERVALS = USAGE_DAYS * USAGE_INTERVALS_PER_DAY };
 #define USAGE_OF_MACHINE "machine/"
 #define USAGE_OF_CLUSTER "cluster"
 
+/* CPU time comes in ticks, so a shorter time counts as this one. */
+#define USAGE_SHORTEST_SECS 1.0
+
 /* UsageRow in api.thrift explains the figures. In a zeroed row nothing is known. */
 struct usage_row {
-    int64_t cpu_samples;
-    double cpu_sum, peak_cpus;
+    double cpu_secs, measured_secs; /* the mean is their quotient */
+    double peak_cpus;
     bool has_ram;
+    bool is_sampled; /* the true peak may be above peak_ram_mb */
     double ram_mb, peak_ram_mb;
     int64_t ram_limit_mb; /* 0: unknown */
     int64_t instances;
     int64_t requests, errors;
     double response_sum_ms;
     int64_t restarts, memory_kills, releases, dumps;
+    bool has_hit_limit; /* one of the kills was not for the memory of the whole machine */
     bool has_problem;
     uint32_t problem; /* enum problem_kind */
 };
@@ -49,7 +54,7 @@ struct usage_rows {
 struct usage_row *usage_rows_get(struct usage_rows *rows, const char *prefix, struct str name);
 void usage_rows_release(struct usage_rows *rows);
 
-/* It counts restarts. */
+/* It counts restarts, and what tasks have used at their end. */
 extern const struct sched_feature usage_feature;
 
 struct usage_rows *usage_present(const struct sched *s);

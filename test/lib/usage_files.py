@@ -54,8 +54,9 @@ def encode(rows: Mapping[int, Row]) -> bytes:
     return bytes(ring)
 
 
-def write(directory: Path, key: str, ring: bytes) -> Path:
+def write(directory: Path, key: str, ring: bytes, true_peaks_since: int = 0) -> Path:
     directory.mkdir(exist_ok=True)
     path = path_of(directory, key)
-    path.write_bytes(f"aurora-usage 1\n{key}".encode().ljust(HEADER_BYTES, b"\0") + ring)
+    path.write_bytes(f"aurora-usage 1\n{key}".encode().ljust(HEADER_BYTES - 4, b"\0")
+                     + struct.pack("<I", true_peaks_since) + ring)
     return path

@@ -14,20 +14,24 @@ enum {
     MOST_ROUNDS = 5,         /* in an interval. There are fewer in a large cluster, or if an agent has many tasks: */
     PAUSE_MS_PER_AGENT = 25, /* the least time between rounds */
     PAUSE_MS_PER_TASK = 250,
-    FIRST_PAUSE_MS = 5000,     /* CPU use is the difference of two rounds, so the second one follows sooner */
-    SHORTEST_WINDOW_MS = 1000, /* for that difference, since CPU time comes in ticks */
+    FIRST_PAUSE_MS = 5000, /* CPU use is the difference of two rounds, so the second one follows sooner */
     RETRY_MS = 1000,
     LONGEST_PREFIX = 64, /* of an executor's id, before that of its task */
 };
 
-/* With this parameter, mesos-local on one server lists the whole machine as one more executor. Mesos ignores it. */
+/* With this parameter, mesos-local on one server lists the whole machine as one more executor, and the true peak
+ * of each task since the last such request. Mesos ignores it. */
 #define TARGET "/monitor/statistics?machine=1"
 #define WHOLE_MACHINE "(machine)"
+
+struct cpu_use {
+    double cpu_secs, secs; /* `secs` is 0 if it is unknown */
+};
 
 struct cpu_reading {
     struct map_link by_executor; /* first member */
     double at_ms, cpu_secs;
-    double cpus; /* in use until then */
+    struct cpu_use use; /* until then */
 };
 
 struct cpu_readings {
@@ -80,42 +84,48 @@ static const struct task *task_of_executor(struct sampler *s, struct str executo
     return NULL;
 }
 
-static bool is_new_since_last_round(const struct sampler *s, const struct task *t)
+/* How long a task has run that has started since the last round; 0 for any other. */
+static double age_secs_if_new(const struct sampler *s, const struct task *t)
 {
-    for (uint32_t i = 0; s->rounds > 1 && i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED)
-            return t->events[i].timestamp_ms >= s->previous_start.wall_ms;
-    return false;
+    int64_t started_ms = 0;
+    for (uint32_t i = 0; s->rounds > 1 && i < t->n_events; i++) {
+        enum api_schedule_status status = t->events[i].status;
+        if (status == API_SCHEDULE_STATUS_ASSIGNED || status == API_SCHEDULE_STATUS_RUNNING)
+            started_ms = t->events[i].timestamp_ms;
+        if (status == API_SCHEDULE_STATUS_RUNNING) break;
+    }
+    if (!started_ms || started_ms < s->previous_start.wall_ms) return 0;
+    return fmax((double)(s->start.wall_ms - started_ms) / 1000, USAGE_SHORTEST_SECS);
 }
 
-/* The CPUs in use since the last round; NAN if that is unknown. `t` is NULL for the whole machine. */
-static double cpus_in_use(struct sampler *s, const struct executor_use *use, const struct task *t)
+/* Since the last round. `t` is NULL for the whole machine. */
+static struct cpu_use cpu_use_of(struct sampler *s, const struct executor_use *use, const struct task *t)
 {
     const struct cpu_reading *before = (const struct cpu_reading *)map_find(&s->before.by_executor, use->executor);
     struct cpu_reading *now = ARENA_NEW(&s->now.arena, struct cpu_reading);
-    *now = (struct cpu_reading){ .at_ms = use->at_ms, .cpu_secs = use->cpu_secs, .cpus = NAN };
+    *now = (struct cpu_reading){ .at_ms = use->at_ms, .cpu_secs = use->cpu_secs };
+    double secs = before ? (now->at_ms - before->at_ms) / 1000 : 0;
 
-    if (before && fabs(now->at_ms - before->at_ms) < SHORTEST_WINDOW_MS) {
+    /* A window that is too short repeats the last one, and becomes part of the next. */
+    if (before && fabs(secs) < USAGE_SHORTEST_SECS)
         *now = *before;
-    } else if (before && now->at_ms > before->at_ms) {
-        now->cpus = 1000 * fdim(now->cpu_secs, before->cpu_secs) / (now->at_ms - before->at_ms);
-    } else if (!before && t && is_new_since_last_round(s, t)) {
-        double pause_ms = (double)(s->start.loop_ms - s->previous_start.loop_ms);
-        now->cpus = 1000 * now->cpu_secs / fmax(pause_ms, SHORTEST_WINDOW_MS);
-    }
+    else if (before)
+        now->use = (struct cpu_use){ fdim(now->cpu_secs, before->cpu_secs), secs };
+    else if (t)
+        now->use = (struct cpu_use){ now->cpu_secs, age_secs_if_new(s, t) };
     map_add(&s->now.by_executor, &now->by_executor, arena_str(&s->now.arena, use->executor));
-    return now->cpus;
+    return now->use;
 }
 
 /* `sum` is one sample, of several instances together. It may be NULL. */
-static void add_to_sample(struct usage_row *sum, double cpus, double ram_mb)
+static void add_to_sample(struct usage_row *sum, struct cpu_use cpu, double ram_mb)
 {
     if (!sum) return;
     sum->instances++;
-    if (!isnan(cpus)) {
-        sum->cpu_samples = 1;
-        sum->cpu_sum += cpus;
-        sum->peak_cpus = sum->cpu_sum;
+    if (cpu.secs > 0 && !isnan(cpu.cpu_secs)) {
+        sum->cpu_secs += cpu.cpu_secs;
+        sum->measured_secs = fmax(sum->measured_secs, cpu.secs);
+        sum->peak_cpus = sum->cpu_secs / sum->measured_secs;
     }
     if (!isnan(ram_mb)) {
         sum->has_ram = true;
@@ -129,20 +139,21 @@ static void on_executor(const struct executor_use *use, void *sampler)
     s->n_executors++;
     if (map_find(&s->now.by_executor, use->executor)) return;
     if (str_eq(use->executor, STR(WHOLE_MACHINE))) {
-        add_to_sample(&s->machine, cpus_in_use(s, use, NULL), use->ram_mb);
+        add_to_sample(&s->machine, cpu_use_of(s, use, NULL), use->ram_mb);
         return;
     }
 
     const struct task *t = task_of_executor(s, use->executor);
     if (!t) return;
-    double cpus = cpus_in_use(s, use, t);
-    add_to_sample(usage_rows_get(&s->sums, USAGE_OF_CLUSTER, STR("")), cpus, use->ram_mb);
-    add_to_sample(usage_rows_get(&s->sums, USAGE_OF_MACHINE, t->slave_host), cpus, use->ram_mb);
+    struct cpu_use cpu = cpu_use_of(s, use, t);
+    add_to_sample(usage_rows_get(&s->sums, USAGE_OF_CLUSTER, STR("")), cpu, use->ram_mb);
+    add_to_sample(usage_rows_get(&s->sums, USAGE_OF_MACHINE, t->slave_host), cpu, use->ram_mb);
 
     struct usage_row *job = usage_rows_get(&s->sums, USAGE_OF_JOB, store_job_of(t)->text);
-    add_to_sample(job, cpus, use->ram_mb);
+    add_to_sample(job, cpu, use->ram_mb);
     if (!job || isnan(use->ram_mb)) return;
-    usage_row_merge(job, &(struct usage_row){ .peak_ram_mb = use->ram_mb,
+    usage_row_merge(job, &(struct usage_row){ .peak_ram_mb = fmax(use->ram_mb, use->peak_ram_mb),
+                                              .is_sampled = isnan(use->peak_ram_mb),
                                               .ram_limit_mb = instance_limit_mb(config_plan(t->config)) });
 }
 

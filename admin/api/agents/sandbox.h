@@ -79,6 +79,7 @@ int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 struct executor_use {
     struct str executor;
     double at_ms, cpu_secs, ram_mb; /* NAN: the agent does not measure it */
+    double peak_ram_mb;             /* since the last sample; likewise */
     const struct usage_search *search;
 };
 /* Calls fn for each executor. */

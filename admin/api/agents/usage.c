@@ -28,6 +28,7 @@ struct usage_search {
     struct str found; /* of the present element */
     double v[MEASURES];
     bool has[MEASURES];
+    double peak_bytes; /* 0: unknown */
     struct disk_use {
         bool is_volume, has_used;
         double used_bytes;
@@ -59,6 +60,7 @@ static int on_measure(struct jsonin *in, struct str name, void *search)
 {
     struct usage_search *s = search;
     if (str_eq(name, STR("disk_statistics"))) return json_each_element(in, on_disk, s);
+    if (str_eq(name, STR("mem_recent_peak_bytes"))) return json_number(in, &s->peak_bytes);
 
     /* Without CFS quotas an agent reports only the soft limit. */
     bool is_fallback = !s->each && str_eq(name, STR("cpus_soft_limit"));
@@ -127,7 +129,9 @@ static int on_executor(struct jsonin *in, void *search)
                                 .at_ms = measured(s, TIME),
                                 .cpu_secs = measured(s, USER_SECS) + measured(s, SYSTEM_SECS),
                                 .ram_mb = measured(s, RAM),
+                                .peak_ram_mb = NAN,
                                 .search = s };
+    if (s->peak_bytes > 0 && s->peak_bytes < 0x1p62) use.peak_ram_mb = s->peak_bytes * measures[RAM].factor;
     if (s->found.p) s->each(&use, s->arg);
     return 0;
 }

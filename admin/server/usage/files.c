@@ -7,16 +7,25 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libdeflate.h>
 #include <limits.h>
 #include <math.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define MAGIC "aurora-usage 1\n"
 #define SUFFIX ".v1"
-enum { HEADER_BYTES = 1024, NAME_DIGITS = 32, NAME_SIZE = NAME_DIGITS + sizeof(SUFFIX), ROWS_PER_READ = 512 };
+#define MIRRORS "mirrors"
+enum { HEADER_BYTES = 1024, NAME_SIZE = USAGE_NAME_DIGITS + sizeof(SUFFIX), ROWS_PER_READ = 128, MAX_DIRECTORIES = 16 };
+enum { STORED_ROW_SECS = 60 };
+
+/* The header ends with the interval since which all peaks are true ones, or 0. Release 0.9 clears it when it writes. */
+enum { TRUE_PEAKS_OFFSET = HEADER_BYTES - sizeof(uint32_t) };
 
 /* Little-endian. A `real` has the bits of a float, which is NaN if the figure is unknown. */
 typedef uint32_t real;
@@ -30,7 +39,7 @@ struct stored_row {
     uint32_t crc;
 };
 static_assert(sizeof(struct stored_row) == 48, "the format has no padding");
-static_assert(sizeof(MAGIC) + USAGE_KEY_BYTES <= HEADER_BYTES, "a NUL follows each key");
+static_assert(sizeof(MAGIC) + USAGE_KEY_BYTES <= TRUE_PEAKS_OFFSET, "a NUL follows each key");
 
 /* ---------------- rows ---------------- */
 
@@ -71,13 +80,15 @@ static uint32_t checksum(const struct stored_row *r)
 
 static struct stored_row encode(int64_t interval, const struct usage_row *row)
 {
+    /* A kill beside a limit means that the limit was too low, so leave it out if the machine was the cause. */
+    int64_t limit_mb = row->memory_kills && !row->has_hit_limit ? 0 : row->ram_limit_mb;
     struct stored_row r = {
         .interval = htole32((uint32_t)interval),
-        .cpus = store_real(row->cpu_samples, row->cpu_sum / (double)row->cpu_samples),
-        .peak_cpus = store_real(row->cpu_samples, row->peak_cpus),
+        .cpus = store_real(row->measured_secs > 0, row->cpu_secs / row->measured_secs),
+        .peak_cpus = store_real(row->measured_secs > 0, row->peak_cpus),
         .ram_mb = store_real(row->has_ram, row->ram_mb),
         .peak_ram_mb = store_real(row->has_ram, row->peak_ram_mb),
-        .ram_limit_mb = htole32(at_most(row->ram_limit_mb, UINT32_MAX)),
+        .ram_limit_mb = htole32(at_most(limit_mb, UINT32_MAX)),
         .requests = htole32(at_most(row->requests, UINT32_MAX)),
         .errors = htole32(at_most(row->errors, UINT32_MAX)),
         .response_ms = store_real(row->requests, row->response_sum_ms / (double)row->requests),
@@ -93,7 +104,7 @@ static struct stored_row encode(int64_t interval, const struct usage_row *row)
 }
 
 /* A stored row weighs as much as one sample. A problem of a later release is left out. */
-static struct usage_row decode(const struct stored_row *r)
+static struct usage_row decode(const struct stored_row *r, uint32_t true_peaks_since)
 {
     struct usage_row row = { .ram_limit_mb = le32toh(r->ram_limit_mb),
                              .instances = le16toh(r->instances),
@@ -103,8 +114,12 @@ static struct usage_row decode(const struct stored_row *r)
                              .memory_kills = r->memory_kills,
                              .releases = r->releases,
                              .dumps = r->dumps };
-    row.cpu_samples = load_real(r->cpus, &row.cpu_sum) && load_real(r->peak_cpus, &row.peak_cpus);
+    row.has_hit_limit = row.memory_kills && row.ram_limit_mb;
+    if (load_real(r->cpus, &row.cpu_secs) && load_real(r->peak_cpus, &row.peak_cpus))
+        row.measured_secs = STORED_ROW_SECS;
+    row.cpu_secs *= row.measured_secs;
     row.has_ram = load_real(r->ram_mb, &row.ram_mb) && load_real(r->peak_ram_mb, &row.peak_ram_mb);
+    row.is_sampled = row.peak_ram_mb > 0 && (!true_peaks_since || le32toh(r->interval) < true_peaks_since);
     if (load_real(r->response_ms, &row.response_sum_ms)) row.response_sum_ms *= (double)row.requests;
 
     for (uint32_t kind = 0; r->problem && kind < PROBLEM_KINDS && !row.has_problem; kind++) {
@@ -132,20 +147,49 @@ static off_t slot_offset(int64_t interval)
 
 /* ---------------- files ---------------- */
 
+char *usage_directory(const char *log_directory)
+{
+    /* Beside the log, whose own directory must have nothing else. */
+    size_t n = strlen(log_directory);
+    while (n > 1 && log_directory[n - 1] == '/') n--;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%.*s-usage", (int)n, log_directory);
+    return xstrdup(path);
+}
+
+/* The scheduler's own comes first, and then the mirrors. */
+struct directories {
+    char v[MAX_DIRECTORIES][PATH_MAX];
+    int n;
+};
+
+static void find_directories(const char *directory, struct directories *ret)
+{
+    ret->n = 1;
+    (void)snprintf(ret->v[0], PATH_MAX, "%s/" MIRRORS, directory);
+    DIR *d = opendir(ret->v[0]);
+    (void)snprintf(ret->v[0], PATH_MAX, "%s", directory);
+    if (!d) return;
+
+    for (const struct dirent *e; ret->n < MAX_DIRECTORIES && (e = readdir(d));)
+        if (e->d_name[0] != '.') (void)snprintf(ret->v[ret->n++], PATH_MAX, "%s/" MIRRORS "/%s", directory, e->d_name);
+    (void)closedir(d);
+}
+
 /* A key may be too long for a name, and a host may have any character. */
 static void write_name(struct str key, char name[static NAME_SIZE])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     SHA256((const uint8_t *)key.p, key.n, digest);
-    for (size_t i = 0; i < NAME_DIGITS / 2; i++) (void)snprintf(name + 2 * i, 3, "%02x", digest[i]);
-    memcpy(name + NAME_DIGITS, SUFFIX, sizeof(SUFFIX));
+    for (size_t i = 0; i < USAGE_NAME_DIGITS / 2; i++) (void)snprintf(name + 2 * i, 3, "%02x", digest[i]);
+    memcpy(name + USAGE_NAME_DIGITS, SUFFIX, sizeof(SUFFIX));
 }
 
 static const char *path_of(const char *directory, struct str key, char path[static PATH_MAX])
 {
     char name[NAME_SIZE];
     write_name(key, name);
-    (void)snprintf(path, PATH_MAX, "%s/%s", directory, name);
+    if (snprintf(path, PATH_MAX, "%s/%s", directory, name) >= PATH_MAX) *path = 0;
     return path;
 }
 
@@ -166,11 +210,18 @@ static int write_at(int fd, const void *from, size_t n, off_t offset)
     return (size_t)written == n ? 0 : ENOSPC;
 }
 
-static int ensure_header(int fd, struct str key)
+static uint32_t read_true_peaks_since(int fd)
+{
+    uint32_t since;
+    return read_at(fd, &since, sizeof(since), TRUE_PEAKS_OFFSET) ? le32toh(since) : 0;
+}
+
+static int ensure_header(int fd, struct str key, uint32_t true_peaks_since)
 {
     assert(key.n <= USAGE_KEY_BYTES);
     char found[HEADER_BYTES], wanted[HEADER_BYTES] = MAGIC;
     memcpy(wanted + strlen(MAGIC), key.p, key.n);
+    memcpy(wanted + TRUE_PEAKS_OFFSET, &(uint32_t){ htole32(true_peaks_since) }, sizeof(uint32_t));
     if (read_at(fd, found, sizeof(found), 0) && memcmp(found, wanted, sizeof(found)) == 0) return 0;
     return write_at(fd, wanted, sizeof(wanted), 0);
 }
@@ -184,12 +235,18 @@ int usage_file_add(const char *directory, struct str key, int64_t interval, cons
     /* A scheduler that restarts writes its interval twice. */
     struct stored_row stored;
     struct usage_row sum = { 0 };
+    uint32_t true_peaks_since = read_true_peaks_since(fd);
     if (read_at(fd, &stored, sizeof(stored), slot_offset(interval)) && examine_slot(&stored, interval) == SLOT_VALID)
-        sum = decode(&stored);
+        sum = decode(&stored, true_peaks_since);
     usage_row_merge(&sum, row);
     stored = encode(interval, &sum);
 
-    int error = ensure_header(fd, key);
+    if (sum.is_sampled)
+        true_peaks_since = 0;
+    else if (sum.peak_ram_mb > 0 && !true_peaks_since)
+        true_peaks_since = (uint32_t)interval;
+
+    int error = ensure_header(fd, key, true_peaks_since);
     if (!error) error = write_at(fd, &stored, sizeof(stored), slot_offset(interval));
     (void)close(fd);
     return error;
@@ -198,55 +255,111 @@ int usage_file_add(const char *directory, struct str key, int64_t interval, cons
 void usage_file_delete(const char *directory, struct str key)
 {
     char path[PATH_MAX];
-    (void)unlink(path_of(directory, key, path));
+    struct directories all;
+    find_directories(directory, &all);
+    for (int i = 0; i < all.n; i++) (void)unlink(path_of(all.v[i], key, path));
+}
+
+/* The file of a series in one of the directories. */
+struct source {
+    int fd;
+    uint32_t true_peaks_since;
+    struct stored_row rows[ROWS_PER_READ];
+};
+
+/* An operator may have copied the files of one scheduler to another. */
+static bool is_copy(const struct source *sources, const struct source *s, uint32_t i)
+{
+    for (const struct source *earlier = sources; earlier < s; earlier++)
+        if (memcmp(&earlier->rows[i], &s->rows[i], sizeof(s->rows[i])) == 0) return true;
+    return false;
+}
+
+/* Two schedulers have a row for the interval in which one has followed the other. */
+static void visit_interval(const struct source *sources, int n, uint32_t i, int64_t interval, usage_visitor *visit,
+                           void *arg)
+{
+    struct usage_row sum = { 0 };
+    bool has_row = false;
+    for (const struct source *s = sources; s < sources + n; s++) {
+        enum slot slot = examine_slot(&s->rows[i], interval);
+        if (slot == SLOT_CORRUPT) visit(interval, NULL, arg);
+        if (slot != SLOT_VALID || is_copy(sources, s, i)) continue;
+        struct usage_row row = decode(&s->rows[i], s->true_peaks_since);
+        usage_row_merge(&sum, &row);
+        has_row = true;
+    }
+    if (has_row) visit(interval, &sum, arg);
 }
 
 void usage_file_read(const char *directory, struct str key, int64_t first, int64_t end, usage_visitor *visit, void *arg)
 {
     assert(first >= 0 && end - first <= USAGE_INTERVALS);
     char path[PATH_MAX];
-    int fd = open(path_of(directory, key, path), O_RDONLY | OPEN_FLAGS);
-    if (fd < 0) return;
-
-    struct stored_row stored[ROWS_PER_READ];
-    for (int64_t interval = first; interval < end;) {
-        uint32_t n = at_most(end - interval, at_most(USAGE_INTERVALS - interval % USAGE_INTERVALS, ROWS_PER_READ));
-        bool is_read = read_at(fd, stored, n * sizeof(*stored), slot_offset(interval));
-        for (uint32_t i = 0; i < n; i++, interval++) {
-            enum slot slot = is_read ? examine_slot(&stored[i], interval) : SLOT_CORRUPT;
-            if (slot == SLOT_CORRUPT) visit(interval, NULL, arg);
-            if (slot != SLOT_VALID) continue;
-            struct usage_row row = decode(&stored[i]);
-            visit(interval, &row, arg);
-        }
+    struct directories all;
+    struct source sources[MAX_DIRECTORIES];
+    int n_sources = 0;
+    find_directories(directory, &all);
+    for (int i = 0; i < all.n; i++) {
+        struct source *s = &sources[n_sources];
+        s->fd = open(path_of(all.v[i], key, path), O_RDONLY | OPEN_FLAGS);
+        if (s->fd < 0) continue;
+        s->true_peaks_since = read_true_peaks_since(s->fd);
+        n_sources++;
     }
-    (void)close(fd);
+
+    for (int64_t interval = first; n_sources && interval < end;) {
+        uint32_t n = at_most(end - interval, at_most(USAGE_INTERVALS - interval % USAGE_INTERVALS, ROWS_PER_READ));
+
+        /* What cannot be read counts as corrupt. */
+        for (struct source *s = sources; s < sources + n_sources; s++)
+            if (!read_at(s->fd, s->rows, n * sizeof(*s->rows), slot_offset(interval)))
+                memset(s->rows, 1, sizeof(s->rows));
+        for (uint32_t i = 0; i < n; i++, interval++) visit_interval(sources, n_sources, i, interval, visit, arg);
+    }
+    for (int i = 0; i < n_sources; i++) (void)close(sources[i].fd);
+}
+
+static struct str key_of(const char header[static HEADER_BYTES])
+{
+    const char *text = header + strlen(MAGIC);
+    return (struct str){ text, (uint32_t)strnlen(text, USAGE_KEY_BYTES) };
 }
 
 /* Unset unless the header is whole, and belongs to a file of this name. */
 static struct str key_in(const char header[static HEADER_BYTES], const char *name)
 {
-    const char *text = header + strlen(MAGIC);
-    struct str key = { text, (uint32_t)strnlen(text, USAGE_KEY_BYTES) };
+    struct str key = key_of(header);
     char expected[NAME_SIZE];
     write_name(key, expected);
     return strcmp(name, expected) == 0 ? key : (struct str){ 0 };
 }
 
-void usage_files_list(const char *directory, bool (*visit)(struct str key, void *arg), void *arg)
+/* Files of other formats are left to the releases that know them. */
+static bool has_our_format(const char *name)
+{
+    return strlen(name) == NAME_SIZE - 1 && strcmp(name + USAGE_NAME_DIGITS, SUFFIX) == 0;
+}
+
+static bool is_too_old(int fd)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && time(NULL) - st.st_mtime > (time_t)USAGE_INTERVALS * (USAGE_INTERVAL_MS / 1000);
+}
+
+static bool list_directory(const char *directory, bool is_mirror, bool (*visit)(struct str key, void *arg), void *arg)
 {
     DIR *d = opendir(directory);
-    if (!d) return;
+    if (!d) return true;
 
     bool goes_on = true;
     for (const struct dirent *e; goes_on && (e = readdir(d));) {
-        /* Files of other formats are left to the releases that know them. */
-        if (strlen(e->d_name) != NAME_SIZE - 1 || strcmp(e->d_name + NAME_DIGITS, SUFFIX) != 0) continue;
-        int fd = openat(dirfd(d), e->d_name, O_RDONLY | OPEN_FLAGS);
+        int fd = has_our_format(e->d_name) ? openat(dirfd(d), e->d_name, O_RDONLY | OPEN_FLAGS) : -1;
         if (fd < 0) continue;
 
         char header[HEADER_BYTES];
-        struct str key = read_at(fd, header, sizeof(header), 0) ? key_in(header, e->d_name) : (struct str){ 0 };
+        bool is_read = !(is_mirror && is_too_old(fd)) && read_at(fd, header, sizeof(header), 0);
+        struct str key = is_read ? key_in(header, e->d_name) : (struct str){ 0 };
         (void)close(fd);
         if (key.p)
             goes_on = visit(key, arg);
@@ -254,4 +367,56 @@ void usage_files_list(const char *directory, bool (*visit)(struct str key, void 
             (void)unlinkat(dirfd(d), e->d_name, 0);
     }
     (void)closedir(d);
+    if (is_mirror) (void)rmdir(directory);
+    return goes_on;
+}
+
+void usage_files_list(const char *directory, bool (*visit)(struct str key, void *arg), void *arg)
+{
+    struct directories all;
+    find_directories(directory, &all);
+    for (int i = 0; i < all.n && list_directory(all.v[i], i > 0, visit, arg); i++) continue;
+}
+
+/* ---------------- mirrors ---------------- */
+
+enum { FILE_BYTES = HEADER_BYTES + USAGE_INTERVALS * sizeof(struct stored_row) };
+
+bool usage_file_next(const char *directory, char name[static USAGE_NAME_DIGITS], struct buf *out)
+{
+    DIR *d = opendir(directory);
+    if (!d) return false;
+
+    char next[NAME_SIZE] = "";
+    for (const struct dirent *e; (e = readdir(d));) {
+        if (!has_our_format(e->d_name) || memcmp(e->d_name, name, USAGE_NAME_DIGITS) <= 0) continue;
+        if (!*next || strcmp(e->d_name, next) < 0) memcpy(next, e->d_name, NAME_SIZE);
+    }
+    int fd = *next ? openat(dirfd(d), next, O_RDONLY | OPEN_FLAGS) : -1;
+    (void)closedir(d);
+    if (*next) memcpy(name, next, USAGE_NAME_DIGITS);
+    if (fd < 0) return *next;
+
+    ssize_t n = pread(fd, buf_reserve(out, FILE_BYTES), FILE_BYTES, 0);
+    if (n > 0) buf_commit(out, (size_t)n);
+    (void)close(fd);
+    return true;
+}
+
+struct str usage_file_mirror(const char *directory, uint64_t replica, struct str file)
+{
+    if (file.n < HEADER_BYTES || file.n > FILE_BYTES || !str_has_prefix(file, MAGIC)) return (struct str){ 0 };
+    struct str key = key_of(file.p);
+
+    char mirror[PATH_MAX], path[PATH_MAX];
+    (void)snprintf(mirror, sizeof(mirror), "%s/" MIRRORS, directory);
+    (void)mkdir(mirror, 0750);
+    (void)snprintf(mirror, sizeof(mirror), "%s/" MIRRORS "/%016" PRIx64, directory, replica);
+    (void)mkdir(mirror, 0750);
+
+    int fd = open(path_of(mirror, key, path), O_WRONLY | O_CREAT | OPEN_FLAGS, 0640);
+    if (fd < 0) return (struct str){ 0 };
+    int error = write_at(fd, file.p, file.n, 0);
+    (void)close(fd);
+    return error ? (struct str){ 0 } : key;
 }

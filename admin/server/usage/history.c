@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <utlist.h>
@@ -18,14 +19,31 @@
 enum {
     MAX_WAITING_BATCHES = 12, /* behind a disk that hangs */
     SPARED_BYTES = 64 << 20,  /* of the disk, for the replicated log */
+    TICK_MS = 4000,           /* a timer that is later than this again means that the process has stood still */
+};
+
+/* What stays in memory of the rows of a series. */
+struct summary {
+    int64_t first_interval, last_interval;
+    struct memory_history memory;
 };
 
 /* A series that has a file. */
 struct series {
     struct map_link by_key; /* first member */
-    int64_t last_interval;
-    struct memory_history memory;
+    struct summary summary;
     char key[];
+};
+
+/* A file of another scheduler, on its way into a mirror. */
+struct arrival {
+    uint64_t replica;
+    struct buf file; /* empty: there is none */
+    int64_t interval;
+    struct str key; /* once it is stored */
+    struct summary summary;
+    void (*cb)(void *arg);
+    void *arg;
 };
 
 /* The rows of an interval that has ended. */
@@ -39,12 +57,14 @@ struct batch {
 
 struct usage_history {
     struct usage_history_config c;
-    struct buf path;
-    const char *directory;
+    char *directory;
     struct sampler *sampler;
     uv_timer_t timer;
-    int64_t interval; /* of the present rows */
-    int error;        /* of the last batch */
+    int64_t interval;      /* of the present rows */
+    int64_t tick_ms;       /* until when this scheduler has counted */
+    uint64_t tick_loop_ms; /* the same on a clock that is never set */
+    uint32_t missed;       /* the parts of the present interval in which it has not: usage_parts() */
+    int error;             /* of the last batch */
     atomic_bool is_stopping;
 
     /* These belong to the pool until is_loaded. */
@@ -58,6 +78,7 @@ struct usage_history {
     bool is_working;
     struct batch *batches;
     struct usage_report *reports;
+    struct arrival arrival;
 };
 
 static void continue_work(struct usage_history *h);
@@ -96,20 +117,26 @@ static void forget_series(struct usage_history *h, struct series *s)
     free(s);
 }
 
-static void note_row(int64_t interval, const struct usage_row *row, void *series)
+static void note_row(int64_t interval, const struct usage_row *row, void *summary)
 {
-    struct series *s = series;
+    struct summary *s = summary;
     if (!row) return;
+    if (!s->first_interval) s->first_interval = interval;
     s->last_interval = interval;
     memory_history_add(&s->memory, interval * USAGE_INTERVAL_MS, row);
+}
+
+static void summarize(const struct usage_history *h, struct str key, int64_t present, struct summary *ret)
+{
+    int64_t end = present + 1, first = end > USAGE_INTERVALS ? end - USAGE_INTERVALS : 0;
+    usage_file_read(h->directory, key, first, end, note_row, ret);
 }
 
 /* It also takes files beyond the limits, as an operator may have copied them in, so that they expire. */
 static bool load_series(struct str key, void *history)
 {
     struct usage_history *h = history;
-    int64_t end = h->first_interval + 1, first = end > USAGE_INTERVALS ? end - USAGE_INTERVALS : 0;
-    if (!map_find(&h->series, key)) usage_file_read(h->directory, key, first, end, note_row, add_series(h, key));
+    if (!map_find(&h->series, key)) summarize(h, key, h->first_interval, &add_series(h, key)->summary);
     return !h->is_stopping;
 }
 
@@ -138,7 +165,8 @@ static void expire_series(struct usage_history *h, struct batch *b)
         next = l->next;
         bool is_full = str_has_prefix(l->key, USAGE_OF_JOB) ? has_all_jobs : has_all_machines;
         struct series *s = (struct series *)l;
-        if (b->interval - s->last_interval < (is_full ? USAGE_INTERVALS_PER_DAY : USAGE_INTERVALS)) continue;
+        int64_t silent = b->interval - s->summary.last_interval;
+        if (silent < (is_full ? USAGE_INTERVALS_PER_DAY : USAGE_INTERVALS)) continue;
         if (map_find(&b->rows.by_key, l->key)) continue;
         (void)usage_rows_get(&b->expired, "", l->key);
         forget_series(h, s);
@@ -153,7 +181,7 @@ static void prepare_batch(struct usage_history *h, struct batch *b)
     for (struct map_link *l = b->rows.by_key.first, *next; l; l = next) {
         next = l->next;
         struct series *s = find_or_add_series(h, l->key);
-        if (s) note_row(b->interval, &((struct keyed_row *)l)->row, s);
+        if (s) note_row(b->interval, &((struct keyed_row *)l)->row, &s->summary);
         if (!s) map_remove(&b->rows.by_key, l);
         n_dropped += !s;
     }
@@ -214,12 +242,22 @@ static void on_written(uv_work_t *work, int status)
 static void begin_interval(struct usage_history *h, int64_t interval)
 {
     h->interval = interval;
+    h->missed = 0;
     (void)usage_rows_get(usage_present(h->c.sampler.sched), USAGE_OF_CLUSTER, STR(""));
+}
+
+/* Edges drop the reports that no leader takes. */
+static void note_absence(struct usage_history *h, int64_t until_ms)
+{
+    h->missed |= usage_parts(h->interval, h->tick_ms, until_ms);
 }
 
 static void end_interval(struct usage_history *h)
 {
     struct usage_rows *present = usage_present(h->c.sampler.sched);
+    struct usage_row *term = h->missed ? usage_rows_get(present, USAGE_OF_TERMS, STR("")) : NULL;
+    if (term) term->requests = USAGE_ALL_PARTS & ~h->missed;
+
     struct batch *b = xcalloc(1, sizeof(*b));
     *b = (struct batch){ .interval = h->interval, .rows = *present };
     *present = (struct usage_rows){ 0 };
@@ -237,15 +275,53 @@ static void end_interval(struct usage_history *h)
 static void on_timer(uv_timer_t *timer)
 {
     struct usage_history *h = timer->data;
-    int64_t interval = now_ms(h) / USAGE_INTERVAL_MS;
+    int64_t now = now_ms(h), interval = now / USAGE_INTERVAL_MS;
+    bool has_stood_still = uv_now(timer->loop) - h->tick_loop_ms > 2 * (uint64_t)TICK_MS;
+    if (has_stood_still) note_absence(h, now);
     if (interval != h->interval) {
         end_interval(h);
         begin_interval(h, interval);
+        if (has_stood_still) note_absence(h, now);
     }
+    h->tick_ms = now;
+    h->tick_loop_ms = uv_now(h->c.sampler.loop);
 
-    int64_t sample_ms = sampler_tick(h->sampler, survey_results(h->c.survey)->list, now_ms(h));
-    int64_t end_ms = USAGE_INTERVAL_MS - now_ms(h) % USAGE_INTERVAL_MS;
-    uv_timer_start(timer, on_timer, (uint64_t)(sample_ms < end_ms ? sample_ms : end_ms), 0);
+    int64_t sample_ms = sampler_tick(h->sampler, survey_results(h->c.survey)->list, now);
+    int64_t end_ms = USAGE_INTERVAL_MS - now % USAGE_INTERVAL_MS;
+    uv_timer_start(timer, on_timer, (uint64_t)MIN(MIN(sample_ms, end_ms), TICK_MS), 0);
+}
+
+/* ---------------- the files of other schedulers ---------------- */
+
+static void mirror_in_pool(uv_work_t *work)
+{
+    struct usage_history *h = work->data;
+    struct arrival *a = &h->arrival;
+    struct str file = { (const char *)a->file.data, (uint32_t)a->file.len };
+    if (check_directory(h->directory) == 0) a->key = usage_file_mirror(h->directory, a->replica, file);
+    if (a->key.p) summarize(h, a->key, a->interval, &a->summary);
+}
+
+static void on_mirrored(uv_work_t *work, int status)
+{
+    (void)status;
+    struct usage_history *h = work->data;
+    struct arrival a = h->arrival;
+    h->arrival = (struct arrival){ 0 };
+    struct series *s = a.key.p ? find_or_add_series(h, a.key) : NULL;
+    if (s) s->summary = a.summary;
+    if (!h->is_stopping) a.cb(a.arg);
+    buf_release(&a.file);
+    h->is_working = false;
+    continue_work(h);
+}
+
+void usage_history_mirror(struct usage_history *h, uint64_t replica, struct str file, void (*cb)(void *arg), void *arg)
+{
+    assert(file.n && !h->arrival.file.len);
+    h->arrival = (struct arrival){ .replica = replica, .cb = cb, .arg = arg };
+    buf_add_str(&h->arrival.file, file);
+    continue_work(h);
 }
 
 /* ---------------- advice ---------------- */
@@ -259,7 +335,7 @@ static struct str key_of_job(const struct api_job_key *job, struct arena *a)
 static struct memory_history memory_of(const struct usage_history *h, struct str key)
 {
     const struct series *s = h->is_loaded ? (const struct series *)map_find(&h->series, key) : NULL;
-    struct memory_history memory = s ? s->memory : (struct memory_history){ 0 };
+    struct memory_history memory = s ? s->summary.memory : (struct memory_history){ 0 };
 
     const struct keyed_row *now = (const struct keyed_row *)map_find(&usage_present(h->c.sampler.sched)->by_key, key);
     if (now) memory_history_add(&memory, h->interval * USAGE_INTERVAL_MS, &now->row);
@@ -275,15 +351,26 @@ static const struct launch_plan *present_plan(const struct usage_history *h, con
     return j && j->n_tasks ? config_plan(store_job_latest_task(j)->config) : NULL;
 }
 
-static void add_advice(const struct usage_history *h, struct api_job_usage *usage, struct arena *a)
+/* The rows have the limit of the job file, to which an agent adds its executor. */
+static void add_enforced_limits(const struct usage_history *h, struct usage_report *r, struct api_job_usage *usage,
+                                const struct launch_plan *plan)
+{
+    int64_t share_mb = executor_share_mb(h->c.sampler.sched, plan);
+    THRIFT_SET(usage, enforced_ram_mb, usage->ram_limit_mb + share_mb);
+    for (struct api_usage_row *row = r->result.rows; row < r->result.rows + r->result.n_rows; row++)
+        if (row->has_ram_limit_mb) THRIFT_SET(row, enforced_ram_mb, row->ram_limit_mb + share_mb);
+}
+
+static void add_advice(const struct usage_history *h, struct usage_report *r, struct api_job_usage *usage)
 {
     struct arena scratch = { 0 };
     const struct launch_plan *plan = present_plan(h, usage->job, &scratch);
     if (plan) {
         struct memory_history memory = memory_of(h, key_of_job(usage->job, &scratch));
         struct memory_history cluster = memory_of(h, STR(USAGE_OF_CLUSTER));
-        struct ram_advice advice = advise_ram(&memory, &cluster, plan, now_ms(h), a);
+        struct ram_advice advice = advise_ram(&memory, &cluster, plan, now_ms(h), &r->arena);
         THRIFT_SET(usage, ram_limit_mb, instance_limit_mb(plan));
+        add_enforced_limits(h, r, usage, plan);
         if (advice.mb) THRIFT_SET(usage, advised_ram_mb, advice.mb);
         usage->advice = advice.text;
     }
@@ -308,6 +395,12 @@ static void prepare_report(const struct usage_history *h, struct usage_report *r
     assert(!h->batches);
     const struct map *present = &usage_present(h->c.sampler.sched)->by_key;
     r->present = h->interval;
+    r->missed = h->missed;
+
+    const struct series *cluster = (const struct series *)map_find(&h->series, STR(USAGE_OF_CLUSTER));
+    int64_t first = cluster && cluster->summary.first_interval ? cluster->summary.first_interval : h->interval;
+    THRIFT_SET(&r->result, begins_ms, first * USAGE_INTERVAL_MS);
+
     for (const struct map_link *l = present->first; l; l = l->next)
         report_offer(r, l->key, &((const struct keyed_row *)l)->row);
     for (const struct map_link *l = h->series.first; l; l = l->next)
@@ -327,7 +420,7 @@ static void on_read(uv_work_t *work, int status)
     struct usage_report *r = h->reports;
     if (!h->is_stopping) {
         h->reports = r->next;
-        for (uint32_t i = 0; i < r->result.n_jobs; i++) add_advice(h, &r->result.jobs[i], &r->arena);
+        for (uint32_t i = 0; i < r->result.n_jobs; i++) add_advice(h, r, &r->result.jobs[i]);
         report_respond(r);
     }
     h->is_working = false;
@@ -368,6 +461,9 @@ static void continue_work(struct usage_history *h)
     } else if (h->reports && !h->is_stopping) {
         prepare_report(h, h->reports);
         start_work(h, read_in_pool, on_read);
+    } else if (h->arrival.file.len && !h->is_stopping) {
+        h->arrival.interval = h->interval;
+        start_work(h, mirror_in_pool, on_mirrored);
     }
 }
 
@@ -377,15 +473,14 @@ struct usage_history *usage_history_start(const struct usage_history_config *c)
     h->c = *c;
     h->work.data = h->timer.data = h;
     h->sampler = sampler_new(&c->sampler);
+    h->directory = usage_directory(c->log_directory);
 
-    /* Beside the log, whose own directory must have nothing else. */
-    size_t n = strlen(c->log_directory);
-    while (n > 1 && c->log_directory[n - 1] == '/') n--;
-    buf_addf(&h->path, "%.*s-usage", (int)n, c->log_directory);
-    h->directory = buf_cstr(&h->path);
-
-    h->first_interval = now_ms(h) / USAGE_INTERVAL_MS;
+    int64_t now = now_ms(h);
+    h->first_interval = now / USAGE_INTERVAL_MS;
     begin_interval(h, h->first_interval);
+    note_absence(h, now);
+    h->tick_ms = now;
+    h->tick_loop_ms = uv_now(h->c.sampler.loop);
     start_work(h, load_in_pool, on_loaded);
 
     /* A batch without rows deletes what has expired while this scheduler did not lead. */
@@ -403,6 +498,8 @@ void usage_history_stop(struct usage_history *h)
     h->is_stopping = true;
     sampler_close(h->sampler);
     uv_close((uv_handle_t *)&h->timer, NULL);
+    h->tick_ms = now_ms(h);
+    note_absence(h, INT64_MAX);
     end_interval(h);
 }
 
@@ -415,6 +512,7 @@ void usage_history_free(struct usage_history *h)
         report_free(r);
     }
     while (h->series.first) forget_series(h, (struct series *)h->series.first);
-    buf_release(&h->path);
+    buf_release(&h->arrival.file);
+    free(h->directory);
     free(h);
 }

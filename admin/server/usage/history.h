@@ -22,6 +22,9 @@ void usage_history_free(struct usage_history *h);
 
 /* Responds to getJobUsageHistory, immediately or later. */
 void usage_history_serve(struct usage_history *h, struct rpc_call *call);
+/* Stores a file of another scheduler (usage_file_mirror()), and then calls cb from the loop, unless the history stops.
+ * It copies the file. No other may be on its way. */
+void usage_history_mirror(struct usage_history *h, uint64_t replica, struct str file, void (*cb)(void *arg), void *arg);
 /* See warn_below_peak(). It reads no file. `h` may be NULL. */
 void usage_history_warn(const struct usage_history *h, const struct launch_plan *plan, struct buf *lines);
 

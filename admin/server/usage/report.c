@@ -15,6 +15,16 @@ struct wanted_series {
     struct usage_row present;
 };
 
+uint32_t usage_parts(int64_t interval, int64_t from_ms, int64_t until_ms)
+{
+    uint32_t parts = 0;
+    for (int64_t i = 0; i < USAGE_PARTS; i++) {
+        int64_t start_ms = interval * USAGE_INTERVAL_MS + i * USAGE_PART_MS;
+        if (from_ms < start_ms + USAGE_PART_MS && until_ms > start_ms) parts |= 1U << i;
+    }
+    return parts;
+}
+
 /* ---------------- the arguments ---------------- */
 
 static const char *check_key(const struct api_job_key *key)
@@ -93,7 +103,7 @@ struct usage_report *report_new(struct rpc_call *call, int64_t now_ms)
 
 void report_offer(struct usage_report *r, struct str key, const struct usage_row *present)
 {
-    /* The cluster has a row for each interval in which this scheduler has led, so it tells the gaps. */
+    /* The cluster has a row for each interval in which a scheduler has led, so it tells the gaps. */
     bool is_summed = r->prefix.p && str_has_prefix(key, r->prefix.p);
     if (!is_summed && !str_eq(key, r->key) && !str_eq(key, STR(USAGE_OF_CLUSTER))) return;
 
@@ -113,8 +123,8 @@ static double rounded(double value, double parts)
 static void describe_row(const struct usage_row *row, int64_t interval, struct api_usage_row *out)
 {
     THRIFT_SET(out, start_ms, interval * USAGE_INTERVAL_MS);
-    if (row->cpu_samples) THRIFT_SET(out, cpus, rounded(row->cpu_sum / (double)row->cpu_samples, 1000));
-    if (row->cpu_samples) THRIFT_SET(out, peak_cpus, rounded(row->peak_cpus, 1000));
+    if (row->measured_secs > 0) THRIFT_SET(out, cpus, rounded(row->cpu_secs / row->measured_secs, 1000));
+    if (row->measured_secs > 0) THRIFT_SET(out, peak_cpus, rounded(row->peak_cpus, 1000));
     if (row->has_ram) THRIFT_SET(out, ram_mb, rounded(row->ram_mb, 10));
     if (row->peak_ram_mb > 0) THRIFT_SET(out, peak_ram_mb, rounded(row->peak_ram_mb, 10));
     if (row->ram_limit_mb) THRIFT_SET(out, ram_limit_mb, row->ram_limit_mb);
@@ -140,6 +150,7 @@ struct reading {
         struct usage_row row;
     } * steps; /* of the listed series */
     bool has_led[USAGE_INTERVALS], is_corrupt[USAGE_INTERVALS];
+    uint32_t missed[USAGE_INTERVALS]; /* usage_parts() */
 
     /* Of the series that is being read. */
     bool is_cluster, is_listed;
@@ -188,22 +199,40 @@ static void read_series(struct reading *x, const char *directory, const struct w
     if (x->total.has_row && str_has_prefix(s->key, USAGE_OF_JOB)) add_job(r, s->key, &x->total.row);
 }
 
-static void list_gaps(const struct reading *x)
+static void on_term(int64_t interval, const struct usage_row *row, void *reading)
+{
+    struct reading *x = reading;
+    const struct usage_report *r = x->r;
+    if (!row) return;
+
+    /* An earlier term may have counted what the present one has missed. */
+    uint32_t missed = interval == r->present ? r->missed : USAGE_ALL_PARTS;
+    x->missed[interval - r->first] = missed & ~(uint32_t)row->requests;
+}
+
+/* Returns their number. Without `gaps`, it only counts them. */
+static uint32_t list_gaps(const struct reading *x, struct api_usage_gap *gaps)
+{
+    uint32_t n = 0;
+    bool is_in_gap = false;
+    for (int64_t part = 0; part < (x->r->end - x->r->first) * USAGE_PARTS; part++) {
+        int64_t i = part / USAGE_PARTS, start_ms = x->r->first * USAGE_INTERVAL_MS + part * USAGE_PART_MS;
+        bool is_missed = !x->has_led[i] || x->is_corrupt[i] || (x->missed[i] >> part % USAGE_PARTS & 1);
+        if (is_missed && !is_in_gap && gaps) THRIFT_SET(&gaps[n], start_ms, start_ms);
+        n += is_missed && !is_in_gap;
+        if (is_missed && gaps) THRIFT_SET(&gaps[n - 1], end_ms, start_ms + USAGE_PART_MS);
+        is_in_gap = is_missed;
+    }
+    return n;
+}
+
+static void find_gaps(struct reading *x, const char *directory)
 {
     struct usage_report *r = x->r;
-    struct api_usage_gap *gap = NULL;
-    THRIFT_SET(&r->result, gaps, ARENA_ARRAY(&r->arena, struct api_usage_gap, (size_t)(r->end - r->first) / 2 + 1));
-    for (int64_t interval = r->first; interval < r->end; interval++) {
-        if (x->has_led[interval - r->first] && !x->is_corrupt[interval - r->first]) {
-            gap = NULL;
-            continue;
-        }
-        if (!gap) {
-            gap = &r->result.gaps[r->result.n_gaps++];
-            THRIFT_SET(gap, start_ms, interval * USAGE_INTERVAL_MS);
-        }
-        THRIFT_SET(gap, end_ms, (interval + 1) * USAGE_INTERVAL_MS);
-    }
+    if (r->present >= r->first && r->present < r->end) x->missed[r->present - r->first] = r->missed;
+    usage_file_read(directory, STR(USAGE_OF_TERMS), r->first, r->end, on_term, x);
+    THRIFT_SET(&r->result, gaps, ARENA_ARRAY(&r->arena, struct api_usage_gap, list_gaps(x, NULL) + 1));
+    r->result.n_gaps = list_gaps(x, r->result.gaps);
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -224,7 +253,7 @@ void report_read(struct usage_report *r, const char *directory, const atomic_boo
     for (int64_t i = 0; i < n_steps; i++)
         if (x.steps[i].has_row)
             describe_row(&x.steps[i].row, (r->first / r->step + i) * r->step, &r->result.rows[r->result.n_rows++]);
-    list_gaps(&x);
+    find_gaps(&x, directory);
     free(x.steps);
 }
 

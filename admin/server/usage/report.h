@@ -7,6 +7,18 @@
 
 #include <stdatomic.h>
 
+/* The series that tells when a scheduler has led for only a part of an interval. In the place of requests, its row has
+ * a bit for each ten seconds that were counted. Terms do not overlap, so the sum of two rows has the bits of both. */
+#define USAGE_OF_TERMS "terms"
+enum {
+    USAGE_PART_MS = 10000,
+    USAGE_PARTS = USAGE_INTERVAL_MS / USAGE_PART_MS,
+    USAGE_ALL_PARTS = (1 << USAGE_PARTS) - 1
+};
+
+/* The bits of those parts of the interval that overlap a time. */
+uint32_t usage_parts(int64_t interval, int64_t from_ms, int64_t until_ms);
+
 struct usage_report {
     struct rpc_call *call;
     struct arena arena;
@@ -15,6 +27,7 @@ struct usage_report {
     int64_t first, end; /* intervals */
     int64_t step;       /* in intervals */
     int64_t present;    /* the interval that is not in the files yet */
+    uint32_t missed;    /* its parts in which this term has not counted */
     struct wanted_series *series;
     uint32_t n_series, cap_series;
     struct api_job_usage_history_result result;

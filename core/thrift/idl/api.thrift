@@ -1604,12 +1604,12 @@ struct JobTrafficResult {
 /** What a job, a machine or the cluster has used in a period. A figure that is unset is not known. */
 struct UsageRow {
   1: i64 startMs
-  /** The mean of the samples, and the highest, of all instances together. */
+  /** The mean, and the highest sample, of all instances together. */
   2: optional double cpus
   3: optional double peakCpus
   /** The highest sample of all instances together. */
   4: optional double ramMb
-  /** Of a job: the highest sample of a single instance, and the memory that one was allowed. */
+  /** Of a job: the peak of a single instance, and the limit that the job gave one. */
   5: optional double peakRamMb
   6: optional i64 ramLimitMb
   /** The most that were measured at one time. */
@@ -1627,17 +1627,21 @@ struct UsageRow {
   14: optional i32 dumps
   /** The title of the most urgent problem. */
   15: optional string problem
+  /** ramLimitMb with the share of an executor, as in JobUsage. Unset in a total, and if the job no longer exists. */
+  16: optional i64 enforcedRamMb
 }
 
 struct JobUsage {
   1: JobKey job
   /** Of the whole period. */
   2: UsageRow total
-  /** The memory that an instance is allowed now. Unset if the job no longer exists. */
+  /** The limit that the job gives an instance now. Unset if the job no longer exists. */
   3: optional i64 ramLimitMb
   /** From the whole history, whatever the period: a better limit, and why, with the field to write it into. */
   4: optional i64 advisedRamMb
   5: optional string advice
+  /** The limit at which an agent kills: ramLimitMb, and what it adds for an executor. `aurora task top` shows it. */
+  6: optional i64 enforcedRamMb
 }
 
 struct UsageGap {
@@ -1654,8 +1658,10 @@ struct JobUsageHistoryResult {
   4: list<UsageRow> rows
   /** With `job`: the jobs that have rows in the period, sorted by key. */
   5: list<JobUsage> jobs
-  /** Times of which this scheduler has no rows, because it was down or did not lead, or has lost them. */
+  /** Times in which no scheduler has counted, or whose rows are lost or out of reach. They are multiples of 10 s. */
   6: list<UsageGap> gaps
+  /** The start of the cluster's first row, whatever the period. */
+  7: optional i64 beginsMs
 }
 
 struct RebalancePlan {

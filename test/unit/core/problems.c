@@ -2,6 +2,8 @@
 #include "core/base/limits.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/memory_kills.h"
+#include "core/tasks/status_message.h"
+#include "core/usage/rows.h"
 #include "core/status/problems.h"
 #include "test/lib/update_rig.h"
 
@@ -305,6 +307,32 @@ static void kill_for_memory(struct rig *r, int state, uint8_t uuid, const char *
                                       .uuid = { uuid } });
 }
 
+static void a_machine_that_runs_out_of_memory_blames_no_limit(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "web", 1, SERVICE);
+    start(r);
+    kill_for_memory(r, RIG_RUNNING, 1, MESSAGE_MACHINE_OUT_OF_MEMORY);
+    assert_string_equal(kinds_after(r, MINUTE), "job_out_of_memory");
+    assert_string_equal(status(r, "{}")->problems[0].reason.p,
+                        "A process of instance 0 was killed because the machine ran out of memory.");
+
+    const struct usage_row *row = usage_rows_get(usage_present(r->s), USAGE_OF_JOB, STR("role/prod/web"));
+    assert_int_equal(row->memory_kills, 1);
+    assert_false(row->has_hit_limit);
+}
+
+static void the_end_of_a_task_is_recorded(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "web", 1, SERVICE);
+    start(r);
+    report(r, (struct status_update){ .state = RIG_FAILED, .has_last_use = true, .last_use = { 200, 2, 5 } });
+
+    const struct usage_row *row = usage_rows_get(usage_present(r->s), USAGE_OF_JOB, STR("role/prod/web"));
+    assert_true(row->peak_ram_mb == 200 && !row->is_sampled && row->cpu_secs == 2 && row->measured_secs == 5);
+}
+
 static void a_worker_that_is_killed_for_memory(void **state)
 {
     struct rig *r = *state;
@@ -386,6 +414,8 @@ int main(void)
         RIG_TEST(blocked_drain),
         RIG_TEST(failed_launches_count_only_if_the_job_is_not_at_fault),
         RIG_TEST(a_worker_that_is_killed_for_memory),
+        RIG_TEST(a_machine_that_runs_out_of_memory_blames_no_limit),
+        RIG_TEST(the_end_of_a_task_is_recorded),
         RIG_TEST(many_problems_have_few_series),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
