@@ -64,6 +64,11 @@ class SinceTest(Case):
         self.assertEqual(self.since("web"), (["one", "two", "three"], ""))
         for span in ("3600", "2020-01-05 14:30:00 CET"):
             self.assertEqual(self.since("web", span)[0], ["one", "two", "three"])
+        second = self.logs("web", "--since=1h")[0].splitlines()[1].split()[-2]
+        for period, words in ([], ["one", "two"]), (["--since", second], ["two"]):
+            self.assertEqual(re.findall(r"(?m)\w+$", self.logs("web", "--until", second, *period)[0]), words)
+        for wrong in "--follow", "--tail=1", "--since=1s":
+            self.aurora("task", "logs", "--until=1h", wrong, "www/prod/web", status=2)
         lines = self.logs("web", "--since=1h", "--json")[0].splitlines()
         self.assertEqual([json.loads(line)["task"] for line in lines], tasks)
         history = self.c.rpc("getTaskHistory", job=self.key("web"))["result"]["taskHistoryResult"]["tasks"]

@@ -5,14 +5,18 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
+import time
 import unittest
 from pathlib import Path
 
 import usage_files
 from clock import restart_later
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 from local_server import Server
+from schedules import NOT_DUE
 from task_client import DEADLINE_S, TaskClientTest
 from tiers import extended
 from tree import ROOT
@@ -49,6 +53,11 @@ class Case(TaskClientTest):
         done = self.aurora(*words, **options)
         return (done.stdout + done.stderr).decode()
 
+    def shows(self, *words):
+        """As on a terminal."""
+        return run_aurora(*words, env=self.client_env() | {"AURORA_LAYOUT": "terminal"}, status=0, build=self.c.build,
+                          stderr=subprocess.STDOUT).stdout
+
     def restart(self):
         self.c.scheduler.stop()
         self.c.scheduler.start()
@@ -72,7 +81,7 @@ class Measuring(Case):
         # A new leader measures twice within seconds.
         self.restart()
         wait_until(lambda: self.total("busy").get("cpus") and "cpus" in self.total("large"), DEADLINE_S, 0.5)
-        top_mb = top()
+        top_mb, tops = top(), json.loads(self.aurora("task", "top", "--json", "www").stdout)
         self.c.scheduler.stop()
         self.c.master.stop()
         self.c.scheduler.start(active=False)
@@ -83,6 +92,11 @@ class Measuring(Case):
         self.assertEqual([large[name] for name in ("instances", "restarts", "releases", "ramLimitMb")], [2, 1, 1, 256])
         self.assertTrue(abs(large["peakRamMb"] - top_mb) < 10 and large["ramMb"] > top_mb + 50, (large, top_mb))
         self.assertNotIn("requests", large)
+
+        (limit,) = {row["ramLimitMb"] for row in tops if row["job"].endswith("/large")}
+        self.assertRegex(self.shows("job", "usage", "www/prod/l*"), rf"LIMIT.*\n.* \d+ MB +{limit} MB")
+        self.assertEqual({row["enforcedRamMb"] for row in self.history(job=key("large"))["rows"] if "ramMb" in row},
+                         {limit})
 
         def most(figure, **subject):
             return max(row.get(figure, 0) for row in self.history(**subject)["rows"])
@@ -244,6 +258,80 @@ class Files(Case):
         self.c.scheduler.start()
         self.assertRegex(self.says("job", "usage", "www"), r"(?s)\A(?!.*lower ram).*raise ram")
 
+    def test_a_cron_job_is_advised_to_lower_ram_only_from_true_peaks(self):
+        now = present_interval()
+        nights = {now - night * PER_DAY: Row(0, 0, 200, 200, 512, instances=1) for night in range(1, 10)}
+        self.start({})
+        self.c.scheduler.stop()
+        for name, since in ("true", min(nights)), ("upgraded", now - 3 * PER_DAY), ("sampled", 0):
+            usage_files.write(self.files, f"job/www/prod/{name}", usage_files.encode(nights), since)
+        self.c.scheduler.start()
+        for name in "true", "upgraded", "sampled":
+            self.c.rpc("applyJob", job=f"www/prod/{name}", command="true", ram=512, cron=NOT_DUE)
+
+        # A row without memory leaves the header as it is.
+        self.restart()
+        self.assertEqual({usage["job"]["name"]: usage.get("advice") for usage in self.history(job={})["jobs"]},
+                         {"true": "lower ram to 320MB (a week without a kill)", "upgraded": None, "sampled": None})
+
+    def test_what_the_command_selects(self):
+        then = present_interval() - 100
+        passing = "run-0123456789ab", "check-0123abcd-7"
+        rows = {then + i: Row(requests=i + 1, response_ms=1) for i in range(3)}
+        self.start(dict.fromkeys(("web", "db", "run-nightly", *passing), rows))
+
+        def names(*words):
+            return re.findall(r"(?m)^\S*www/prod/(\S+)", self.says("job", "usage", *words))
+
+        self.assertEqual(names("www/prod"), ["db", "run-nightly", "web"])
+        self.assertIn("Not shown: 2 jobs", self.says("job", "usage", "www/prod"))
+        self.assertEqual(names("www/prod/run-*"), [passing[0], "run-nightly"])
+
+        job = {"job": "www/prod/web", "command": "sleep 9", "update": {"watch": "0s"}}
+        self.aurora("job", "run", "-", stdin=json.dumps({"application": "www/prod/shop", "jobs": [job]}).encode())
+        self.assertEqual(names("www/prod/shop"), ["web"])
+
+        since, until = (str((then + i) * INTERVAL_MS) for i in (1, 2))
+        for period, requests in (["--until", until], [1, 2]), (["--since", since, "--until", until], [2]):
+            found = json.loads(self.aurora("job", "usage", "--json", *period, "www/prod/db").stdout)
+            self.assertEqual([row["requests"] for row in found["rows"]], requests)
+        self.assertIn("later than", self.says("job", "usage", "--since", "1h", "--until", "2h", "www", status=2))
+
+    def is_in_gap(self, ms):
+        return any(gap["startMs"] <= ms < gap["endMs"] for gap in self.history()["gaps"])
+
+    def await_counted_time(self):
+        def counted():
+            ms = time.time() * 1000
+            return not self.is_in_gap(ms) and ms
+        return wait_until(counted, DEADLINE_S, 0.2)
+
+    def test_a_time_without_a_leader_is_a_gap(self):
+        self.prepare(simulate=True)
+        self.c.start()
+        self.assertRegex(self.shows("job", "usage", "www"), r"\nThe history begins at \S+ \S+\.\n\Z")
+
+        # A part of ten seconds counts only if it is whole.
+        counted_ms = self.await_counted_time()
+        wait_until(lambda: time.time() // 10 > counted_ms // 10000, DEADLINE_S, 0.2)
+        self.c.scheduler.stop()
+        down_ms = time.time() * 1000
+        self.c.scheduler.start()
+        for _ in range(2):
+            self.assertEqual((self.is_in_gap(counted_ms), self.is_in_gap(down_ms)), (False, True))
+            self.assertRegex(self.shows("job", "usage", "www"), r"begins at .*\nNo history from .*\nNo scheduler was")
+            self.restart()
+
+    @extended
+    def test_a_pause_of_the_process_is_a_gap(self):
+        self.prepare(simulate=True)
+        self.c.start()
+        paused_ms = self.await_counted_time()
+        os.kill(self.c.scheduler.pid, signal.SIGSTOP)
+        wait_until(lambda: time.time() * 1000 > paused_ms + 12000, DEADLINE_S, 0.2)
+        os.kill(self.c.scheduler.pid, signal.SIGCONT)
+        self.assertTrue(self.is_in_gap(paused_ms + 6000))
+
     def test_damage_costs_only_a_gap(self):
         names = ("flipped", "cut", "headless", "pipe", "whole")
         self.start({name: steady(100, 512, days=1) for name in names})
@@ -301,14 +389,14 @@ class Files(Case):
         self.restart()
         kept = {usage["job"]["name"] for usage in self.history(job={}, sinceMs=0)["jobs"]}
         self.assertEqual({name for name in kept if name[0] != "j"}, {"a", "b"})
-        self.assertEqual(len(list(self.files.iterdir())), 2000 + 1)
+        self.assertEqual(len(list(self.files.iterdir())), 2000 + 2)
 
         restart_later(self.c.scheduler, 15)
         self.assertEqual(self.history(job={}, sinceMs=0)["jobs"], [])
-        self.assertLessEqual(set(self.files.iterdir()), {usage_files.path_of(self.files, "cluster")})
+        self.assertLessEqual(set(self.files.iterdir()),
+                             {usage_files.path_of(self.files, name) for name in ("cluster", "terms")})
 
-    @extended
-    def test_a_new_leader_says_which_time_it_lacks(self):
+    def test_a_new_leader_has_the_rows_of_each_scheduler_that_is_up(self):
         self.prepare(simulate=True, schedulers=3)
         self.c.start()
         self.deploy("web")
@@ -318,22 +406,32 @@ class Files(Case):
             status, headers, _ = follower.request("GET", "/api/v1/getJobUsageHistory")
             self.assertEqual((status, str(first.http_port) in headers["Location"]), (307, True))
 
-        first.stop()
-        self.c.leader()
-        (gap,) = self.history(job=key("web"))["gaps"]
-        self.assertAlmostEqual(gap["endMs"], present_interval() * INTERVAL_MS, delta=INTERVAL_MS)
-        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nThis scheduler")
+        def files_of(scheduler):
+            (log,) = (word.partition("=")[2] for word in scheduler.argv if word.startswith("-native_log_file_path"))
+            return Path(f"{log}-usage")
 
-        # The manual says that the files can be brought along.
-        (own,) = (word.partition("=")[2] for word in first.argv if word.startswith("-native_log_file_path"))
-        for other in Path(self.c.dir).glob("log?"):
-            if str(other) != own:
-                shutil.copytree(f"{own}-usage", f"{other}-usage", dirs_exist_ok=True)
-        first.start(active=False)
-        self.c.wait_votes()
-        self.c.scheduler.kill9()
-        self.c.leader()
+        first.stop()
+        second = self.c.leader()
+        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nThis scheduler")
+        self.deploy("web", "exec sleep 998", update={"watch": "0s"})
+        self.c.rpc("reportTraffic", report={"jobs": [{"job": key("web"), "figures": {"requests": 5}}], "tasks": []})
         self.assertEqual(self.total("web")["releases"], 1)
+
+        # Its older rows count for advice too. The manual says that files can be copied, and such rows count once.
+        usage_files.write(files_of(first), "job/www/prod/old", usage_files.encode(killed(64, 3)))
+        (third,) = set(self.c.schedulers) - {first, second}
+        shutil.copytree(files_of(first), files_of(third))
+        self.deploy("old")
+        first.start(active=False)
+        for _ in range(3):
+            wait_until(lambda: self.total("web").get("releases") == 2, DEADLINE_S, 0.2)
+            wait_until(lambda: "raise ram to 96MB" in self.says("job", "usage", "www"), DEADLINE_S, 0.2)
+            self.assertEqual(self.history(job=key("old"), sinceMs=0)["jobs"][0]["total"]["memoryKills"], 1)
+            self.c.wait_votes()
+            leader = self.c.leader()
+            leader.stop()
+            self.c.leader()
+            leader.start(active=False)
 
 
 if __name__ == "__main__":

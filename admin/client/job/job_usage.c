@@ -1,4 +1,5 @@
 /* aurora job usage */
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/times.h"
@@ -6,7 +7,12 @@
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
+
+#define HEX4 "[0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
+
+enum { MINUTE_MS = 60000 };
 
 static struct job_pattern pattern;
 static struct api_get_job_usage_history_args args;
@@ -23,9 +29,23 @@ static bool parse_since(const char *text, void *to, struct buf *why)
     return true;
 }
 
+static bool parse_until(const char *text, void *to, struct buf *why)
+{
+    struct time_span span;
+    if (!time_read(text, time_now_ms(), TIME_AGO, &span, why)) return false;
+
+    /* A day counts whole, but 14:00 must not add the row that begins then. */
+    int64_t until_ms = span.last_ms - span.first_ms > MINUTE_MS ? span.last_ms + 1 : span.first_ms;
+    THRIFT_SET((struct api_get_job_usage_history_args *)to, until_ms, until_ms);
+    return true;
+}
+
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' is a wildcard"),
-    VALUE("since", 0, "TIME", parse_since, &args, "the start of the period, such as 7d or 2027-01-05 (default: 1d)"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern,
+                      "the jobs, or an application; '*' is a wildcard"),
+    VALUE("since", 0, "TIME", parse_since, &args,
+          "the start of the period, such as 7d or 2027-01-05 (default: a day before its end)"),
+    VALUE("until", 0, "TIME", parse_until, &args, "the end of the period (default: now)"),
     OPTIONS_END,
 };
 
@@ -46,9 +66,16 @@ static const char *minute_text(int64_t ms)
     return arena_strf(&client.arena, "%.16s", time_text(ms)).p;
 }
 
+/* People get the limit that `task top` shows. Programs read the job's own, which is also all that 0.9 tells. */
+static int64_t shown_limit_mb(int64_t ram_limit_mb, int64_t enforced_ram_mb)
+{
+    return output_is_for_people() && enforced_ram_mb ? enforced_ram_mb : ram_limit_mb;
+}
+
 static void add_heading(struct table_out *table, const char *first, const char *last)
 {
-    table_row(table, first, "CPUS", "PEAK", "MEMORY", "RAM", "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", last,
+    const char *limit = output_is_for_people() ? "LIMIT" : "RAM";
+    table_row(table, first, "CPUS", "PEAK", "MEMORY", limit, "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", last,
               NULL);
 }
 
@@ -72,18 +99,36 @@ static const char *notes_text(const struct api_usage_row *r)
 
 /* ---- tables ---- */
 
+/* `aurora run` and the probes of `aurora_admin check` give each of their jobs a new name, and remove it. */
+static bool is_left_out(const struct api_job_usage *j)
+{
+    const char *name = arena_str(&client.arena, j->job->name).p;
+    if (j->has_ram_limit_mb || strcmp(pattern.name, "*") != 0) return false;
+    return fnmatch("run-" HEX4 HEX4 HEX4, name, 0) == 0 || fnmatch("check-" HEX4 HEX4 "-[0-9]*", name, 0) == 0;
+}
+
 /* A terminal would cut the last column off, so people get the advice below the table. */
 static void print_jobs(const struct cluster *c, const struct api_job_usage_history_result *h)
 {
     struct table_out table = { 0 };
     bool has_column = !output_is_for_people();
+    uint32_t n_left_out = 0;
     add_heading(&table, "JOB", has_column ? "ADVICE" : NULL);
     for (const struct api_job_usage *j = h->jobs; j < h->jobs + h->n_jobs; j++) {
+        if (is_left_out(j)) {
+            n_left_out++;
+            continue;
+        }
         const char *advice = j->advice.n ? one_line(j->advice) : "-";
         const char *name = has_column ? job_text(c->name, j->job) : job_key_text(j->job, &client.arena).p;
-        add_row(&table, name, j->total, j->ram_limit_mb, has_column ? advice : NULL);
+        add_row(&table, name, j->total, shown_limit_mb(j->ram_limit_mb, j->enforced_ram_mb),
+                has_column ? advice : NULL);
     }
     table_print(&table);
+    (void)fflush(stdout);
+    if (n_left_out)
+        say("Not shown: %s of 'aurora run' and of probes. Name 'run-*' or 'check-*' to see them.",
+            plural(n_left_out, "job"));
 }
 
 static void print_intervals(const struct api_job_usage_history_result *h)
@@ -91,7 +136,8 @@ static void print_intervals(const struct api_job_usage_history_result *h)
     struct table_out table = { 0 };
     add_heading(&table, "FROM", "NOTES");
     for (const struct api_usage_row *r = h->rows; r < h->rows + h->n_rows; r++)
-        add_row(&table, minute_text(r->start_ms), r, r->ram_limit_mb, notes_text(r));
+        add_row(&table, minute_text(r->start_ms), r, shown_limit_mb(r->ram_limit_mb, r->enforced_ram_mb),
+                notes_text(r));
     table_print(&table);
 }
 
@@ -118,14 +164,31 @@ static void say_advice(const struct api_job_usage_history_result *h)
         if (j->advice.n) say("Advice for %s: %s.", job_key_text(j->job, &client.arena).p, one_line(j->advice));
 }
 
+static const char *gap_end_text(int64_t ms)
+{
+    return ms % MINUTE_MS ? time_text(ms) : minute_text(ms);
+}
+
 static void say_gaps(const struct api_job_usage_history_result *h)
 {
     enum { NAMED = 5 };
-    uint32_t first = h->n_gaps > NAMED ? h->n_gaps - NAMED : 0;
-    for (const struct api_usage_gap *gap = h->gaps + first; gap < h->gaps + h->n_gaps; gap++)
-        say("No history from %s to %s.", minute_text(gap->start_ms), minute_text(gap->end_ms));
-    if (first) say("--json also has %s.", plural(first, "earlier gap"));
-    if (h->n_gaps) say("This scheduler was not leading then, or could not keep its files.");
+    const struct api_usage_gap *gap = h->gaps, *end = h->gaps + h->n_gaps;
+
+    /* Nothing has gone wrong before the first row. */
+    if (gap < end && gap->start_ms <= h->begins_ms && output_is_for_people()) {
+        say("The history begins at %s.", minute_text(gap->end_ms > h->begins_ms ? gap->end_ms : h->begins_ms));
+        gap++;
+    }
+    if (gap == end) return;
+
+    uint32_t n_earlier = end - gap > NAMED ? (uint32_t)(end - gap) - NAMED : 0;
+    for (gap += n_earlier; gap < end; gap++)
+        say("No history from %s to %s.", gap_end_text(gap->start_ms), gap_end_text(gap->end_ms));
+    if (n_earlier) say("--json also has %s.", plural(n_earlier, "earlier gap"));
+    if (output_is_for_people())
+        say("No scheduler was leading then, or its files are out of reach.");
+    else
+        say("This scheduler was not leading then, or could not keep its files.");
 }
 
 /* ---- the call ---- */
@@ -140,7 +203,17 @@ static struct api_job_key literal_parts(void)
     return key;
 }
 
-static enum status fetch(struct cluster *c, struct api_job_usage_history_result **ret)
+/* Without an application, the pattern selects. */
+static bool is_selected(const struct api_application *app, const struct api_job_key *job)
+{
+    if (!app) return job_pattern_fits(&pattern, job);
+    for (uint32_t i = 0; i < app->n_job_names; i++)
+        if (str_eq(app->job_names[i], job->name)) return true;
+    return false;
+}
+
+static enum status fetch(struct cluster *c, const struct api_application *app,
+                         struct api_job_usage_history_result **ret)
 {
     struct api_response *r;
     enum status st = rpc_call(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, RPC_IF_KNOWN, &client.arena, &r);
@@ -155,9 +228,18 @@ static enum status fetch(struct cluster *c, struct api_job_usage_history_result 
 
     uint32_t n = 0;
     for (uint32_t i = 0; i < h->n_jobs; i++)
-        if (h->jobs[i].job && h->jobs[i].total && job_pattern_fits(&pattern, h->jobs[i].job)) h->jobs[n++] = h->jobs[i];
+        if (h->jobs[i].job && h->jobs[i].total && is_selected(app, h->jobs[i].job)) h->jobs[n++] = h->jobs[i];
     h->n_jobs = n;
     return STATUS_OK;
+}
+
+/* The application with the key, unless a job has it too. */
+static const struct api_application *find_application(struct cluster *c, const struct api_job_usage_history_result *h)
+{
+    if (!args.job->name.p || (h->n_jobs && h->jobs[0].has_ram_limit_mb)) return NULL;
+    struct api_get_application_args key = { args.job };
+    const struct api_application *app = diagnosis_try(c, API_METHOD_GET_APPLICATION, &key, &client.arena).application;
+    return app && !is_selected(app, args.job) ? app : NULL;
 }
 
 static enum status run(void)
@@ -168,10 +250,20 @@ static enum status run(void)
     if (!st) st = cluster_find(pattern.cluster, &c);
     if (st) return st;
 
+    if (args.has_until_ms && args.until_ms <= args.since_ms)
+        return usage_error(&job_usage, "--until must be later than --since");
+
     args.job = ARENA_NEW(&client.arena, struct api_job_key);
     *args.job = literal_parts();
-    st = fetch(c, &h);
+    st = fetch(c, NULL, &h);
     if (st) return st;
+
+    const struct api_application *app = find_application(c, h);
+    if (app) {
+        args.job->name = (struct str){ 0 };
+        st = fetch(c, app, &h);
+        if (st) return st;
+    }
     if (!h->n_jobs && args.job->name.p) warn_if_job_is_unknown(c, args.job);
     if (client.json) {
         print_json(&api_job_usage_history_result_desc, h);
@@ -183,8 +275,7 @@ static enum status run(void)
     else if (h->n_jobs)
         print_jobs(c, h);
     else
-        say("Nothing is recorded of such a job since %s. For the jobs of an application, give ROLE/ENV.",
-            minute_text(h->since_ms));
+        say("Nothing is recorded of such a job since %s.", minute_text(h->since_ms));
 
     (void)fflush(stdout);
     if (h->n_rows) say_extremes(h);
@@ -198,9 +289,10 @@ const struct verb job_usage = {
     .summary = "Show what jobs have used in the last two weeks, and which ram they need",
     .description =
         "It prints a line for each job, or for a single job a line for every five minutes. CPUS is the mean of all "
-        "instances together while they ran, and PEAK their highest sample. MEMORY is the highest sample of one "
-        "instance, and RAM its limit. TIME is the mean response time, and KILLS counts kills for memory. A dash is a "
-        "figure that is not known. Advice follows from all 14 days, and changes nothing.",
+        "instances together while they ran, and PEAK their highest sample. MEMORY is the peak of one instance. LIMIT "
+        "is where it would be killed, as in 'task top'; a pipe gets RAM instead, the limit in the job file. TIME is "
+        "the mean response time, and KILLS counts kills for memory. A dash is a figure that is not known. Advice "
+        "follows from all 14 days, and changes nothing.",
     .options = options,
     .run = run,
 };

@@ -71,6 +71,7 @@ void dated_lines_add(struct dated_lines *d, struct str line, struct str shown, b
         if (!had_time) d->n = d->first;
         return;
     }
+    if (d->last_us >= d->until_us) return;
 
     d->is_full |= d->text.len + shown.n + d->n * sizeof(*d->v) > (size_t)MAX_HELD_MB << 20;
     if (d->is_full) return;

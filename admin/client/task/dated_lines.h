@@ -5,9 +5,10 @@
 
 #include "admin/client/lib/client.h"
 
-/* Zeroed except for since_us. */
+/* Zeroed except for the first two fields. */
 struct dated_lines {
     int64_t since_us; /* older lines are dropped */
+    int64_t until_us; /* and so are those from this time on */
     struct dated_line *v;
     uint32_t n, cap;
     struct buf text;

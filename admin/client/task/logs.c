@@ -29,18 +29,32 @@ struct log_options log_options = { .tail = -1 };
 /* With --by-time, the lines that are there at the start. */
 static struct dated_lines held;
 
-static bool parse_since(const char *text, void *to, struct buf *why)
+static bool read_time(const char *text, struct time_span *ret, struct buf *why)
 {
-    /* Only this option takes a number without a unit, as seconds. */
+    /* Only these options take a number without a unit, as seconds. */
     double seconds;
     bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds);
     if (is_duration && seconds <= 3650 * 86400) text = arena_strf(&client.arena, "%fs", seconds).p;
 
-    /* Count from the start of this second, since most lines have no finer time. */
-    struct time_span span;
-    if (!time_read(text, (int64_t)time(NULL) * 1000, TIME_AGO, &span, why)) return false;
-    *(int64_t *)to = span.first_ms > 0 ? span.first_ms : 1;
     log_options.by_time = true;
+
+    /* Count from the start of this second, since most lines have no finer time. */
+    return time_read(text, (int64_t)time(NULL) * 1000, TIME_AGO, ret, why);
+}
+
+static bool parse_since(const char *text, void *to, struct buf *why)
+{
+    struct time_span span;
+    if (!read_time(text, &span, why)) return false;
+    *(int64_t *)to = span.first_ms > 0 ? span.first_ms : 1;
+    return true;
+}
+
+static bool parse_until(const char *text, void *to, struct buf *why)
+{
+    struct time_span span;
+    if (!read_time(text, &span, why)) return false;
+    *(int64_t *)to = span.last_ms > 0 ? span.last_ms : 1;
     return true;
 }
 
@@ -57,6 +71,7 @@ const struct option log_range_options[] = {
     VALUE("tail", 'n', "N", parse_lines, &log_options.tail, "begin with the last N lines of each file"),
     VALUE("since", 0, "TIME", parse_since, &log_options.since_ms,
           "the lines of all tasks that ran since this time, such as 10m or 2027-01-05, merged by time"),
+    VALUE("until", 0, "TIME", parse_until, &log_options.until_ms, "the same, up to and including this time"),
     OPTIONS_END,
 };
 
@@ -273,6 +288,7 @@ static enum status add_since(struct look *l, const struct api_scheduled_task *ru
     enum status st = STATUS_OK;
     while (n-- > 0 && !st) {
         if (!task_has_sandbox(&runs[n]) || terminated_before(&runs[n], log_options.since_ms)) continue;
+        if (log_options.until_ms && assigned_ms(&runs[n]) > log_options.until_ms) continue;
 
         /* Agents remove the sandboxes of earlier tasks, so the loss of one is only a warning. */
         bool is_earlier = n > 0 || was_removed(l->files, runs) || l->files->source == LOG_PAST_OF_SET;
@@ -572,8 +588,16 @@ enum status logs_run(const struct log_selector *selector)
         return usage_error(selector->verb, "--previous cannot be combined with --follow");
     if (log_options.all && log_options.tail >= 0)
         return usage_error(selector->verb, "--all cannot be combined with --tail");
+    if (log_options.until_ms && (log_options.follow || log_options.tail >= 0))
+        return usage_error(selector->verb, "--until cannot be combined with --follow or --tail");
+    if (log_options.until_ms && log_options.until_ms < log_options.since_ms)
+        return usage_error(selector->verb, "--until must not be earlier than --since");
+
+    /* Alone, --until reads from the first task on. */
+    if (log_options.until_ms && !log_options.since_ms) log_options.since_ms = 1;
     if (log_options.since_ms && log_options.tail < 0) log_options.all = true;
     held.since_us = log_options.since_ms * 1000;
+    held.until_us = log_options.until_ms ? (log_options.until_ms + 1) * 1000 : INT64_MAX;
 
     enum status st = selector->select();
     for (uint32_t i = 0; !st && i < jobs.n; i++) st = read_first(&jobs.v[i]);

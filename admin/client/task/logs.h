@@ -9,6 +9,7 @@ struct log_options {
     const char *file, *sidecar;
     int tail;         /* -1: not given */
     int64_t since_ms; /* 0: not given */
+    int64_t until_ms; /* the last one that counts; likewise */
     bool follow, all, previous, by_time;
 };
 extern struct log_options log_options;
