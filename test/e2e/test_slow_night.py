@@ -111,7 +111,7 @@ class SlowNight(Case):
         self.assertEqual(site["ADVICE"], "lower ram to 96MB (sampled for a week without a kill)")
 
         for job, sentence in (site, "Slowest responses"), (busiest, "Most CPU"), (killed, "Last kill for memory"):
-            said = self.says("job", "usage", "--since", "7d", job["JOB"])
+            said = self.says("job", "usage", "--since", "7d", "--until", "1h", job["JOB"])
             when = time.mktime(time.strptime(re.search(rf"{sentence}.* (\S+ \S+)\.", said)[1], "%Y-%m-%d %H:%M"))
             self.assertIn(self.end - when // INTERVAL_S, self.night, sentence)
             self.assertNotIn("No history", said)
@@ -132,9 +132,9 @@ class SlowNight(Case):
         ActionChains(b.driver).move_to_element(element).move_by_offset(0, -60).click().perform()
 
     def show_two_weeks(self, b):
-        """The day's graphs stay until these have loaded, and have no gap."""
+        """The day's graphs stay until these have loaded, and do not reach the first row."""
         b.press("2 weeks")
-        b.wait("There is no history for the shaded")
+        b.wait("The history begins at")
 
     def find_with_clicks(self):
         """Four, from the first page."""
@@ -148,8 +148,11 @@ class SlowNight(Case):
         b.wait("1 kill for memory")
         rows = b.js("return [...document.querySelectorAll('.moment li')].map(e => e.innerText)")
         self.assertRegex("|".join(rows), r"(?s)^www/prod/worker.*kill.*\|www/prod/report\s+(?!0\.00).*\|www/prod/web")
-        for text in "Release", "Restart", "CPU, in cores", "Peak memory, in MB", "There is no history for the shaded":
+        for text in "Release", "Restart", "CPU, in cores", "Peak memory, in MB", "The history begins at":
             self.assertIn(text, b.find("section:has(.history)").text)
+        ticks = b.js("return [...document.querySelectorAll('.history .x text')].map(e => e.textContent)")
+        self.assertRegex(",".join(ticks), r"^(\d+ \w+( \d+)?,?){3,8}$")
+        self.assertGreaterEqual(b.find(".history .plot").size["height"], 120)
         self.look(b, "application")
         if os.environ.get("SCREENSHOTS"):
             b.size(1280, 1600)
@@ -177,7 +180,7 @@ class SlowNight(Case):
             b.wait("1 kill for memory")
             self.look(b, name)
         b.press("1 h")
-        b.wait_gone("There is no history for the shaded")
+        b.wait_gone("The history begins at")
         self.assertEqual(b.errors(), [])
 
     def test_its_cause_is_found_within_five_commands_and_five_clicks(self):

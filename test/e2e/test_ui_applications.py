@@ -233,6 +233,7 @@ class LoginTest(Case):
     def test_the_form(self):
         self.start(1, "echo migrated")
         self.b.open("/", "Log in to Aurora")
+        self.assertEqual(self.b.js("return document.activeElement.name"), "username")
         for user, password, reason in (("owner", "wröng", "Wrong user name"), ("", "pw-owner", "not a token")):
             self.b.log_in(user, password)
             self.b.wait(reason)

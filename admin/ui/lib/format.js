@@ -26,13 +26,14 @@ export function clock(ms, seconds = false) {
     return `${two(d.getHours())}:${two(d.getMinutes())}${seconds ? ":" + two(d.getSeconds()) : ""}`;
 }
 
-/** The time of day for today, else the day. */
-export function when(ms) {
+export function day(ms) {
     const d = new Date(ms);
-    if (d.toDateString() === new Date().toDateString()) return clock(ms);
     const year = d.getFullYear() === new Date().getFullYear() ? "" : ` ${d.getFullYear()}`;
     return `${d.getDate()} ${MONTHS[d.getMonth()]}${year}`;
 }
+
+/** The time of day for today, else the day. */
+export const when = (ms) => (new Date(ms).toDateString() === new Date().toDateString() ? clock(ms) : day(ms));
 
 /** With the time of day also for another day. */
 export const moment = (ms) => (when(ms) === clock(ms) ? clock(ms) : `${when(ms)}, ${clock(ms)}`);

@@ -12,6 +12,7 @@ export interface Row {
     ramMb?: number;
     peakRamMb?: number;
     ramLimitMb?: number;
+    enforcedRamMb?: number;
     instances?: number;
     requests?: number;
     errors?: number;
@@ -39,6 +40,7 @@ export interface History extends Period {
     rows: Row[];
     jobs: JobUsage[];
     gaps: { startMs: number; endMs: number }[];
+    beginsMs?: number;
 }
 
 /** The arguments that select one series. Without any, it is the cluster. */

@@ -1,12 +1,13 @@
 // Curves and columns over time, drawn with SVG attributes.
-import { clock, number, when } from "../lib/format.js";
+import { clock, day, number } from "../lib/format.js";
 import { Icon } from "./icons.jsx";
 
 const WIDTH = 720;
 const DASH = 5;
 const LEAST_MS = 1800000; // that a chart of tasks shows
-const SHORT_MS = 600000; // below this, times have seconds
-const LONG_MS = 2 * 86400000; // above this, they are days
+const HOUR_MS = 3600000;
+const TICK_SECONDS = [1, 5, 15, 30, 60, 120, 300, 600, 900, 1800, ...[1, 2, 3, 6, 12, 24, 48, 96, 168].map((h) => h * 3600)];
+const LAST_CENTERED = 0.95; // a label further right would leave the chart
 const ROUND = [1, 2, 2.5, 5, 10];
 
 /** The next round number that is not smaller. */
@@ -34,15 +35,43 @@ export const Scale = ({ marks }) => (
     </div>
 );
 
-export const TimeAxis = ({ from, to, parts = 6 }) => (
-    <div className="x" aria-hidden="true">
-        {Array.from({ length: parts + 1 }, (_, i) => from + ((to - from) * i) / parts).map((t, i) => (
-            <span key={i} className={i % 2 ? "opt" : ""}>
-                {to - from > LONG_MS ? when(t) : clock(t, to - from < SHORT_MS)}
-            </span>
-        ))}
-    </div>
-);
+/** Up to `most` round times of the local clock, with the step between them. */
+function roundTimes(from, to, most) {
+    const stepMs = TICK_SECONDS.map((s) => 1000 * s).find((ms) => (to - from) / ms < most) ?? to - from;
+
+    // Count on the local calendar, where a day may have 23 or 25 hours.
+    const times = new Set();
+    const first = new Date(from);
+    const midnight = new Date(from).setHours(0, 0, 0, 0);
+    for (let i = Math.max(0, Math.floor((from - midnight - HOUR_MS) / stepMs)); times.size < most; i++) {
+        const ms = +new Date(first.getFullYear(), first.getMonth(), first.getDate(), 0, 0, 0, i * stepMs);
+        if (!(ms <= to)) break;
+        if (ms >= from) times.add(ms);
+    }
+    return { times: [...times], stepMs };
+}
+
+/** Midnight has the name of its day. A narrow window shows every other tick. */
+export function TimeAxis({ from, to, parts = 6 }) {
+    const { times, stepMs } = roundTimes(from, to, parts + 1);
+    const label = (ms) => (clock(ms, true) === "00:00:00" ? day(ms) : clock(ms, stepMs < 60000));
+    return (
+        <svg className="x" aria-hidden="true">
+            {times.map((ms, i) => {
+                const share = (ms - from) / (to - from || 1);
+                const x = `${(100 * share).toFixed(2)}%`;
+                return (
+                    <g key={ms} className={i % 2 ? "opt" : ""}>
+                        <line className="grid" x1={x} x2={x} y2="5" />
+                        <text x={x} y="16" textAnchor={share > LAST_CENTERED ? "end" : "middle"}>
+                            {label(ms)}
+                        </text>
+                    </g>
+                );
+            })}
+        </svg>
+    );
+}
 
 export const GridLines = ({ height, n = 3 }) => (
     <path className="grid" d={Array.from({ length: n }, (_, i) => `M0 ${(height * i) / (n - 1)}H${WIDTH}`).join("")} />

@@ -23,7 +23,7 @@ export function Graph<Point extends { x: number }>({ title, points, value, class
         <>
             <div className="cap">
                 {title}
-                {limit && <span className="dim">The dashed line is the limit in its job file.</span>}
+                {limit && <span className="dim">The dashed line is its limit.</span>}
             </div>
             <Scale marks={[high, 0]} />
             <svg className="plot" viewBox={`0 0 720 ${HEIGHT}`} preserveAspectRatio="none">

@@ -19,10 +19,10 @@ interface Props {
     onChoose: (period: Period) => void;
 }
 
-/** A point for each step, also for one without a row, which is a gap. */
+/** A point for each step from the first row on, also for one without a row, which is a gap. */
 function pointsOf({ sinceMs, untilMs, stepMs, rows }: History) {
     const byStart = new Map(rows.map((row) => [row.startMs, row]));
-    const firstMs = Math.floor(sinceMs / stepMs) * stepMs;
+    const firstMs = rows.length ? Math.min(...byStart.keys()) : Math.floor(sinceMs / stepMs) * stepMs;
     const n = Math.ceil((untilMs - firstMs) / stepMs);
     return Array.from({ length: n }, (_, i) => {
         const startMs = firstMs + i * stepMs;
@@ -87,7 +87,7 @@ function Graphs({ points, isOfJob, stepMs }: { points: Point[]; isOfJob: boolean
                 title={`Peak memory${isOfJob ? " of one instance" : ""}, in ${unit}`}
                 {...plain}
                 value={(p) => inUnits(memory(p))}
-                limit={isOfJob ? (p) => inUnits(p.ramLimitMb) : undefined}
+                limit={isOfJob ? (p) => inUnits(p.enforcedRamMb ?? p.ramLimitMb) : undefined}
             />
             {isOfJob && points.some((p) => (p.instances ?? 0) > 1) && (
                 <Graph title="Instances" {...plain} value={(p) => p.instances} />
@@ -124,7 +124,7 @@ export function HistoryChart({ history, isOfJob, chosen, onChoose }: Props) {
         <figure className="chart history">
             <Graphs points={points} isOfJob={isOfJob} stepMs={stepMs} />
             <Marks points={points} />
-            <TimeAxis from={fromMs} to={toMs} parts={4} />
+            <TimeAxis from={fromMs} to={toMs} parts={7} />
             <svg
                 className="moments"
                 role="slider"

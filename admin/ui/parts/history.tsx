@@ -77,7 +77,11 @@ function useRecentRequests(jobs: JobKey[] = []) {
     return `Last 5 minutes: ${count(requests, "request")}, ${count(errors, "error")}, ${Math.round(responseMs)} ms`;
 }
 
-function Remarks({ history: { jobs, gaps } }: { history: History }) {
+function Remarks({ history: { jobs, rows, gaps: allGaps, beginsMs = 0 } }: { history: History }) {
+    // Nothing has gone wrong before the cluster's first row, and the graphs begin at their own.
+    const beginning = allGaps.find((gap) => gap.startMs <= beginsMs);
+    const firstMs = rows.length ? Math.min(...rows.map((row) => row.startMs)) : 0;
+    const gaps = allGaps.filter((gap) => gap !== beginning && gap.endMs > firstMs);
     const named = gaps.slice(-NAMED_GAPS).map((gap) => `from ${moment(gap.startMs)} to ${moment(gap.endMs)}`);
     return (
         <>
@@ -90,9 +94,10 @@ function Remarks({ history: { jobs, gaps } }: { history: History }) {
                 ))}
             <p className="remark dim small">
                 Click on a moment to see what ran, and its output.{" "}
+                {beginning && `The history begins at ${moment(beginning.endMs)}. `}
                 {gaps.length > 0 &&
                     `There is no history for the shaded times, most recently ${named.reverse().join("; ")}. ` +
-                        "This scheduler was not leading then, or could not keep its files."}
+                        "No scheduler was leading then, or its files are out of reach."}
             </p>
         </>
     );

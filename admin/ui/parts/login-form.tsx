@@ -22,7 +22,14 @@ export function LoginForm({ onClose }: { onClose?: () => void }) {
         <form className="login" method="post" onSubmit={onSubmit}>
             <label>
                 User name
-                <input name="username" autoComplete="username" autoCapitalize="none" spellCheck="false" data-first />
+                <input
+                    name="username"
+                    autoComplete="username"
+                    autoCapitalize="none"
+                    spellCheck="false"
+                    autoFocus={!onClose}
+                    data-first
+                />
                 <span className="small">Leave it empty for a token.</span>
             </label>
             <label>
