@@ -25,7 +25,8 @@ from .paths import DNS_PORT, HTTPS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_
 from .steps import Step, perform, say
 
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
-         "private_data": "true", "await_shared_directories": "true", **server.NEW_LOG_FLAGS}
+         "private_data": "true", "await_shared_directories": "true", "max_leading_duration": "36500days",
+         **server.NEW_LOG_FLAGS}
 ENVIRONMENTS = "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$"  # as on one server: admin/trial/scheduler.flags
 
 
