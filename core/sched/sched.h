@@ -13,8 +13,8 @@
 #ifndef AURORA_CORE_SCHED_SCHED_H
 #define AURORA_CORE_SCHED_SCHED_H
 
-#include "core/base/recent_use.h"
 #include "core/base/arena.h"
+#include "core/base/recent_use.h"
 #include "core/base/stats.h"
 #include "core/base/str.h"
 #include "core/sched/offer.h"
