@@ -60,6 +60,12 @@ table {IPV6_TABLE} {{
     type filter hook prerouting priority -150
     iifname "{DOCKER_BRIDGE}" {IS_TASK} reject
   }}
+  chain commands {{ }}
+  chain wall_own {{
+    type filter hook output priority -150
+    ct direction reply accept
+    oifname "lo" goto commands
+  }}
 }}
 """
 
@@ -181,6 +187,17 @@ def guarded_ports(state: State, targets: Iterable[Targets]) -> set[Port]:
             if port in ways.host_ports or port.number not in state.allowed_host_ports}
 
 
+def ipv6_chains(uids: dict[int, str], roles: dict[str, set[str]], patterns: dict[str, Targets],
+                guarded: set[Port]) -> Chains:
+    """A command can also call a port of its own machine at ::1, which is what `localhost` means first."""
+    rules: list[str] = []
+    for uid, role in uids.items():
+        allowed = {port for pattern in roles[role] for port in patterns[pattern].host_ports}
+        refused = (f"{port.protocol} . {port.number}" for port in guarded - allowed if port.address == ALL_ADDRESSES)
+        rules += rule(f"meta skuid {uid} meta l4proto . th dport", refused, "reject")
+    return {f"{IPV6_TABLE} commands": rules}
+
+
 def chains_of(state: State, site: Site) -> Chains:
     assert state.range
     is_job = f"ip daddr {state.range} ip daddr != {own_address(state.range)}"
@@ -208,11 +225,12 @@ def chains_of(state: State, site: Site) -> Chains:
               for key, job in state.jobs.items() if key == job_of(key))
     chains[f"{TABLE} containers"] = [*rule("ether saddr & ff:ff:ff:ff:00:00 vmap", by_mac), f"{is_job} drop",
                                      "goto other_of_container"]
-    chains[f"{TABLE} commands"] = rule("meta skuid vmap", (f"{uid} : goto from-{digest(role)}"
-                                                           for uid, role in user_ids(roles).items()))
+    uids, guarded = user_ids(roles), guarded_ports(state, targets.values())
+    chains[f"{TABLE} commands"] = rule("meta skuid vmap", (f"{uid} : goto from-{digest(uids[uid])}" for uid in uids))
+    chains |= ipv6_chains(uids, roles, patterns, guarded)
 
     # Containers reach only the listed ports of agents, so an agent with old rules opens no port of a new task.
-    chains[f"{TABLE} ports_of_tasks"] = host_port_rules(guarded_ports(state, targets.values()), "goto deny")
+    chains[f"{TABLE} ports_of_tasks"] = host_port_rules(guarded, "goto deny")
     chains[f"{TABLE} other_of_command"] = ["jump ports_of_tasks", f"oifname {TASK_BRIDGES} goto deny", "accept"]
     chains[f"{TABLE} other_of_container"] = [
         f"ip daddr {site.resolver} {TRANSPORT} th dport 53 accept", f"{IS_LOCAL} goto agent",

@@ -4,7 +4,6 @@ import json
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network
-from typing import Any
 
 from . import adoption, checks, client, server, services, settings, tokens
 from .machine import Failure, Machine, text_of
@@ -98,8 +97,7 @@ def token_name(host: str) -> str:
 
 def valid_tokens(here: Machine) -> dict[str, list[str]]:
     """The permissions of those that follow the addresses, by name."""
-    listed: Any = json.loads(client.aurora(here, "token", "list", "--json"))
-    found = {t["name"]: [g.get("value", "") for g in t["grants"]] for t in listed["tokens"] if t["state"] == "VALID"}
+    found = tokens.valid(here)
     return {name: values for name, values in found.items() if values and all(v.startswith(PERMISSION) for v in values)}
 
 

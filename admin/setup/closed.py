@@ -92,6 +92,10 @@ def check(here: Machine, agents: Sequence[Machine], options: argparse.Namespace)
     checks.require({here: [problems(here, options)]})
     if options.closed_environments == ON:
         checks.require({machine: [kernel_problems(machine)] for machine in agents})
+    if options.allow_host_ports:
+        present = set(filter(None, settings.flags(here).get(PORTS_FLAG, "").split(",")))
+        for port in sorted(present - set(options.allow_host_ports.split(","))):
+            say(f"Warning: containers lose the port {port}, because --allow-host-ports replaces the earlier list.")
 
 
 # ---------------- the jobs ----------------

@@ -34,8 +34,7 @@ def token_name(host: str) -> str:
 def forget_step(here: Machine, host: str) -> Step:
     """Also says goodbye for the edge, which a dead one could not do. Otherwise it would stay a problem for a day."""
     def forget() -> None:
-        listed = json.loads(client.aurora(here, "token", "list", "--json"))["tokens"]
-        if any(token["name"] == token_name(host) and "revokedMs" not in token for token in listed):
+        if token_name(host) in tokens.valid(here):
             client.aurora(here, "token", "revoke", token_name(host))
         request = {"edge": {"name": host, "httpPort": 80, "httpsPort": 443}, "leaves": True}
         client.run(here, "curl", "-sSfLn", "--json", json.dumps({"request": request}),

@@ -4,7 +4,6 @@ It takes the three rounds of make-bundles through the cluster. A machine works w
 behind, so each round ends on all machines before the next begins. This server's bundles say which one is in progress.
 """
 import argparse
-import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -12,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_executors,
-               mesos_growth, mesos_roster, mesos_zookeeper, server, services, settings, upgrade)
+               mesos_growth, mesos_roster, mesos_zookeeper, server, services, settings, tokens, upgrade)
 from .machine import Machine, text_of
 from .mesos_add_agent import BUNDLE
 from .mesos_cluster import AGENT, BUNDLE_KINDS, MASTERS, ROTATION, SCHEDULERS, Cluster, has_log, in_bundle
@@ -21,6 +20,7 @@ from .steps import Step, file_step, perform, say, wait_until
 
 TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
 BY_HAND = "Follow docs/reference/credentials.md instead."
+OF_MACHINES = "edge-", "addresses-"  # how the names of their tokens begin
 NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
 
 
@@ -164,6 +164,22 @@ def scheduler_steps(r: Rotation) -> Iterator[Step]:
     yield from (confirm_step(r, machine, SCHEDULERS.unit) for machine in r.servers)
 
 
+def absent_tokens_step(r: Rotation, edges: list[Machine]) -> Step:
+    """A machine that is left out could go on reading with its token: an edge gets the keys of all routes."""
+    def absent() -> list[str]:
+        held = [*(machine.read(edge.token_file(machine)) for machine in edges),
+                *(machine.read(addresses.TOKEN) for machine in r.agents.values())]
+        names = tokens.valid(r.here).keys() - {tokens.name_of(token or b"") for token in held}
+        return sorted(name for name in names if name.removeprefix(tokens.INTERIM).startswith(OF_MACHINES))
+
+    def revoke() -> None:
+        for name in absent():
+            say(f"    {name}")
+            client.aurora(r.here, "token", "revoke", name)
+
+    return Step(r.here, "revoke the tokens of edges and agents that take no part", revoke, lambda: not absent())
+
+
 def client_steps(r: Rotation) -> Iterator[Step]:
     """The old logins, and the tokens of edges and agents, which name the old CA, work until the round `drop`."""
     edges = [machine for machine in r.edges if services.is_enabled(machine, edge.UNIT)]
@@ -171,6 +187,7 @@ def client_steps(r: Rotation) -> Iterator[Step]:
     for machine in r.agents.values():
         if machine.exists(addresses.TOKEN):
             yield addresses.token_step(r.here, machine, partial(addresses.name_in_mesos, machine))
+    yield absent_tokens_step(r, edges)
     yield credentials.login_step(r.cluster.server_names())
     yield from (mesos_add_servers.login_step(machine, r.cluster.server_names()) for machine in r.servers[1:])
     if credentials.configured_key(r.here):
@@ -203,21 +220,27 @@ def round_steps(r: Rotation, round_name: str) -> Iterator[Step]:
 
 def steps(r: Rotation, dry_run: bool) -> Iterator[Step]:
     present = r.present_round()
+    if present:
+        say("This finishes an earlier run. If a machine has left since that began, run the command again afterwards.")
     for round_name in ROUNDS[ROUNDS.index(present or TRUST):]:
         say(f"Round {ROUNDS.index(round_name) + 1} of {len(ROUNDS)}: {round_name}")
         for step in round_steps(r, round_name):
             # A dry run makes no bundles, so the machines seem to have those of each later round already.
             yield replace(step, is_done=lambda: False) if dry_run and round_name != present else step
-    yield Step(r.here, f"remove {ROTATION}", lambda: r.here.run("rm", "-f", ROTATION))
+
+    # Another server may have begun this rotation. This one comes last, so that an interrupted run is continued.
+    for machine in reversed(r.servers):
+        yield Step(machine, f"remove {ROTATION}", partial(machine.run, "rm", "-f", ROTATION))
 
 
 def print_summary(r: Rotation, without: list[str]) -> None:
     say(f"\nNo machine accepts the old credentials. Give the new {CA} and passwords to Prometheus, and to clients on "
         "other machines.")
-    tokens = json.loads(client.aurora(r.here, "token", "list", "--json"))["tokens"]
-    names = [t["name"] for t in tokens if t["state"] == "VALID" and not t["name"].startswith(("edge-", "addresses-"))]
-    if names:
+    if names := [name for name in tokens.valid(r.here) if not name.startswith(OF_MACHINES)]:
         say(f"These tokens name the old CA. Create them again, or set SSL_CERT_FILE beside them: {', '.join(names)}.")
+    if (key := credentials.configured_key(r.here)) and not settings.flags(r.here).get("offsite_file"):
+        say(f"Copy {key} and {BUNDLES} out of the cluster again. An earlier copy of the key cannot open the secrets "
+            "of later state files.")
     say("A retired server has also known your secrets, the keys of your sites, and the file of --offsite. If its disk "
         "was not erased, change those.")
     for name in without:

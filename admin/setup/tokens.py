@@ -1,6 +1,8 @@
 """The tokens of edges and agents. While one is replaced, its holder has a valid one at every moment."""
+import json
 import re
 from collections.abc import Callable, Sequence
+from typing import Any
 
 from . import client, credentials
 from .machine import Machine
@@ -18,6 +20,12 @@ def is_lasting(here: Machine, token: bytes) -> bool:
     if not token or name_of(token).startswith(INTERIM) or credentials.names_replaced_ca(here, token):
         return False
     return client.attempt(here, "aurora", "login", input=token).returncode == 0
+
+
+def valid(here: Machine) -> dict[str, list[str]]:
+    """The values of their grants, by name."""
+    listed: Any = json.loads(client.aurora(here, "token", "list", "--json"))
+    return {t["name"]: [g.get("value", "") for g in t["grants"]] for t in listed["tokens"] if t["state"] == "VALID"}
 
 
 def revoke(here: Machine, name: str) -> None:

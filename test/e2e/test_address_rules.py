@@ -458,6 +458,19 @@ class WallTest(Case):
         self.assertEqual(["refused"] * 3, [call_as_role(*end) for end in self.ways_to("live")])
         self.assertEqual(["refused", "program"], [call_as_role(LOOPBACK, 32001), call_as_role(HERE, 9100)])
 
+    def test_a_command_is_judged_over_ipv6_too(self):
+        def connects(port):
+            script = f"import socket; socket.create_connection(('::1', {port}), 5)"
+            return subprocess.run(["/usr/bin/python3", "-c", script], user="nobody", check=False).returncode == 0
+
+        def command(key, address, port):
+            return job("", address, *both("here", port, port)) | {"job": key, "runsAsRole": True}
+
+        for port in 3000, 3001, 3002:
+            self.enterContext(socket.create_server(("::", port), family=socket.AF_INET6))
+        self.close(more=[command("nobody/test/own", "198.19.2.9", 3000), command("shop/prod/api", "198.19.2.10", 3001)])
+        self.assertEqual([True, False, True], [connects(port) for port in (3000, 3001, 3002)])
+
     def test_the_wall_returns_without_a_scheduler_and_leaves_with_the_flag(self):
         self.close()
         self.machine.feed.shutdown()

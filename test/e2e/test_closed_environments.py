@@ -216,6 +216,7 @@ class Scenario:
         wait_until(lambda: [*self.fetch("shop/pr-1/worker", targets).values()] == [MAIL, "program"], DEADLINE_S,
                    pause=1)
         self.type("aurora job run --bind build=1 mail.json")
+        self.assertIn("lose the port 9100", self.type(f"{self.INIT} --allow-host-ports 25 --dry-run"))
         self.type(f"{self.INIT} --allow-host-ports off")
         wait_until(lambda: set(self.fetch("shop/pr-1/worker", targets).values()) == {"refused"}, DEADLINE_S, pause=1)
         self.assertEqual(before, {key: one["Id"] for key, (_, one) in self.containers().items()})

@@ -214,7 +214,10 @@ class SetupCluster(unittest.TestCase):
                    if not machine.run(f"test -e {path}", check=False).returncode]
         self.assertGreater(len(holders), 1)
         check = as_ops(CLIENTS_WORK.format(home=self.home, holders=" ".join(holders)))
-        return self.type_with_interruptions("sudo aurora-setup rotate-credentials", steps, check)
+        self.type("aurora token create --edge --expires never edge-retired")
+        output = self.type_with_interruptions("sudo aurora-setup rotate-credentials", steps, check)
+        self.assertRegex(self.type("aurora token list"), r"edge-retired .*\brevoked")
+        return output
 
     def wait_for(self, command: str, expected: str, on: str = "") -> None:
         on = on or self.home
