@@ -13,10 +13,11 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests need Debian's packages, and root for their namespaces. Their container engines cannot keep images on
-    # the container's overlay file system, so /tmp is a volume.
+    # the container's overlay file system, so /tmp is a volume. On cgroups v2, they can limit memory only in the
+    # host's cgroup namespace.
     container:
       image: debian:12
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - name: Install git and make
         run: |

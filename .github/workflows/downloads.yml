@@ -21,7 +21,7 @@ jobs:
     # The tests need root for their namespaces.
     container:
       image: debian:${{ matrix.debian }}
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - name: Install git and make
         run: |
