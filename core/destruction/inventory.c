@@ -139,11 +139,22 @@ static bool note_member(const struct job *j, void *arg)
 }
 
 /* Beside a neighbor, only the application's own names can be deleted, so a version without any need not be read. */
-static void note_version_of_neighbor(struct inventory *k, const struct api_task_config *task)
+static void note_versions_of_neighbor(struct inventory *k, const struct job *j)
 {
-    if (may_add_name(task, &k->own.directories, &k->others.directories) ||
-        may_add_name(task, &k->own.secrets, &k->others.secrets))
-        note_config(task, &k->others);
+    /* Old versions are in no cache, and waiting for each in turn would take longer than searching them. */
+    struct job_versions all = store_job_versions(k->s->store, &j->key);
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_task_config *task = all.v[i]->job->task_config;
+        __builtin_prefetch(task->metadata);
+        if (task->executor_config) __builtin_prefetch(task->executor_config->data.p);
+    }
+
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_task_config *task = all.v[i]->job->task_config;
+        if (may_add_name(task, &k->own.directories, &k->others.directories) ||
+            may_add_name(task, &k->own.secrets, &k->others.secrets))
+            note_config(task, &k->others);
+    }
 }
 
 /* k->own must be complete. */
@@ -153,9 +164,9 @@ static bool note_neighbor(const struct job *j, void *arg)
     if (!is_examined(k, j) || is_own_job(k, &j->key)) return true;
 
     k->has_neighbor = true;
+    store_fetch_job_versions(k->s->store, &j->key);
     job_each_config(k->s, j, note_config, &k->others);
-    struct job_versions all = store_job_versions(k->s->store, &j->key);
-    for (uint32_t i = 0; i < all.n; i++) note_version_of_neighbor(k, all.v[i]->job->task_config);
+    note_versions_of_neighbor(k, j);
     return true;
 }
 

@@ -46,6 +46,18 @@ int store_apply_job_version(struct store *s, const struct api_stored_job_version
     return err;
 }
 
+void store_fetch_job_versions(const struct store *s, const struct api_job_key *key)
+{
+    struct arena a = { 0 };
+    struct str text = ring_key(key, 0, &a), keys[LIMIT_JOB_VERSIONS];
+    for (int32_t slot = 0; slot < LIMIT_JOB_VERSIONS; slot++) {
+        keys[slot] = arena_str(&a, text);
+        set_slot(keys[slot], slot);
+    }
+    map_fetch(&s->job_versions, keys, LIMIT_JOB_VERSIONS);
+    arena_release(&a);
+}
+
 struct job_versions store_job_versions(const struct store *s, const struct api_job_key *key)
 {
     struct job_versions all = { 0 };
@@ -55,13 +67,19 @@ struct job_versions store_job_versions(const struct store *s, const struct api_j
         set_slot(text, slot);
         const struct record *r = record_of(map_find(&s->job_versions, text));
         if (!r) continue;
+        all.v[all.n++] = r->obj;
+        __builtin_prefetch(r->obj);
+    }
+    arena_release(&a);
 
-        const struct api_stored_job_version *v = r->obj;
-        uint32_t at = all.n++;
+    /* Sort only now, so that the processor waits for the memory of all versions at once. */
+    for (uint32_t i = 0; i < all.n; i++) __builtin_prefetch(all.v[i]->info);
+    for (uint32_t i = 1; i < all.n; i++) {
+        const struct api_stored_job_version *v = all.v[i];
+        uint32_t at = i;
         for (; at && all.v[at - 1]->info->number < v->info->number; at--) all.v[at] = all.v[at - 1];
         all.v[at] = v;
     }
-    arena_release(&a);
     return all;
 }
 

@@ -11,6 +11,8 @@ struct job_versions {
     uint32_t n;
 };
 struct job_versions store_job_versions(const struct store *s, const struct api_job_key *key);
+/* Has the processor fetch what store_job_versions() will read. It pays in a walk over many jobs. */
+void store_fetch_job_versions(const struct store *s, const struct api_job_key *key);
 /* NULL if there is none with this number. */
 const struct api_stored_job_version *store_job_version(const struct store *s, const struct api_job_key *key,
                                                        int32_t number);
