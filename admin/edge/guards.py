@@ -44,18 +44,21 @@ if has_rate {{ sc2_inc_gpc0,sub(txn.limit) gt 0 }}
 """
 
 # A job may take //admin, /%61dmin or /x/../admin for /admin. So a backend that has such a guarded neighbor is *strict*:
-# it gets no request whose decoded path is that of a guarded route, or cannot be known.
+# it gets no request whose decoded path is that of a guarded route, or cannot be known. Only a *suspect* path needs
+# that check: any other has no second meaning, so its route is already the right one.
 DECODE = """regsub('";[^/]*"',,g),url_dec,regsub('";[^/]*"',,g),regsub('"[/\\x5c]+"',/,g)"""
 SPELLING_RULES = f"""\
   acl is_strict var(txn.backend),map({STRICT_MAP}) -m found
-  http-request set-var(txn.decoded) path,{DECODE} if is_strict
-{lookup("txn.meant", SPELLINGS_MAP, "txn.decoded", "is_strict")}\
+  http-request set-var(txn.suspect) bool(true) if is_strict {{ path_reg '[%;\\x5c]|/[/.]' }}
+  acl is_suspect var(txn.suspect) -m found
+  http-request set-var(txn.decoded) path,{DECODE} if is_suspect
+{lookup("txn.meant", SPELLINGS_MAP, "txn.decoded", "is_suspect")}\
   acl is_unknown path_reg '%00|%([^0-9a-fA-F]|.[^0-9a-fA-F]|.?$)'
   acl is_unknown path,url_dec -m reg '[/\\x5c][.][.]?([/\\x5c;]|$)'
   acl means_guarded var(txn.meant),map({PASSWORDS_MAP}) -m found
   acl means_guarded var(txn.meant),map({RATES_MAP}) -m found
   http-request return status 400 content-type text/plain string "The path is ambiguous.\\n" \
-if is_strict is_unknown || is_strict means_guarded !{{ var(txn.meant),strcmp(txn.backend) eq 0 }}
+if is_suspect is_unknown || is_suspect means_guarded !{{ var(txn.meant),strcmp(txn.backend) eq 0 }}
 """
 
 PASSWORD_RULES = f"""\

@@ -39,13 +39,13 @@ HOLD_GLOBAL = f"""\
 .endif
 """
 
+# No rule may follow these, because `allow` would skip it.
 HOLD_RULES = f"""\
-  http-request set-var(txn.hold_ms) var(txn.backend),map_str_int({HOLDS_MAP})
+  http-request allow unless {{ var(txn.backend),map({HOLDS_MAP}) -m found }}
 .if feature(LUA)
-  acl must_wait var(txn.hold_ms) -m found
-  http-request track-sc0 var(txn.backend) table held if must_wait
-  http-request track-sc1 str(all) table held if must_wait
-  http-request lua.hold if must_wait {{ sc0_conn_cur le {HELD_PER_BACKEND} }} {{ sc1_conn_cur le {HELD_IN_ALL} }}
+  http-request track-sc0 var(txn.backend) table held
+  http-request track-sc1 str(all) table held
+  http-request lua.hold if {{ sc0_conn_cur le {HELD_PER_BACKEND} }} {{ sc1_conn_cur le {HELD_IN_ALL} }}
 .endif
 """
 
