@@ -641,7 +641,7 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
 static int32_t choose_predecessor(struct sched *s, const struct api_stored_application *app,
                                   const struct api_stored_release *next)
 {
-    const struct api_stored_release *present = release_find(s, app->key, application_last_deployed(s, app));
+    const struct api_stored_release *present = release_find(s, app->key, application_present(s, app));
     if (!present) return app->current;
     bool is_retry = present->info->failure && present->digest == next->digest;
     return is_retry ? present->predecessor : present->info->number;
@@ -661,7 +661,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     struct execution *x = begin_operation(s, queued);
     struct api_release *r = x->release;
     r->state = API_RELEASE_STATE_DEPLOYING;
-    r->replaces = app->current;
+    r->replaces = application_present(s, app);
     if (!r->reverts_to) x->stored->predecessor = choose_predecessor(s, app, queued);
     release_add_stops(s, r, request, &x->op.arena);
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)

@@ -128,7 +128,11 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
 {
     const struct api_task_config *task = wanted->description->task_config;
     bool is_restarted = wanted->description->cron_schedule.p || job_is_restarted_by_force(s, wanted->description);
-    if (job_is_unchanged(s, wanted) && !(is_forced && is_restarted)) return true;
+    if (job_is_unchanged(s, wanted) && !(is_forced && is_restarted)) {
+        if (is_forced && task->is_service && task_data_mb(task))
+            j->image_remark = STR("keeps its image, because it has data; for a newer one, give its exact tag");
+        return true;
+    }
 
     bool follows_tag = task_always_pulls(s, task);
     const struct api_release_job *known =

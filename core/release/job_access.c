@@ -77,9 +77,9 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
     return "was stopped before it had started";
 }
 
-bool task_has_health_check(struct sched *s, const struct api_task_config *task)
+const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task)
 {
-    return launch_command(launch_plan_make(task, &s->step.scratch))->health_check != NULL;
+    return launch_command(launch_plan_make(task, &s->step.scratch))->health_check;
 }
 
 /* It asks about the earlier versions too, since the update may return to those. */
@@ -87,8 +87,8 @@ static bool update_has_health_checks(struct sched *s, const struct api_job_updat
 {
     const struct api_job_update_instructions *in = d->update->instructions;
     for (uint32_t i = 0; i < in->n_initial_state; i++)
-        if (!task_has_health_check(s, in->initial_state[i].task)) return false;
-    return !in->desired_state || task_has_health_check(s, in->desired_state->task);
+        if (!task_health_check(s, in->initial_state[i].task)) return false;
+    return !in->desired_state || task_health_check(s, in->desired_state->task);
 }
 
 static enum api_release_watch choose_watch(struct sched *s, const struct execution *x, const struct api_release_job *j)

@@ -3,13 +3,16 @@
 #include "core/release/release_impl.h"
 
 #include "core/record/record.h"
+#include "core/tasks/failed_checks.h"
 #include "core/tasks/tasks.h"
+
+#include <sys/param.h>
 
 /* The client uses the same times for a file without an application. */
 enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
     PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
-    AFTERMATH_MS = 5000,     /* after a migration, within which an unchanged service may fail because of it */
+    AFTERMATH_MS = 5000,     /* after a migration, within which a running service may fail because of it */
     EXAMINED_TASKS = 16,     /* of one job; those that changed last */
 };
 
@@ -32,13 +35,19 @@ static bool is_unchanged(const struct api_release_job *j)
     return j->action == API_RELEASE_ACTION_NONE && !j->restart_id.p;
 }
 
-/* For how much longer the service may be hit by a migration, which is a batch job before it in the file. */
-static int64_t aftermath_left_ms(const struct sched *s, const struct execution *x, const struct api_release_job *j)
+/* For how much longer the service may be hit by a migration: a batch job after which it has not been started anew. */
+static int64_t aftermath_left_ms(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     int64_t migrated_ms = 0;
-    for (const struct api_release_job *earlier = x->release->jobs; earlier < j; earlier++)
-        if (earlier->action == API_RELEASE_ACTION_RUN) migrated_ms = earlier->finished_ms;
-    return migrated_ms && migrated_ms <= s->wall_ms ? migrated_ms + AFTERMATH_MS - s->wall_ms : 0;
+    for (const struct api_release_job *run = x->release->jobs; run < x->release->jobs + x->release->n_jobs; run++)
+        if (run->action == API_RELEASE_ACTION_RUN && (run > j || is_unchanged(j))) migrated_ms = run->finished_ms;
+    if (!migrated_ms || migrated_ms > s->wall_ms || execution_is_turned_back(x)) return 0;
+
+    /* Its health check must have had a turn. */
+    const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
+    const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
+    int64_t every_ms = check ? (int64_t)(check->interval_secs * 1000) : 0;
+    return migrated_ms + MAX(AFTERMATH_MS, MIN(every_ms, STEADY_MS)) - s->wall_ms;
 }
 
 static bool keeps_crashing(const struct api_job_status_result *status)
@@ -64,7 +73,7 @@ static int64_t watch_ms_of(struct sched *s, const struct api_release_job *j, con
 
     /* Without a health check, the watch is the only statement of how long a start takes. */
     const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
-    int64_t whole_ms = task && !task_has_health_check(s, task) ? status->watch_ms : 0;
+    int64_t whole_ms = task && !task_health_check(s, task) ? status->watch_ms : 0;
     if (has_crashed) return whole_ms > STEADY_MS ? whole_ms : STEADY_MS;
 
     /* With one, skip a long watch, such as the default, which is meant for updates. */
@@ -154,7 +163,7 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
     bool was_in_trouble = is_unchanged(j) && (j->was_down || j->was_failing);
     if (was_in_trouble && !x->release->reverts_to) return check_troubled_service(s, x, j, status);
 
-    if (is_unchanged(j) && aftermath_left_ms(s, x, j) > 0)
+    if (aftermath_left_ms(s, x, j) > 0)
         return execution_wait(s, x, j->key, STR("It must stay available after the migration."));
 
     const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
@@ -177,6 +186,7 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
     /* A service without any instance does not work, whatever has taken them. */
     bool is_down = status->active && !status->available;
     if (is_late) return !is_down || fail(s, x, j, status);
+    if (failed_checks_are_tolerated(s, j->key)) return execution_wait(s, x, j->key, STR("A health check has failed."));
     if (!watch_ms && !is_down) return true;
     return execution_watch(s, x, j, status, watch_ms);
 }

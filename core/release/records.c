@@ -185,6 +185,26 @@ int32_t application_last_deployed(struct sched *s, const struct api_stored_appli
     return app->current;
 }
 
+/* The target of the latest revert that has restored a job and then failed, if no release was deployed since; 0: none. */
+static int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app)
+{
+    int32_t deployed = application_last_deployed(s, app);
+    for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > deployed;) {
+        const struct api_stored_release *stored = release_find(s, app->key, app->releases[i]);
+        const struct api_release *r = stored ? stored->info : NULL;
+        if (!r || !r->finished_ms || !release_find(s, app->key, r->reverts_to)) continue;
+        for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+            if (j->state == API_RELEASE_JOB_STATE_DONE && j->action != API_RELEASE_ACTION_NONE) return r->reverts_to;
+    }
+    return 0;
+}
+
+int32_t application_present(struct sched *s, const struct api_stored_application *app)
+{
+    int32_t target = unfinished_revert_target(s, app);
+    return target ? target : application_last_deployed(s, app);
+}
+
 bool application_is_mixed(struct sched *s, const struct api_stored_application *app)
 {
     /* The stored flag compares with the current release. */
@@ -205,6 +225,10 @@ int32_t application_revert_target(struct sched *s, const struct api_stored_appli
     if (queued && queued->info->reverts_to) return queued->info->reverts_to;
     const struct api_stored_release *active = release_find(s, app->key, app->active);
     if (active && active->info->reverts_to) return active->info->reverts_to;
+
+    /* Never return to a release that a revert has begun to leave. */
+    int32_t unfinished = unfinished_revert_target(s, app);
+    if (unfinished) return unfinished;
 
     /* Return to the release that runs if a later one is active, or has left changes behind. */
     int32_t present = application_last_deployed(s, app);

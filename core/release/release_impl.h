@@ -39,6 +39,8 @@ bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
 /* The current release, or a later one that has failed only because a service was down already; 0: none. */
 int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app);
+/* The same, unless a revert has since restored a job and then failed: then its target. */
+int32_t application_present(struct sched *s, const struct api_stored_application *app);
 /* Whether a release after that one has left changes behind. */
 bool application_is_mixed(struct sched *s, const struct api_stored_application *app);
 /* What a revert restores by default; 0: nothing. */
@@ -360,7 +362,7 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
 /* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
 void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
                       const struct api_response *applied);
-bool task_has_health_check(struct sched *s, const struct api_task_config *task);
+const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task);
 /* Whether a task of the job has handed its instance over (core/update/handover.c), and has not terminated. */
 bool job_has_lingering_task(struct sched *s, const struct api_job_key *key);
 /* Aborts the restart that a forced release has begun, if that is still running. */

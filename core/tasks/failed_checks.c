@@ -4,6 +4,7 @@
 #include "core/base/map.h"
 #include "core/launch/plan.h"
 #include "core/launch/task_members.h"
+#include "core/thrift/job_key.h"
 #include "core/tasks/status.h"
 
 #include <assert.h>
@@ -90,6 +91,18 @@ enum task_health failed_checks_count(struct sched *s, const struct status_update
     /* Only an instance that was available stays so, and an update counts every failure of a new one. */
     if (t->unhealthy || !task_has_run(t) || is_watched(s, t)) return HEALTH_BAD;
     return series->n < check->unavailable_after ? HEALTH_UNKNOWN : HEALTH_BAD;
+}
+
+bool failed_checks_are_tolerated(const struct sched *s, const struct api_job_key *job)
+{
+    for (const struct map_link *link = s->failing_tasks.first; link; link = link->next) {
+        const struct failing_task *f = (const struct failing_task *)link;
+        const struct task *t = store_task(s->store, link->key);
+        if (!t || t->unhealthy || !job_key_eq(task_job(t), job)) continue;
+        for (int i = 0; i <= LIMIT_TASK_SIDECARS; i++)
+            if (f->series[i].n) return true;
+    }
+    return false;
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)

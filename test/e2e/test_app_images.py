@@ -260,6 +260,20 @@ class Pruning(ImageCase):
         self.revert("--to", "2")
         self.assertEqual(self.edition(), "edition 2")
 
+    def test_a_job_keeps_its_images_while_an_older_one_runs(self):
+        running, earlier, failed = (ENGINE.run("inspect", "--format={{.Id}}", ENGINE.add_image(
+            f"localhost/kept:{n}", files={"etc/edition": str(n)})).strip() for n in range(3))
+        self.addCleanup(ENGINE.run, "rm", ENGINE.run("create", running, "true").strip())
+        kept = Path(self.enterContext(tempfile.TemporaryDirectory()), ".kept")
+        kept.mkdir()
+        for age, image in enumerate((failed, running, earlier), 100):
+            (kept / f"{image}@job").touch()
+            os.utime(kept / f"{image}@job", (time.time() - age,) * 2)
+
+        script = 'program=docker; . "$0/mesos/local/agent/container/pulled_images.sh"; review_kept_images 60'
+        subprocess.run(["sh", "-c", script, ROOT], cwd=kept.parent, check=True)
+        self.assertEqual(len(list(kept.iterdir())), 3)
+
 
 @extended
 class AgentUpkeep(unittest.TestCase):

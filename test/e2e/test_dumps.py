@@ -222,8 +222,13 @@ class DockerTest(DumpCase):
         self.deploy_container(like_redis, "cat >/srv/rows")
         task = self.running("db")
         self.assertRegex(self.await_rehearsal()["loadError"], "after a restart.*now prints 7,")
-        self.assertIn("overwritten", self.aurora(RESTORE, status=4))
+        self.assertRegex(self.aurora(RESTORE, status=4), "overwritten.*SKIP_DUMP_CHECK=true")
         self.assertEqual(self.running("db"), task)
+
+        data = backup({"save": "false", "load": "cat >/srv/loaded"}, mount="/srv")
+        unchecked = service(like_redis, docker={"image": BUSYBOX}, data=data, env={"SKIP_DUMP_CHECK": "true"})
+        self.assertIn("nothing has checked", self.aurora(f"{RESTORE} --job-file", unchecked))
+        self.assertIn("a row of the table", (self.files("db") / "loaded").read_text())
 
     def test_a_new_image_that_is_missing_stops_nothing(self) -> None:
         command, ram = "trap exit TERM; sleep 9999 & wait", 4096 - 32

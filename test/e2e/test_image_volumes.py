@@ -232,7 +232,8 @@ class ServerTest(Case):
                    DEADLINE_S)
         self.assertTrue(container in ENGINE.containers() or (self.volume() / "db/rows").exists())
 
-    def test_a_rescue_after_a_reboot_waits_for_disk(self):
+    def reboot_with_a_full_disk(self):
+        """Returns the checksum of the rows, and the volume."""
         self.start_under_0_9(data={"size": 50, "mount": "/srv"})
         inside("head -c 3000000 /dev/urandom >/srv/db/rows")
         rows, volume = inside("md5sum /srv/db/rows"), self.volume()
@@ -246,6 +247,22 @@ class ServerTest(Case):
 
         wait_until(lambda: "containers-not-removed" in self.c.mesos_log, DEADLINE_S)
         self.assertEqual(ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}"), "")
+        self.assertIn("KB of free disk", self.c.mesos_log)
+        return rows, volume
+
+    def test_no_job_starts_empty_after_a_prune_has_taken_its_container(self):
+        self.reboot_with_a_full_disk()
+        ENGINE.run("container", "prune", "--force")
+        self.addCleanup(ENGINE.run, "volume", "prune", "--force")
+        wait_until(lambda: "dangling=true" in json.dumps(self.c.tasks(jobName="db")), 3 * DEADLINE_S)
+        self.assertEqual(ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}"), "")
+
+    def test_a_rescue_after_a_reboot_waits_for_disk(self):
+        rows, volume = self.reboot_with_a_full_disk()
+
+        # Only its own volume waits.
+        self.deploy("other", IDLE, docker={"image": BUSYBOX}, data={"size": 50})
+        wait_until(lambda: self.c.tasks(jobName="other", statuses=["RUNNING"]), DEADLINE_S)
         subprocess.run(["mount", "-o", "remount,size=9m", volume], check=True)
         wait_until(lambda: ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}"), 3 * DEADLINE_S)
         self.assertEqual(inside("md5sum /srv/db/rows"), rows)

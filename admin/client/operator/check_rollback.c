@@ -379,9 +379,11 @@ static void find_fields_of_0_10(struct check *c, const struct api_task_config *t
     /* Only the agent knows the VOLUMEs of an image. */
     const struct launch_plan *plan = launch_plan_make(task, &client.arena);
     if (plan->in_docker && (plan->has_data || launch_command(plan)->has_storage))
-        check_add_finding(c, LEVEL_NOTE, NULL,
-                          "If an image has a VOLUME below a mount of \"data\" or \"storage\", its job would no longer "
-                          "see the files there. See docs/reference/volumes.md.");
+        check_add_finding(
+            c, LEVEL_NOTE, NULL,
+            "If the image of %s has a VOLUME below a mount of \"data\" or \"storage\", do not go back: the "
+            "job would start without its files. This check cannot see that; 'docker image inspect' can.",
+            job_text(c->cluster->name, task->job));
 }
 
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)

@@ -124,10 +124,18 @@ take_files() (
     exit
   fi
 
+  # A copy that fills the disk would make other jobs fail.
+  rm -rf .partial || exit
+  if [[ -r $3 ]]; then
+    read -r needed_kb _ < <(du -sk "$3")
+    ((needed_kb += needed_kb < 524288 ? needed_kb / 2 : 262144))
+    ((needed_kb < $(df -k --output=avail . | tail -n 1))) || complain "$base needs $needed_kb KB of free disk" || exit
+  fi
+
   # The engine copies inside the container, where no link leads to the host.
   keeps_owners=()
   [[ $("${engine[@]}" --version) != [Pp]odman* ]] || keeps_owners=(--archive=false)
-  rm -rf .partial && mkdir .partial || exit
+  mkdir .partial || exit
   if "${engine[@]}" cp "$1:$2" - | "${engine[@]}" cp "${keeps_owners[@]}" - "$helper:/.base/$rescued${2%/*}/.partial"; then
     enter . .partial && exec {partial}<. && sync -f . && enter "$base" "$rescued${2%/*}" || exit
     mv -T "/proc/self/fd/$partial/${2##*/}" "./${2##*/}" && rmdir .partial

@@ -13,6 +13,11 @@ aurora_measure() {
 
 # Notes the size of an empty server's dump, and that of the loaded one.
 aurora_run_measured_load() {
+    if [ "${SKIP_DUMP_CHECK-}" = true ]; then
+        echo "${aurora_warning}because of SKIP_DUMP_CHECK, nothing has checked the loaded data" >&2
+        aurora_run_load
+        return
+    fi
     if ! command -v tee >/dev/null || ! command -v wc >/dev/null; then
         echo "${aurora_warning}without tee and wc in the job, nothing has checked the loaded data" >&2
         aurora_run_load
@@ -31,7 +36,7 @@ aurora_run_measured_load() {
 
 # Two dumps of the same data may differ, so it fails only if half of what the dump adds to an empty one is missing.
 aurora_check() {
-    command -v tee >/dev/null && command -v wc >/dev/null || return 0
+    [ "${SKIP_DUMP_CHECK-}" != true ] && command -v tee >/dev/null && command -v wc >/dev/null || return 0
     read -r aurora_empty aurora_loaded <"$aurora_sizes" && rm "$aurora_sizes" || exit
     aurora_saved=$(aurora_measure) || aurora_fail '"save" fails on the loaded data'
 
@@ -39,5 +44,6 @@ aurora_check() {
     [ "$aurora_empty" = 0 ] || [ $((aurora_loaded - aurora_saved)) -gt 8 ] || return 0
     [ "$aurora_loaded" -le "$aurora_empty" ] || [ $((2 * aurora_saved)) -ge $((aurora_loaded + aurora_empty)) ] ||
         aurora_fail "the dump has $aurora_loaded bytes, but \"save\" now prints $aurora_saved, and $aurora_empty on an" \
-            'empty volume. So "load" has written outside the volume, or the server has overwritten its files'
+            'empty volume. So "load" has written outside the volume, or the server has overwritten its files. If the' \
+            'data has only expired, set SKIP_DUMP_CHECK=true in "env"'
 }

@@ -2,6 +2,7 @@
 
 import json
 import sys
+import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -47,9 +48,10 @@ def clean(repository: str) -> None:
 
     # Images of the same age stay or go together: a reproducible build gives all of them one date.
     dates = sorted({built for built, _ in images.values()}, reverse=True)[:KEEP]
-    spared = {digest for built, digests in images.values() if built in dates for digest in digests}
-    for tag, (built, digests) in images.items():
-        if built in dates:
+    staying = {tag for tag, (built, _) in images.items() if built in dates or tag.startswith("prod")}
+    spared = {digest for tag in staying for digest in images[tag][1]}
+    for tag, (_, digests) in images.items():
+        if digests[0] in spared:
             continue
         print(f"Removing {repository}:{tag}")
         for digest in digests:
@@ -60,5 +62,12 @@ def clean(repository: str) -> None:
 
 if KEEP < 1:
     sys.exit("At least one image must stay.")
+failures = []
 for name in entries("_catalog", "repositories"):
-    clean(name)
+    try:
+        clean(name)
+    except urllib.error.HTTPError as error:
+        # A repository whose first push was interrupted has no list of tags.
+        if error.code != 404 or not error.url.endswith("/tags/list"):
+            failures.append(f"{name}: {error}")
+sys.exit("\n".join(failures) or 0)

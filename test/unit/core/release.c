@@ -629,6 +629,32 @@ CASE(a_release_that_breaks_an_unchanged_service_is_rolled_back)
     assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
 }
 
+CASE(a_migration_that_breaks_a_service_before_it_fails_the_release)
+{
+    run("web=1 migrate=1");
+    start("web=2 migrate=2");
+    while (!release(2)->jobs[1].finished_ms) small_run(m, TICK);
+    small_run(m, 2 * SECOND);
+    assert_int_equal(release(2)->state, API_RELEASE_STATE_DEPLOYING);
+    with.broken = "web";
+    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
+}
+
+CASE(no_revert_returns_to_a_release_that_a_failed_revert_has_left)
+{
+    run("web=1 api=1");
+    run("web=2 api=1");
+    with.broken = "api";
+    small_run(m, MINUTE);
+    assert_int_equal(revert()->state, API_RELEASE_STATE_FAILED);
+    with.broken = NULL;
+    small_run(m, 10 * MINUTE);
+
+    assert_int_equal(run("web=4 api=1")->replaces, 1);
+    assert_int_equal(revert()->reverts_to, 1);
+    assert_string_equal(running(), "api=1 web=1");
+}
+
 CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
 {
     run("web=1 api=1 old=1");
@@ -1138,6 +1164,8 @@ int main(void)
         TEST(the_file_of_the_last_pipeline_runs_in_the_end),
         TEST(a_revert_that_only_aborts_says_what_still_runs),
         TEST(a_release_that_breaks_an_unchanged_service_is_rolled_back),
+        TEST(a_migration_that_breaks_a_service_before_it_fails_the_release),
+        TEST(no_revert_returns_to_a_release_that_a_failed_revert_has_left),
         TEST(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix),
         TEST(an_unchanged_file_names_each_service_that_is_down),
         TEST(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs),

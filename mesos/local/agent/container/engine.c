@@ -36,7 +36,7 @@ static const char search_script[] = VOLUME_FUNCTIONS SCRIPT_LEFTOVERS
     "  else case $(\"$program\" info --format '{{.SecurityOptions}}') in *rootless*) mode=rootless;; esac; fi\n"
     "  [ $kind = podman ] ||\n"
     "    host=${DOCKER_HOST:-$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}')}\n"
-    "  remove_leftovers\n"
+    "  remove_leftovers >/dev/null\n"
     "  printf %s \"$program $kind $mode $host\"; exit 0\n"
     "done\n"
     "[ \"$1\" = docker ] && command -v dockerd >/dev/null || exit 1\n"
@@ -46,7 +46,7 @@ static const char search_script[] = VOLUME_FUNCTIONS SCRIPT_LEFTOVERS
 /* An engine that has been uninstalled runs nothing. */
 static const char sweep_script[] =
     VOLUME_FUNCTIONS SCRIPT_LEFTOVERS "program=$1 label=$2 prefix=$3 adopted=$4; shift 4; left=$*\n"
-                                      "command -v \"$program\" || exit 0\n"
+                                      "command -v \"$program\" >/dev/null || exit 0\n"
                                       "[ -n \"$left\" ] || stop_leftovers\n"
                                       "remove_leftovers\n";
 
@@ -160,7 +160,7 @@ bool engine_has_leftovers(const struct engine *e)
 
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg)
 {
-    assert(engine_has_leftovers(e));
+    assert(engine_has_leftovers(e) || e->program);
     struct words argv = { 0 };
     WORDS_ADD(&argv, "bash", "-c", sweep_script, "sweep", e->last_program[0] ? e->last_program : e->program);
     add_ownership(e, &argv);

@@ -68,7 +68,8 @@ bool engine_is_down(const struct engine *e);
 /* "docker" or "containerd", if that has not responded for ENGINE_DEAD_MS. Otherwise NULL. */
 const char *engine_dead_part(const struct engine *e);
 bool engine_has_leftovers(const struct engine *e);
-/* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. */
+/* Removes the leftovers, one sweep at a time. The callback calls engine_swept() if the status is 0. The output then
+ * names the stopped containers whose files could not be rescued, which need a later sweep. */
 struct child *engine_sweep(struct engine *e, engine_callback *cb, void *arg);
 void engine_swept(struct engine *e);
 /* Calls a function of volume_calls.sh: `call` has its name and arguments. */

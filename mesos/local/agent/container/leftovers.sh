@@ -18,13 +18,18 @@ stop_leftovers() {
 }
 
 # Succeeds if none of them runs any more. One that has stopped, but cannot be removed, does no harm, unless an older
-# version has started it: it may have the files of a volume.
+# version has started it: it may have the files of a job. Prints those that block only their own volume for that.
 remove_leftovers() {
+    for link in "$unrescued"/*; do [ ! -L "$link" ] || left="$left ${link##*/}"; done
     found=$(list_leftovers --all) || return
     [ -n "$found" ] || return 0
     for name in $found; do
-        remove_container "$name" || "$program" ps --all --format '{{.Names}}' --filter "label=$placed_label" |
-            grep -qxF "$name" || return
+        ! remove_container "$name" || continue
+        if [ -L "$unrescued/$name" ]; then
+            echo "$name"
+            continue
+        fi
+        "$program" ps --all --format '{{.Names}}' --filter "label=$placed_label" | grep -qxF "$name" || return
     done
     found=$(list_leftovers) && [ -z "$found" ]
 }

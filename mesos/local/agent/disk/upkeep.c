@@ -23,6 +23,7 @@ enum {
     MAX_SURVEY_PAUSE_MS = 15 * 1000, /* ...but are no rarer than on an agent */
     REMOVAL_PAUSE_MS = 60 * 1000,
     SWEEPS_PER_LOG_LINE = 60,
+    RESCUE_PAUSE_MS = 10 * 1000,
 };
 
 struct upkeep {
@@ -36,6 +37,7 @@ struct upkeep {
     uint32_t failed_sweeps;        /* in a row */
     uint64_t survey_ms;            /* when the survey in progress began, or else when the next is due */
     uint64_t removal_ms, prune_ms; /* when the next is due */
+    uint64_t rescue_ms;            /* when a rescue that has failed is tried again; 0: there is none */
     void (*close_cb)(void *arg);   /* NULL until it closes */
     void *close_arg;
 };
@@ -168,8 +170,10 @@ static void on_swept(const struct child_result *result, void *arg)
 {
     struct upkeep *u = arg;
     u->sweeper = NULL;
-    if (!result->status) {
-        engine_swept(runner_engine(u->runner));
+    bool needs_rescue = result->status ? u->rescue_ms != 0 : *result->output != '\0';
+    u->rescue_ms = needs_rescue ? uv_now(u->config->loop) + RESCUE_PAUSE_MS : 0;
+    if (!result->status) engine_swept(runner_engine(u->runner));
+    if (!result->status && !needs_rescue) {
         u->failed_sweeps = 0;
     } else if (!u->close_cb && u->failed_sweeps++ % SWEEPS_PER_LOG_LINE == 0) {
         logline(LOG_ERROR, "containers-not-removed", "error=%s", log_value(str_c(result->error)).text);
@@ -189,7 +193,8 @@ static void on_pruned(const struct child_result *result, void *arg)
 static void tend_engine(struct upkeep *u, uint64_t now_ms)
 {
     struct engine *engine = runner_engine(u->runner);
-    if (engine_has_leftovers(engine) && !u->sweeper) u->sweeper = engine_sweep(engine, on_swept, u);
+    bool is_rescue_due = u->rescue_ms && now_ms >= u->rescue_ms && engine->program;
+    if ((engine_has_leftovers(engine) || is_rescue_due) && !u->sweeper) u->sweeper = engine_sweep(engine, on_swept, u);
 
     int64_t delay_ms = u->config->image_gc_delay_ms, short_delay_ms = MIN(delay_ms, SHORT_GC_DELAY_MS);
     if (!delay_ms || u->pruner) return;

@@ -214,6 +214,7 @@ void runtime_adopt_container(struct run *run, const Mesos__Stored__Progress *sto
     const struct meter_reading *last = &run->meter.last;
     if (container_is_alive(run->container) != ANSWER_NO) run->meter.peak_bytes = last->needed_bytes;
     run->told = (struct run_told){ .kills = stored->memory_kills, .cpu_secs = last->user_secs + last->system_secs };
+    if (last->kills <= run->told.kills) run->told.shortages = last->shortages;
     run_start_metering(run);
 }
 
