@@ -233,6 +233,13 @@ def loses_storage(r: Removal) -> bool:
     return bool(r.options.dead) and any(mesos_storage.site_of(server)[1] == r.name for server in servers)
 
 
+def stale_storage(r: Removal) -> Iterator[str]:
+    """Jobs would start on what the next agent has kept from an earlier time, and backups would copy that."""
+    root = f"{mesos_storage.site_of(r.cluster.here)[0]}/{mesos_storage.ROOT}"
+    if r.cluster.machine(r.options.to).sh('[[ ! -d $1 ]] || find "$1" ! -type d -print -quit', root):
+        yield f"{root} has files already. Move it away, or choose another agent with --to."
+
+
 # ---------------- the agent ----------------
 
 def work_dir_of(machine: Machine) -> str:
@@ -360,6 +367,8 @@ def run(options: argparse.Namespace) -> None:
     if move:
         found[machine].append(storage_problems(r, move))
         found[move.target] = [move.target_problems()]
+    elif loses_storage(r):
+        found[cluster.machine(options.to)] = [stale_storage(r)]
     for server in cluster.servers() if move or loses_storage(r) else []:
         found.setdefault(server, []).extend([mesos_checks.needed_server(server), mesos_storage.server_problems(server)])
     checks.require(found)

@@ -9,6 +9,7 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_backup.h"
 #include "core/transfer/transfer_impl.h"
+#include "core/volumes/volume_use.h"
 
 struct admission {
     struct sched *s;
@@ -239,6 +240,11 @@ static bool admit_move(struct admission *q)
     /* A move would settle the choice, perhaps for the older data. */
     struct str undecided = volume_transfer_obstacle(q->s, v->job, v->instance);
     if (undecided.p) return REJECT(q, "%s.", undecided.p);
+
+    /* The copy would lack those files, and verify all the same. */
+    struct outside_line outside = volume_outside_writer(q->s, job_key_text(v->job, q->a));
+    if (outside.task_id.p && outside.kind == OUTSIDE_HIDES)
+        return REJECT(q, "The job has files outside its volume. Run 'aurora job restart' first, which moves them in.");
 
     q->order->api.source_id = v->id;
     q->order->wish.leaves_agent = true;

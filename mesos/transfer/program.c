@@ -131,6 +131,11 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     if (!directory) directory = o->size_mb ? DATA_DIRECTORY : find_source(&c->arena);
     if (!directory) return copy_fail(c->result, "the volume is not on its agent, or -executor_user may not read it");
     if (!enter_volume(directory, &c->arena)) return copy_fail(c->result, "cannot open the volume: %s", strerror(errno));
+
+    /* See admin/packaging/mesos/image_volumes.sh. */
+    if (!o->size_mb && faccessat(AT_FDCWD, ".aurora-rescuing", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        return copy_fail(c->result, "the volume has .aurora-rescuing, so files of an earlier container are still "
+                                    "outside it. Free disk space on its agent, and start the job once");
     if (!o->size_mb) return files_pack(fd, o, c->result);
     return files_unpack(fd, o, c->result) && (!o->verifies || files_pack(-1, o, c->result));
 }

@@ -81,6 +81,15 @@ class CopiesTest(TransferCase):
         self.assertEqual(self.running("db")["slaveHost"], source["host"])
 
     @extended
+    def test_a_volume_whose_rescue_is_unfinished_does_not_move(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(LOGS_STARTS, data={"size": 10}))
+        before = self.current("db")["id"]
+        (self.files("db") / ".aurora-rescuing").symlink_to("pending")
+        self.assertIn("still outside", self.aurora("volume move --yes @db/0", status=4))
+        self.assertEqual(self.current("db")["id"], before)
+
+    @extended
     def test_a_bad_archive_changes_nothing(self):
         def records():
             """Without the use, which the agent reports in its own time."""

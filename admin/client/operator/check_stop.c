@@ -2,6 +2,7 @@
  * instance, without one server. */
 #include "admin/client/operator/check.h"
 
+#include "admin/client/lib/output.h"
 #include "core/thrift/job_key.h"
 
 enum { MAX_NAMES = 64 };
@@ -120,9 +121,28 @@ static bool runs_elsewhere(const struct api_volumes_result *all, const struct ap
     return false;
 }
 
+/* Those that a volume binds are judged with the volumes. */
+static void judge_pinned_instances(struct check *c, const char *host)
+{
+    struct api_response *r;
+    struct str hosts[] = { str_c(host) };
+    struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = 1, .hosts = hosts };
+    if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) || !r->result)
+        return;
+
+    const struct api_pinned_instances_result *found = r->result->pinned_instances_result;
+    for (uint32_t i = 0; found && i < found->n_instances; i++) {
+        const struct api_pinned_instance *p = &found->instances[i];
+        if (!p->blocks_drain || p->lacks_extra) continue;
+        check_add_finding(c, LEVEL_NOTE, NULL, "%s/%d can run nowhere else, and would be down: %s.",
+                          job_key_text(p->job, &client.arena).p, p->instance, one_line(p->reason));
+    }
+}
+
 static void judge_agent(struct check *c, const char *host)
 {
     check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", host);
+    judge_pinned_instances(c, host);
 
     struct api_response *r;
     struct api_list_volumes_args everything = { 0 };

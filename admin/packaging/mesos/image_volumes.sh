@@ -10,6 +10,8 @@
 placed_label=aurora.image-volumes
 # In a volume or a shared directory: the files of such containers, by the path of their VOLUME.
 rescued=.aurora-rescued
+# A volume has this link from the beginning of a rescue to its success. aurora-volume copies no such volume.
+rescuing=.aurora-rescuing
 pins=/run/aurora-pins
 in_sandbox=/mnt/mesos/sandbox
 
@@ -179,7 +181,10 @@ rescue_files() {
   local paths path mount base below is_empty=
   ((${#anonymous[@]})) || return 0
   "${engine[@]}" stop "$1" >/dev/null || return
-  [[ ! -d $volume || $(find "$volume" -path "$volume/$rescued" -prune -o ! -type d -print -quit 2>&1) ]] || is_empty=yes
+  if [[ -d $volume ]]; then
+    [[ $(find "$volume" -path "$volume/$rescued" -prune -o ! -type d ! -name "$rescuing" -print -quit 2>&1) ]] || is_empty=yes
+    ln -sfT pending "$volume/$rescuing"
+  fi
 
   # An outer directory comes before those in it.
   mapfile -t paths < <(printf '%s\n' "${!anonymous[@]}" | LC_ALL=C sort)
@@ -192,6 +197,7 @@ rescue_files() {
     with_helper "$image" rescue_volume "$1" "$path" "${anonymous[$path]}" ||
       complain "the files in $path of the container $1 cannot be moved to $base, so it is not removed" || return
   done
+  [[ ! -d $volume ]] || rm -f "$volume/$rescuing"
 }
 
 # ---------------- a new container ----------------
