@@ -44,8 +44,8 @@ def container(key, command, **fields):
 def service(key, **fields):
     """Its health check calls the job by name, and the instance as the members of a cluster do."""
     name = key.rpartition("/")[2]
-    health = {"command": f"wget -qO- http://{name}:5432/ http://0.{name}:5432/", "every": "2s", "timeout": "1m",
-              "grace": "5m"}
+    health = {"command": f"wget -qO- http://{name}:5432/ http://0.all.{name}:5432/", "every": "2s",
+              "timeout": "1m", "grace": "5m"}
     return container(key, "echo $KEY >/www/index.html; exec httpd -f -p 5432 -h /www",
                      ports={"main": {"container": 5432}}, health=health, **fields)
 
