@@ -6,8 +6,6 @@
 #include "core/tasks/failed_checks.h"
 #include "core/tasks/tasks.h"
 
-#include <sys/param.h>
-
 /* The client uses the same times for a file without an application. */
 enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
@@ -47,7 +45,8 @@ static int64_t aftermath_left_ms(struct sched *s, const struct execution *x, con
     const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
     const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
     int64_t every_ms = check ? (int64_t)(check->interval_secs * 1000) : 0;
-    return migrated_ms + MAX(AFTERMATH_MS, MIN(every_ms, STEADY_MS)) - s->wall_ms;
+    if (every_ms > STEADY_MS) every_ms = STEADY_MS;
+    return migrated_ms + (every_ms > AFTERMATH_MS ? every_ms : AFTERMATH_MS) - s->wall_ms;
 }
 
 static bool keeps_crashing(const struct api_job_status_result *status)

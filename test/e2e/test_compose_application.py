@@ -611,6 +611,25 @@ class Application(TaskClientTest):
         self.assertEqual(stored(), before)
         self.assertIn("keep their stored values", self.notes)
 
+    def test_a_stored_secret_with_a_numbered_name_is_questioned(self):
+        for name in "api", "blog":
+            (self.dir / name).mkdir()
+            (self.dir / name / ".env").write_text(f"API_TOKEN=of-{name}")
+        self.write(api={"env_file": "api/.env"})
+        self.run_import("--set-secrets")
+        self.write(blog={"env_file": "blog/.env"}, api={"env_file": "api/.env"})
+        self.run_import("--set-secrets")
+        self.assertRegex(self.notes, r"site-env now stands for \S*/\.env")
+
+    def test_a_mount_beside_the_files_of_postgresql_is_not_its_volume(self):
+        self.load(db={"image": "pgvector/pgvector:pg16", "volumes": ["/srv/dumps:/var/lib/postgresql/backups"]})
+        self.assertIn("/var/lib/postgresql", self.jobs["db"]["data"]["mounts"].values())
+
+    def test_a_client_of_a_database_with_files_of_sqlite_is_stopped_for_its_backup(self):
+        self.load(db=DB, web={"depends_on": ["db"], "volumes": ["/srv/web:/data"],
+                              "environment": {"QUEUE": "sqlite:///data/queue"}})
+        self.assertEqual(self.jobs["web"]["data"]["backup"]["while"], "stopped")
+
     def test_a_key_alone_points_to_it(self):
         self.write(db=DB)
         done = self.aurora("job", "import", "--key=shop/prod", str(self.dir / "compose.yaml"))

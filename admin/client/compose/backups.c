@@ -3,6 +3,7 @@
 #include "admin/client/compose/sites.h"
 #include "core/launch/sandbox.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #define POSTGRES_HOME "/var/lib/postgresql"
@@ -110,7 +111,23 @@ struct database_volume database_volume_of(const struct service *s)
     return (struct database_volume){ variant_volume_path(s, image->text), false };
 }
 
+bool mount_has_database(struct str target, struct str path)
+{
+    if (!str_eq(path, STR(POSTGRES_HOME)) || target.n <= path.n) return paths_overlap(target, path);
+
+    /* PostgreSQL uses only `data`, or a directory named after its version. Other mounts there have backups or keys. */
+    if (!str_has_prefix(target, POSTGRES_HOME "/")) return false;
+    return paths_overlap(target, STR(POSTGRES_HOME "/data")) || isdigit((unsigned char)target.p[path.n + 1]);
+}
+
 /* ---------------- the field ---------------- */
+
+static bool has_embedded_database(const struct service *s)
+{
+    EACH_ITEM (variable, item_find(s->from, STR("environment")))
+        if (variable->text.p && strcasestr(variable->text.p, "sqlite")) return true;
+    return service_has_image(s, "grafana meilisearch");
+}
 
 static bool uses_database(const struct project *p, const struct service *s)
 {
@@ -123,7 +140,7 @@ static bool has_database_files(const struct service *s, const struct mount *m)
 {
     struct str own = service_variable(s, "PGDATA");
     if (own.n) return paths_overlap(m->target, own);
-    return paths_overlap(m->target, STR(POSTGRES_HOME)) || paths_overlap(m->target, STR(MYSQL_HOME));
+    return mount_has_database(m->target, STR(POSTGRES_HOME)) || paths_overlap(m->target, STR(MYSQL_HOME));
 }
 
 static bool can_copy_while_running(const struct project *p, const struct service *s)
@@ -135,7 +152,7 @@ static bool can_copy_while_running(const struct project *p, const struct service
         if (has_database_files(s, m) && !runs_client(s)) return false;
 
     /* A program with a database server keeps only files, such as uploads. Any other may have SQLite. */
-    return uses_database(p, s);
+    return uses_database(p, s) && !has_embedded_database(s);
 }
 
 static bool add_dump(struct project *p, const struct service *s, struct item *backup)

@@ -559,9 +559,10 @@ static void keep_database_files(struct service *s)
 
     /* An inner mount counts before one around it. */
     struct mount *found = NULL;
-    for (struct mount *mount = s->mounts; mount < s->mounts + s->n_mounts; mount++)
-        if (!mount->is_read_only && paths_overlap(mount->target, path) && (!found || mount->target.n > found->target.n))
-            found = mount;
+    for (struct mount *mount = s->mounts; mount < s->mounts + s->n_mounts; mount++) {
+        if (mount->is_read_only || !mount_has_database(mount->target, path)) continue;
+        if (!found || mount->target.n > found->target.n) found = mount;
+    }
     if (!found) {
         found = &s->mounts[s->n_mounts++];
         *found = (struct mount){ .at = s->from, .kind = MOUNT_ANONYMOUS, .target = path };

@@ -50,6 +50,8 @@ struct database_volume {
 };
 /* backups.c: where the service's image keeps its files. */
 struct database_volume database_volume_of(const struct service *s);
+/* Whether a mount at `target` has the files of a database whose volume belongs at `path`. */
+bool mount_has_database(struct str target, struct str path);
 
 /* sharing.c: adds the mounts of `volumes_from`, once each service has its own. */
 void inherit_mounts(struct project *p, struct service *s);

@@ -87,7 +87,7 @@ struct compose_secret *secret_named(const struct project *p, struct str name)
 }
 
 /* "prod-db-password" for DB_PASSWORD. */
-static struct str unique_name(const struct project *p, struct str wanted)
+static void give_name(const struct project *p, struct compose_secret *secret, struct str wanted)
 {
     struct buf text = { 0 };
     buf_addf(&text, "%s-", p->application ? with_sample_values(str_c(p->application)).p : p->environment.p);
@@ -100,7 +100,8 @@ static struct str unique_name(const struct project *p, struct str wanted)
 
     struct str first = keep_text(&text), name = first;
     for (unsigned n = 2; secret_named(p, name); n++) name = arena_strf(&client.arena, "%s-%u", first.p, n);
-    return name;
+    secret->name = name;
+    if (name.p != first.p) secret->has_namesake = secret_named(p, first)->has_namesake = true;
 }
 
 /* Services that name one file or one variable share its secret. */
@@ -124,7 +125,7 @@ struct compose_secret *secret_add(struct project *p, struct str name, struct com
         if (!p->status) p->status = fail(STATUS_CONFIG, "%s must have at most %u secrets", p->path, count);
         return secret;
     }
-    if (!secret->name.p) secret->name = unique_name(p, name);
+    if (!secret->name.p) give_name(p, secret, name);
     *end = secret;
     return secret;
 }

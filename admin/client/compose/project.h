@@ -66,6 +66,7 @@ struct compose_secret {
     struct str value;    /* unset: see `path` */
     const char *path;    /* the file that has the value; NULL for a secret that exists outside the project */
     bool is_used;
+    bool has_namesake; /* their names are numbered in the order of the services */
     enum secret_state state;
     struct compose_secret *next;
 };

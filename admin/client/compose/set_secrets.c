@@ -1,5 +1,6 @@
 /* --set-secrets: the only part of an import that calls the scheduler. */
 #include "admin/client/compose/project.h"
+#include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 
 static bool is_stored(const struct api_secrets_result *stored, struct str name)
@@ -46,6 +47,10 @@ enum status project_set_secrets(struct project *p)
         /* Keep a stored value: a database has been created with it. */
         if (is_stored(stored, secret->name)) {
             secret->state = SECRET_KEPT;
+            if (secret->has_namesake && secret->path)
+                warn("The secret %s now stands for %s, but keeps its stored value. If you have added, removed or moved "
+                     "a service, that may be another service's: set it again before you run the file.",
+                     secret->name.p, one_line(str_c(secret->path)));
             continue;
         }
 

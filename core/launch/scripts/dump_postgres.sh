@@ -126,13 +126,14 @@ aurora_load_settings() {
 # Prints each database, and each of its tables.
 aurora_list() (
     PGCLIENTENCODING=SQL_ASCII
-    # A restored setting must not change how the tables are named.
-    PGOPTIONS="${PGOPTIONS-} -c search_path=public"
-    export PGCLIENTENCODING PGOPTIONS
+    export PGCLIENTENCODING
     aurora_names=$(aurora_psql -d template1 -c 'select datname from pg_database where datallowconn order by 1') || exit
     printf '%s\n' "$aurora_names" | while IFS= read -r aurora_name; do
         printf '%s\n' "$aurora_name"
-        PGDATABASE=$aurora_name aurora_psql -c "select current_database() || '.' || oid::regclass from pg_class
+
+        # A restored setting must not change how the tables are named.
+        PGDATABASE=$aurora_name aurora_psql -c 'set search_path = public' \
+            -c "select current_database() || '.' || oid::regclass from pg_class
             where relkind in ('r', 'p') and relpersistence <> 't' and oid >= 16384 order by 1" </dev/null || exit
     done
 )
