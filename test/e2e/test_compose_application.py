@@ -619,11 +619,13 @@ class Application(TaskClientTest):
         self.run_import("--set-secrets")
         self.write(blog={"env_file": "blog/.env"}, api={"env_file": "api/.env"})
         self.run_import("--set-secrets")
+        for name in "site-env", "site-env-2":
+            self.addCleanup(self.aurora, "secret", "delete", "--yes", f"shop/prod/{name}")
         self.assertRegex(self.notes, r"site-env now stands for \S*/\.env")
 
     def test_a_mount_beside_the_files_of_postgresql_is_not_its_volume(self):
         self.load(db={"image": "pgvector/pgvector:pg16", "volumes": ["/srv/dumps:/var/lib/postgresql/backups"]})
-        self.assertIn("/var/lib/postgresql", self.jobs["db"]["data"]["mounts"].values())
+        self.assertEqual(self.jobs["db"]["data"]["mount"], "/var/lib/postgresql")
 
     def test_a_client_of_a_database_with_files_of_sqlite_is_stopped_for_its_backup(self):
         self.load(db=DB, web={"depends_on": ["db"], "volumes": ["/srv/web:/data"],
