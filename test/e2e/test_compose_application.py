@@ -620,7 +620,7 @@ class Application(TaskClientTest):
         self.write(blog={"env_file": "blog/.env"}, api={"env_file": "api/.env"})
         self.run_import("--set-secrets")
         for name in "site-env", "site-env-2":
-            self.addCleanup(self.aurora, "secret", "delete", "--yes", f"shop/prod/{name}")
+            self.addCleanup(self.aurora, "secret", "delete", f"shop/prod/{name}")
         self.assertRegex(self.notes, r"site-env now stands for \S*/\.env")
 
     def test_a_mount_beside_the_files_of_postgresql_is_not_its_volume(self):
