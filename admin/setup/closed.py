@@ -92,7 +92,7 @@ def check(here: Machine, agents: Sequence[Machine], options: argparse.Namespace)
     checks.require({here: [problems(here, options)]})
     if options.closed_environments == ON:
         checks.require({machine: [kernel_problems(machine)] for machine in agents})
-    if options.allow_host_ports:
+    if options.allow_host_ports is not None:
         present = set(filter(None, settings.flags(here).get(PORTS_FLAG, "").split(",")))
         for port in sorted(present - set(options.allow_host_ports.split(","))):
             say(f"Warning: containers lose the port {port}, because --allow-host-ports replaces the earlier list.")

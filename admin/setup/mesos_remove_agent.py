@@ -237,7 +237,7 @@ def stale_storage(r: Removal) -> Iterator[str]:
     """Jobs would start on what the next agent has kept from an earlier time, and backups would copy that."""
     root = f"{mesos_storage.site_of(r.cluster.here)[0]}/{mesos_storage.ROOT}"
     if r.cluster.machine(r.options.to).sh('[[ ! -d $1 ]] || find "$1" ! -type d -print -quit', root):
-        yield f"{root} has files already. Move it away, or choose another agent with --to."
+        yield f"{root} has files already. Move them away, or give --even-if-blocked if they are the present ones."
 
 
 # ---------------- the agent ----------------
@@ -367,7 +367,7 @@ def run(options: argparse.Namespace) -> None:
     if move:
         found[machine].append(storage_problems(r, move))
         found[move.target] = [move.target_problems()]
-    elif loses_storage(r):
+    elif loses_storage(r) and not options.even_if_blocked:
         found[cluster.machine(options.to)] = [stale_storage(r)]
     for server in cluster.servers() if move or loses_storage(r) else []:
         found.setdefault(server, []).extend([mesos_checks.needed_server(server), mesos_storage.server_problems(server)])

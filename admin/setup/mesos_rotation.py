@@ -20,7 +20,6 @@ from .steps import Step, file_step, perform, say, wait_until
 
 TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
 BY_HAND = "Follow docs/reference/credentials.md instead."
-OF_MACHINES = "edge-", "addresses-"  # how the names of their tokens begin
 NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
 
 
@@ -164,13 +163,19 @@ def scheduler_steps(r: Rotation) -> Iterator[Step]:
     yield from (confirm_step(r, machine, SCHEDULERS.unit) for machine in r.servers)
 
 
+def tokens_of_machines(here: Machine) -> set[str]:
+    """The grant of an edge has no value, unlike that of a pipeline with such a name."""
+    named = {name: values for name, values in tokens.valid(here).items()
+             if name.removeprefix(tokens.INTERIM).startswith(("edge-", "addresses-"))}
+    return {name for name, values in named.items() if all(v.startswith(addresses.PERMISSION) or not v for v in values)}
+
+
 def absent_tokens_step(r: Rotation, edges: list[Machine]) -> Step:
     """A machine that is left out could go on reading with its token: an edge gets the keys of all routes."""
     def absent() -> list[str]:
         held = [*(machine.read(edge.token_file(machine)) for machine in edges),
                 *(machine.read(addresses.TOKEN) for machine in r.agents.values())]
-        names = tokens.valid(r.here).keys() - {tokens.name_of(token or b"") for token in held}
-        return sorted(name for name in names if name.removeprefix(tokens.INTERIM).startswith(OF_MACHINES))
+        return sorted(tokens_of_machines(r.here) - {tokens.name_of(token or b"") for token in held})
 
     def revoke() -> None:
         for name in absent():
@@ -236,7 +241,7 @@ def steps(r: Rotation, dry_run: bool) -> Iterator[Step]:
 def print_summary(r: Rotation, without: list[str]) -> None:
     say(f"\nNo machine accepts the old credentials. Give the new {CA} and passwords to Prometheus, and to clients on "
         "other machines.")
-    if names := [name for name in tokens.valid(r.here) if not name.startswith(OF_MACHINES)]:
+    if names := sorted(tokens.valid(r.here).keys() - tokens_of_machines(r.here)):
         say(f"These tokens name the old CA. Create them again, or set SSL_CERT_FILE beside them: {', '.join(names)}.")
     if (key := credentials.configured_key(r.here)) and not settings.flags(r.here).get("offsite_file"):
         say(f"Copy {key} and {BUNDLES} out of the cluster again. An earlier copy of the key cannot open the secrets "

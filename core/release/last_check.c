@@ -11,6 +11,7 @@ enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
     PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
     AFTERMATH_MS = 5000,     /* after a migration, within which a running service may fail because of it */
+    REPORT_MS = 2000,        /* in which a health check usually has its result */
     EXAMINED_TASKS = 16,     /* of one job; those that changed last */
 };
 
@@ -44,9 +45,9 @@ static int64_t aftermath_left_ms(struct sched *s, const struct execution *x, con
     /* Its health check must have had a turn. */
     const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
     const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
-    int64_t every_ms = check ? (int64_t)(check->interval_secs * 1000) : 0;
-    if (every_ms > STEADY_MS) every_ms = STEADY_MS;
-    return migrated_ms + (every_ms > AFTERMATH_MS ? every_ms : AFTERMATH_MS) - s->wall_ms;
+    int64_t turn_ms = check ? (int64_t)(check->interval_secs * 1000) + REPORT_MS : 0;
+    if (turn_ms > STEADY_MS) turn_ms = STEADY_MS;
+    return migrated_ms + (turn_ms > AFTERMATH_MS ? turn_ms : AFTERMATH_MS) - s->wall_ms;
 }
 
 static bool keeps_crashing(const struct api_job_status_result *status)

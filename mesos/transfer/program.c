@@ -135,7 +135,7 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     /* See admin/packaging/mesos/image_volumes.sh. */
     if (!o->size_mb && faccessat(AT_FDCWD, ".aurora-rescuing", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         return copy_fail(c->result, "the volume has .aurora-rescuing, so files of an earlier container are still "
-                                    "outside it. Free disk space on its agent, and start the job once");
+                                    "outside it. Start the job, which moves them or says what to do");
     if (!o->size_mb) return files_pack(fd, o, c->result);
     return files_unpack(fd, o, c->result) && (!o->verifies || files_pack(-1, o, c->result));
 }

@@ -245,6 +245,7 @@ class Scenario:
         self.check_wall()
 
     def test_z_the_way_back_keeps_the_containers_and_the_wall(self):
+        self.type(f"{self.INIT} --allow-host-ports off")
         self.release("last")
         before = {key: one["Id"] for key, (_, one) in self.containers().items() if key in CALLERS}
         page = Path(ROOT, "docs/upgrading.md").read_text(encoding="utf-8").partition("## Rolling back")[2]

@@ -134,6 +134,9 @@ class AgentTest(TransferCase):
         self.assertIn("newer PostgreSQL", self.aurora("job run @db", old, status=4))
         self.assertFalse((self.files("db") / "data").exists())
 
+        (self.files("db") / "18").rename(self.files("db") / "17")
+        self.aurora("job run @db", old)
+
     def test_a_container_that_has_the_volume_is_stopped_first(self):
         self.start()
         self.run_job()

@@ -123,6 +123,7 @@ prepare_launch() (
       rescue_earlier "${link##*/}"
     fi
   done
+  [[ ! $volume || ! -L $volume/$rescuing ]] || complain_of_removed_container '' || exit
 
   read_mounts "${@:3}"
   lead_mounts_to_volume

@@ -200,6 +200,12 @@ rescue_files() {
   [[ ! -d $volume ]] || rm -f "$volume/$rescuing"
 }
 
+# The job would start without its files. $1: what else the operator must delete, if anything.
+complain_of_removed_container() {
+  complain "an earlier container was removed before its files were moved. Find them with 'docker volume ls --filter" \
+    "dangling=true', move them to $volume, and delete $rescuing there${1:+, and $1}"
+}
+
 # ---------------- a new container ----------------
 
 # The processes of containers that have the volume. Docker may have lost them, for example with its data-root.
@@ -278,13 +284,18 @@ release_pins() {
   rmdir "$pins/$1"
 }
 
+# Older versions can be given the same layout with PGDATA.
+has_newer_postgresql() {
+  compgen -G "$1/1[89]/docker/PG_VERSION" >/dev/null || compgen -G "$1/[2-9][0-9]/docker/PG_VERSION" >/dev/null
+}
+
 # place_volume NAME TRUSTED PATH, with a helper. Prints the option for the VOLUME at PATH.
 place_volume() {
   local source
   ! has_files "$helper" "$3" || return 0
   if [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
     # Since version 18, PostgreSQL keeps its files beside the VOLUME of older versions, which would start without rows.
-    [[ $3 != */postgresql/data ]] || ! compgen -G "$base${below%/*}/*/docker/PG_VERSION" >/dev/null ||
+    [[ $3 != */postgresql/data ]] || ! has_newer_postgresql "$base${below%/*}" ||
       complain "the volume has the files of a newer PostgreSQL, which this image cannot read" || return
     copy_directories "$3" || return
   fi

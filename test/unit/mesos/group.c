@@ -32,7 +32,8 @@ static Mesos__Offer__Operation__LaunchGroup *launch(bool as_executor_user, struc
     struct config_entry config = { .pub = { .api = &api }, .plan = launch_plan_make(&api, a) };
     struct assigned_port port = { STR("dns"), 31005 };
     struct task task = { .config = &config.pub, .id = STR("T"), .slave_host = STR("h"), .ports = &port, .n_ports = 1 };
-    struct secret secrets[] = { { STR("DB"), STR("first"), STR("1") }, { .name = STR("second"), .value = STR("2") } };
+    struct secret secrets[] = { { STR("DB"), STR("first"), STR("1"), false },
+                                { .name = STR("second"), .value = STR("2") } };
     struct launch_task lt = { .task = &task,
                               .tier = STR("preferred"),
                               .task_resources = carves,

@@ -12,8 +12,7 @@ refuse_unrescued_volume() {
     if [[ $("$program" ps --all --quiet --filter "name=^/?${link##*/}\$" || echo unknown) ]]; then
       complain "the files of the container ${link##*/} could not be moved to the volume yet. Free disk space for them"
     else
-      complain "the container ${link##*/} was removed before its files were moved. Find them with 'docker volume ls" \
-        "--filter dangling=true', move them to $volume, and delete $rescuing there and $PWD/$link"
+      complain_of_removed_container "$PWD/$link"
     fi
     return
   done

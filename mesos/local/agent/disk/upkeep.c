@@ -261,6 +261,13 @@ struct upkeep *upkeep_new(struct runner *r)
     u->config = runner_config(r);
     u->notice_fd = u->config->is_server ? memfd_create("notice", MFD_CLOEXEC) : -1;
     records_recover(r);
+
+    /* See container/volume_calls.sh. */
+    struct buf unrescued = { 0 };
+    buf_addf(&unrescued, "%s/unrescued", u->config->work_dir);
+    if (access(buf_cstr(&unrescued), F_OK) == 0) u->rescue_ms = uv_now(u->config->loop);
+    buf_release(&unrescued);
+
     if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
     tend_engine(u, uv_now(u->config->loop));
 
