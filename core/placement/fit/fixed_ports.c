@@ -247,31 +247,53 @@ static bool is_better(struct port_rank a, struct port_rank b)
     return a.freed_ms < b.freed_ms;
 }
 
-/* Stops at the first port that no task has had. */
-static void improve_port(const struct sched *s, const struct config *config, struct str host, struct port_walk walk,
-                         uint32_t *ports, uint32_t n, uint32_t at)
+/* The ports of one task. */
+struct port_choice {
+    uint32_t *ports, n;
+    struct port_rank *ranks; /* a port whose freed_ms is 0 stays: it is fixed, or no task has had it */
+};
+
+/* Returns n if every port stays. */
+static uint32_t worst_port(const struct port_choice *c, bool must_be_withheld)
 {
-    struct port_rank best = rank_of(s, config, host, ports[at]);
-    for (uint32_t candidate; best.freed_ms && walk_next(&walk, &candidate);) {
+    uint32_t worst = c->n;
+    for (uint32_t i = 0; i < c->n; i++) {
+        if (!c->ranks[i].freed_ms || (must_be_withheld && !c->ranks[i].is_withheld)) continue;
+        if (worst == c->n || is_better(c->ranks[worst], c->ranks[i])) worst = i;
+    }
+    return worst;
+}
+
+/* Ranks each port of the walk once, however many the task needs. */
+static void improve_ports(const struct sched *s, const struct config *config, struct str host, struct port_walk walk,
+                          struct port_choice *c, bool must_be_withheld)
+{
+    uint32_t worst = worst_port(c, must_be_withheld);
+    for (uint32_t candidate; worst < c->n && walk_next(&walk, &candidate);) {
         struct port_rank rank = rank_of(s, config, host, candidate);
-        bool is_usable = is_better(rank, best) && (!rank.is_fixed || best.is_withheld);
-        for (uint32_t i = 0; is_usable && i < n; i++) is_usable = ports[i] != candidate;
+        bool is_usable = is_better(rank, c->ranks[worst]) && (!rank.is_fixed || c->ranks[worst].is_withheld);
+        for (uint32_t i = 0; is_usable && i < c->n; i++) is_usable = c->ports[i] != candidate;
         if (!is_usable) continue;
-        ports[at] = candidate;
-        best = rank;
+        c->ports[worst] = candidate;
+        c->ranks[worst] = rank;
+        worst = worst_port(c, must_be_withheld);
     }
 }
 
-void ports_prefer_longest_free(const struct sched *s, const struct config *config, const struct held_offer *o,
+void ports_prefer_longest_free(struct sched *s, const struct config *config, const struct held_offer *o,
                                bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n)
 {
+    if (!n) return;
     struct str host = o->offer.hostname;
+    struct port_choice c = { ports, n, ARENA_ARRAY(&s->step.scratch, struct port_rank, n) };
+    for (uint32_t i = 0; i < n; i++)
+        if (port_freed_ms(s, host, ports[i]) && !fixed_number(config, assigned[i].name))
+            c.ranks[i] = rank_of(s, config, host, ports[i]);
+
     struct port_walk any = { .bag = &o->bag, .revocable_task = revocable_task }, high = any;
     high.lowest = LOWEST_PREFERRED_PORT;
-    for (uint32_t i = 0; i < n; i++) {
-        if (!port_freed_ms(s, host, ports[i]) || fixed_number(config, assigned[i].name)) continue;
-        improve_port(s, config, host, high, ports, n, i);
-        if (must_wait_for_port(s, config, host, ports[i])) improve_port(s, config, host, any, ports, n, i);
-        assigned[i].port = (int32_t)ports[i];
-    }
+    improve_ports(s, config, host, high, &c, false);
+    improve_ports(s, config, host, any, &c, true);
+    for (uint32_t i = 0; i < n; i++)
+        if (!fixed_number(config, assigned[i].name)) assigned[i].port = (int32_t)ports[i];
 }

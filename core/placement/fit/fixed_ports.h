@@ -62,7 +62,7 @@ const struct task *fixed_port_holder(struct sched *s, uint32_t port, struct str 
 void fixed_ports_assign(const struct store *store, const struct config *config, const struct bag *bag,
                         bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n);
 /* Then replaces each random port that a task has had by the offer's port that has been free for longest. */
-void ports_prefer_longest_free(const struct sched *s, const struct config *config, const struct held_offer *o,
+void ports_prefer_longest_free(struct sched *s, const struct config *config, const struct held_offer *o,
                                bool revocable_task, uint32_t *ports, struct assigned_port *assigned, uint32_t n);
 
 #endif
