@@ -139,7 +139,7 @@ static uint32_t examine_secrets(struct attention_search *search, const struct sc
     return JUDGING_COST + looks / TASKS_PER_ROW;
 }
 
-/* Returns the cost. Likewise. */
+/* Adds a notice for a job that escapes the wall. Returns the cost. */
 static uint32_t examine_wall(struct attention_search *search, const struct sched *s, const struct job_row *row)
 {
     if (!s->config.closed_environments || search->result->n_notices >= LIMIT_STATUS_ROWS / 2) return 0;

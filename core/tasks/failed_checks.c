@@ -4,8 +4,8 @@
 #include "core/base/map.h"
 #include "core/launch/plan.h"
 #include "core/launch/task_members.h"
-#include "core/thrift/job_key.h"
 #include "core/tasks/status.h"
+#include "core/thrift/job_key.h"
 
 #include <assert.h>
 
@@ -15,7 +15,7 @@ struct series {
     uint8_t last_uuid[16];
 };
 
-/* A task from its first failed check to its end. */
+/* A task with a process whose latest check has failed. */
 struct failing_task {
     struct map_link by_id;                         /* first member */
     struct series series[1 + LIMIT_TASK_SIDECARS]; /* in the order of launch_plan.processes */
@@ -39,6 +39,13 @@ static void forget(struct sched *s, struct failing_task *f)
 {
     map_remove(&s->failing_tasks, &f->by_id);
     free(f);
+}
+
+static bool has_failures(const struct failing_task *f)
+{
+    for (int i = 0; i <= LIMIT_TASK_SIDECARS; i++)
+        if (f->series[i].n) return true;
+    return false;
 }
 
 static void count_failure(struct series *series, const struct status_update *u)
@@ -84,6 +91,7 @@ enum task_health failed_checks_count(struct sched *s, const struct status_update
     struct series *series = &f->series[process - plan->processes];
     if (u->health == HEALTH_GOOD) {
         series->n = 0;
+        if (!has_failures(f)) forget(s, f);
         return u->health;
     }
     count_failure(series, u);
@@ -96,11 +104,8 @@ enum task_health failed_checks_count(struct sched *s, const struct status_update
 bool failed_checks_are_tolerated(const struct sched *s, const struct api_job_key *job)
 {
     for (const struct map_link *link = s->failing_tasks.first; link; link = link->next) {
-        const struct failing_task *f = (const struct failing_task *)link;
         const struct task *t = store_task(s->store, link->key);
-        if (!t || t->unhealthy || !job_key_eq(task_job(t), job)) continue;
-        for (int i = 0; i <= LIMIT_TASK_SIDECARS; i++)
-            if (f->series[i].n) return true;
+        if (t && !t->unhealthy && job_key_eq(task_job(t), job)) return true;
     }
     return false;
 }

@@ -385,7 +385,8 @@ static void on_prepared(const struct child_result *result, void *arg)
         container_remove(c);
         return;
     }
-    if (result->status) logline(LOG_WARN, "container-unprepared", "name=%s error=%s", c->name, result->error);
+    if (result->status)
+        logline(LOG_WARN, "container-unprepared", "name=%s error=%s", c->name, log_value(str_c(result->error)).text);
     add_printed_options(c, result);
     continue_creation(c);
 }
