@@ -1,13 +1,6 @@
 /* Which environment's requests a route would take, and which of two environments had them first. */
 #include "core/routes/routes_impl.h"
 
-/* Whether a route with the path `prefix` matches all requests for `path`. */
-static bool path_covers(struct str prefix, struct str path)
-{
-    if (!prefix.n || prefix.n > path.n || memcmp(prefix.p, path.p, prefix.n) != 0) return false;
-    return prefix.n == 1 || prefix.n == path.n || path.p[prefix.n] == '/';
-}
-
 static bool shares_environment(const struct api_job_key *a, const struct api_job_key *b)
 {
     return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
@@ -47,6 +40,18 @@ static const struct api_route_claim *foreign_wildcard_claim(const struct sched *
         if (serving_claim(w, c->path) == c) return c;
     }
     return NULL;
+}
+
+struct str route_present_password(const struct sched *s, const struct api_route *route)
+{
+    const struct api_route_host *h = route_host(s, route->host);
+    if (!h->n_claims) h = wildcard_of(s, route->host);
+    const struct api_route_claim *claim = serving_claim(h, route->path);
+    if (!claim) claim = claim_above(h, route->path);
+
+    const struct routed_job *job = claim ? routes_of_job(s, claim->job) : NULL;
+    const struct api_route *present = job ? route_serving(job->routes, route->host, route->path) : NULL;
+    return present ? route_password_in(present, job->key->environment) : (struct str){ 0 };
 }
 
 const struct api_route_claim *claim_of_loser(const struct sched *s, const struct api_route *route,

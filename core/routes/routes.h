@@ -2,7 +2,8 @@
  *
  * A job *wants* the routes of its version, and during an update also those of the versions that it replaces. So new
  * routes apply at the start, old ones end after success, and a rollback restores them. A job that is stopped or killed
- * wants them until it is forgotten. A password stays for as long as any task of a version with it has not terminated.
+ * wants them until it is forgotten. A password stays for as long as any task of a version with it has not terminated,
+ * and also guards the routes by which other versions would lead past it to such a task.
  *
  * Each wanted route is a *claim* in the stored record of its host (claims.c). A host belongs to one role, and that
  * role's first claim of a path *serves* it. Admission (admit.c) rejects a second claim unless the user takes the route
@@ -73,6 +74,8 @@ struct host_tls routes_host_tls(const struct sched *s, struct str host);
 /* The job of another environment that would get the requests if `job` did not serve the route. NULL: none. */
 const struct api_job_key *route_takes_from(const struct sched *s, const struct api_route *route,
                                            const struct api_job_key *job);
+/* The secret whose passwords the route's requests need now, whichever job gets them. Unset: they need none. */
+struct str route_present_password(const struct sched *s, const struct api_route *route);
 
 /* ---------------- the leader's table: table.c ---------------- */
 

@@ -70,8 +70,8 @@ static void forget_removals(struct routes *all)
 
 /* ---------------- what a job wants ---------------- */
 
-/* Configs with different routes. Of two routes with one host and path, the earlier counts, but a later one's password
- * still applies if the earlier has none. */
+/* Configs with different routes. Of two routes with one host and path, the earlier counts. Every route leads to the
+ * tasks of all of them, so one without a password gets that of any other config which guards its requests. */
 struct sources {
     const struct api_task_config *v[1 + OLD_CONFIGS + GUARDED_CONFIGS];
     uint32_t n;
@@ -124,32 +124,53 @@ static void add_guarded_tasks(struct sched *s, const struct routed_job *job, str
     arena_release(&a);
 }
 
-static void merge_route(struct route_list *all, const struct api_route *route, bool is_wanted, struct str environment)
+/* The secret with which a version guards what `route` would reach in its tasks; unset: it has none. */
+static struct str password_of_version(struct route_list version, const struct api_route *route, struct str environment)
 {
-    bool is_protected = route_password_in(route, environment).p != NULL;
-    const struct api_route *found = route_find(*all, route->host, route->path);
-    if (!found) {
-        if (is_wanted || is_protected) all->v[all->n++] = *route;
-        return;
-    }
+    const struct api_route *same_host = route_serving(version, route->host, route->path);
+    if (same_host && !same_host->redirect.p) return route_password_in(same_host, environment);
 
-    /* A redirect leads no request to an instance. */
-    struct api_route *earlier = &all->v[found - all->v];
-    if (!is_protected || earlier->redirect.p || route_password_in(earlier, environment).p) return;
-    earlier->password_secret = route->password_secret;
-    earlier->has_open_environments = false;
-    earlier->n_open_environments = 0;
+    /* The version serves these requests on other hosts, if at all. They are public if one of those is open. */
+    struct str secret = { 0 };
+    for (const struct api_route *r = version.v; r < version.v + version.n; r++) {
+        if (!str_eq(r->port, route->port) || !path_covers(r->path, route->path)) continue;
+        if (route_serving(version, r->host, route->path) != r) continue;
+        secret = route_password_in(r, environment);
+        if (!secret.p) break;
+    }
+    return secret;
+}
+
+static void lend_passwords(struct sched *s, struct route_list version, struct route_list all, struct str environment)
+{
+    if (!has_password(version, environment)) return;
+    for (struct api_route *route = all.v; route < all.v + all.n; route++) {
+        /* A redirect leads no request to an instance. */
+        if (route->redirect.p || route_password_in(route, environment).p) continue;
+
+        struct str secret = password_of_version(version, route, environment);
+        s->step.sla_looks += version.n;
+        if (!secret.p) continue;
+        route->password_secret = secret;
+        route->has_open_environments = false;
+        route->n_open_environments = 0;
+    }
 }
 
 static struct route_list merge_sources(struct sched *s, const struct sources *sources, struct str environment,
                                        struct arena *a)
 {
     struct arena *scratch = &s->step.scratch;
+    struct route_list *versions = ARENA_ARRAY(scratch, struct route_list, sources->n);
     struct route_list all = { ARENA_ARRAY(scratch, struct api_route, (size_t)sources->n * LIMIT_JOB_ROUTES), 0 };
     for (uint32_t i = 0; i < sources->n; i++) {
-        struct route_list some = task_routes(sources->v[i], scratch);
-        for (uint32_t k = 0; k < some.n; k++) merge_route(&all, &some.v[k], i < sources->n_wanted, environment);
+        versions[i] = task_routes(sources->v[i], scratch);
+        for (const struct api_route *r = versions[i].v; r < versions[i].v + versions[i].n; r++) {
+            bool counts = i < sources->n_wanted || route_password_in(r, environment).p;
+            if (counts && !route_find(all, r->host, r->path)) all.v[all.n++] = *r;
+        }
     }
+    for (uint32_t i = 0; i < sources->n; i++) lend_passwords(s, versions[i], all, environment);
 
     struct api_edge_job holder = { .has_routes = true, .routes = all.v, .n_routes = all.n };
     const struct api_edge_job *copy = thrift_clone(&api_edge_job_desc, &holder, a);

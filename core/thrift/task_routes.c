@@ -141,6 +141,35 @@ const struct api_route *route_find(struct route_list routes, struct str host, st
     return NULL;
 }
 
+bool path_covers(struct str prefix, struct str path)
+{
+    if (!prefix.n || prefix.n > path.n || memcmp(prefix.p, path.p, prefix.n) != 0) return false;
+    return prefix.n == 1 || prefix.n == path.n || path.p[prefix.n] == '/';
+}
+
+static bool is_wildcard_of(const struct api_route *route, struct str host)
+{
+    (void)str_cut(&host, '.');
+    return route_is_wildcard(route) && str_eq((struct str){ route->host.p + 2, route->host.n - 2 }, host);
+}
+
+const struct api_route *route_serving(struct route_list routes, struct str host, struct str path)
+{
+    const struct api_route *own = NULL, *by_wildcard = NULL;
+    bool has_host = false;
+    for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
+        bool is_own = str_eq(r->host, host);
+        has_host |= is_own;
+        if (!(is_own || is_wildcard_of(r, host)) || !path_covers(r->path, path)) continue;
+
+        const struct api_route **longest = is_own ? &own : &by_wildcard;
+        if (!*longest || r->path.n > (*longest)->path.n) *longest = r;
+    }
+
+    /* A host with any route leaves its wildcard. */
+    return has_host ? own : by_wildcard;
+}
+
 bool routes_agree_on_certificate(const struct api_route *a, const struct api_route *b)
 {
     return a->certificate == b->certificate && str_eq(a->secret, b->secret);

@@ -72,6 +72,23 @@ class AppTest(unittest.TestCase):
         self.assertNotIn("password of", self.aurora(f"app revert --to 2 {APP}"))
         self.assertRegex(self.aurora("job revert www/prod/web 1"), named)
 
+    def test_a_password_that_goes_with_its_job_or_in_a_rollback_is_named(self):
+        common = {"cpus": 0.01, "ram": 32, "disk": 8}
+
+        def run(name, route, *more_jobs, status=0):
+            web = {"job": f"www/prod/{name}", "command": "exec sleep 999", "ports": ["http"], "routes": [route],
+                   "shutdown_delay": "0s", "update": {"watch": "0s"}}
+            jobs = [common | job for job in (web, *more_jobs)]
+            self.write("open.json", json.dumps({"application": APP, "jobs": jobs}))
+            return self.aurora("job run --take-routes --prune open.json", status=status)
+
+        public, private = {"host": "shop.example.com"}, {"host": "shop.example.com", "password": {"secret": "site"}}
+        run("old", public)
+        smoke_test = {"job": "www/prod/smoke", "service": False, "command": "false"}
+        self.assertIn("without the password of shop.example.com", run("old", private, smoke_test, status=4))
+        run("new", private)
+        self.assertIn("drops the password of shop.example.com, in job old", self.aurora(f"app revert --dry-run {APP}"))
+
     def test_release_failure_and_revert(self):
         self.assertIn("app.yaml:1:18: {{env}} is not bound", self.aurora("job run app.yaml", status=3))
         self.assertIn("Would run local/www/prod/migrate", self.release(1, "--exit-code", how="plan", status=1))

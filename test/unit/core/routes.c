@@ -230,11 +230,16 @@ static void old_routes_last_until_an_update_succeeds(void **state)
     assert_string_equal(served(WEB), "b.test 1");
 }
 
+static bool demands_password(const char *host, const char *path)
+{
+    const struct api_edge_job *j = &edge_state("")->jobs[0];
+    return route_find((struct route_list){ j->routes, j->n_routes }, str_c(host), str_c(path))->protected_port.p;
+}
+
 /* Whether edges demand a password for a.test. */
 static bool is_protected(void)
 {
-    const struct api_edge_job *j = &edge_state("")->jobs[0];
-    return route_find((struct route_list){ j->routes, j->n_routes }, STR("a.test"), STR("/"))->protected_port.p != NULL;
+    return demands_password("a.test", "/");
 }
 
 static bool has_private_task(void)
@@ -262,6 +267,26 @@ static const char *call_on_update(const char *method)
 
 #define PUBLIC "instances: 3\nenv: {V: public}\nroutes: a.test"
 #define PRIVATE "instances: 3\nenv: {V: private}\nroutes: {host: a.test, password: {secret: site}}"
+
+static void no_new_route_leads_past_the_password_of_an_old_instance(void **state)
+{
+    (void)state;
+    const char *opened = "instances: 3\nenv: {V: public}\nroutes: [a.test, {host: a.test, path: /api}, b.test]";
+    CLUSTER(8);
+    deploy(WEB, PRIVATE);
+    assert_has(apply(WEB, opened, false), "OK");
+    for (; has_private_task(); small_run(m, 500))
+        assert_true(demands_password("a.test", "/api") && demands_password("b.test", "/"));
+    small_run(m, 5 * MINUTE);
+    assert_false(demands_password("a.test", "/api") || demands_password("b.test", "/"));
+
+    /* What the old version serves in public is public on a new host too. */
+    deploy(WEB, "env: {V: 1}\nroutes: [{host: a.test, password: {secret: site}}, b.test]");
+    assert_has(apply(WEB, "env: {V: 2}\nroutes: [{host: a.test, password: {secret: site}}, b.test, c.test]", false),
+               "OK");
+    assert_true(has_private_task());
+    assert_false(demands_password("b.test", "/") || demands_password("c.test", "/"));
+}
 
 static void a_password_outlasts_the_instances_of_its_version(void **state)
 {
@@ -670,6 +695,7 @@ int main(void)
         TEST(an_export_keeps_routes_and_their_defaults),
         TEST(routes_change_in_place_and_follow_the_job),
         TEST(a_password_outlasts_the_instances_of_its_version),
+        TEST(no_new_route_leads_past_the_password_of_an_old_instance),
         TEST(old_routes_last_until_an_update_succeeds),
         TEST(a_host_has_one_role_and_a_path_one_job),
         TEST(a_taken_route_moves_when_it_can_be_served_and_may_return),
