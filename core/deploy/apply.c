@@ -346,7 +346,9 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
 
     /* An earlier version returns to the files that it had. */
     bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;
-    if (!d->request->start_empty && !is_known_version && !storage_keeps_files(c, d->job->task_config)) return false;
+    bool must_keep_files = !d->request->start_empty && !is_known_version;
+    if (must_keep_files && !(storage_keeps_files(c, d->job->task_config) && mounts_keep_files(c, d->job->task_config)))
+        return false;
     if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;

@@ -4,6 +4,7 @@
 #include "core/deploy/openings.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
+#include "core/jobs/storage_changes.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
@@ -265,6 +266,7 @@ void cmd_revert_job(struct command *c)
     const struct api_stored_job_version *v = choose_version(c, args, record);
     if (!v) return;
     warn_of_openings(c, v->job->task_config);
+    storage_warn_of_return(c, v->job->task_config);
 
     bool keeps_size = !args->version && record->instances;
     struct str message = arena_strf(c->a, REVERT_MESSAGE "%d%s%.*s", v->info->number, args->message.n ? ": " : "",

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/launch/sandbox.h"
+#include "core/record/record.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/directories.h"
 #include "core/volumes/volumes.h"
@@ -95,6 +96,58 @@ bool storage_keeps_files(struct command *c, const struct api_task_config *task)
         "Copy them with 'aurora volume export' and 'import', and confirm with 'aurora job run --start-empty'.",
         job_key_text(task->job, c->a).p, STR_ARG(name),
         has_volume ? "takes the place of its volume" : "gives way to a new volume");
+}
+
+/* The subdirectory of the volume that the plan shows at this path, or "" for the whole volume; unset: none. */
+static struct str part_at(const struct launch_plan *plan, struct str path)
+{
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        if (str_eq(plan->data_mounts[i].path, path)) return plan->data_mounts[i].name;
+    return plan->data_mount.p && str_eq(plan->data_mount, path) ? STR("") : (struct str){ 0 };
+}
+
+static bool is_plan(const struct command *c)
+{
+    const void *method = c->method ? c->method->idl : NULL;
+    return method == &api_methods[API_METHOD_PLAN_JOB] || method == &api_methods[API_METHOD_PLAN_RELEASE];
+}
+
+bool mounts_keep_files(struct command *c, const struct api_task_config *task)
+{
+    const struct api_task_config *last = volumes_last_config(c->s->store, task->job);
+    if (!last || !task_data_mb(task) || !has_used_volume(c->s->store, task->job)) return true;
+
+    const struct launch_plan *before = launch_plan_make(last, c->a), *after = launch_plan_make(task, c->a);
+    for (uint32_t i = 0; i <= before->n_data_mounts; i++) {
+        struct str path = i < before->n_data_mounts ? before->data_mounts[i].path : before->data_mount;
+        if (!path.p || !part_at(after, path).p || str_eq(part_at(after, path), part_at(before, path))) continue;
+
+        struct str text = arena_strf(
+            c->a,
+            "Job %s would start without its files at %.*s, where another part of the volume would be. Keep "
+            "\"data.mount\" or the names in \"data.mounts\", or move the files and confirm with 'aurora job run "
+            "--start-empty'",
+            job_key_text(task->job, c->a).p, STR_ARG(path));
+
+        /* A plan still shows the difference. */
+        if (!is_plan(c)) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s.", text.p);
+        command_warn(c, text);
+        break;
+    }
+    return true;
+}
+
+void storage_warn_of_return(struct command *c, const struct api_task_config *restored)
+{
+    const struct api_task_config *present = record_job(c->s, record_load(c->s, restored->job, c->a)).task_config;
+    if (!present || (!task_data_mb(present) && !task_data_mb(restored))) return;
+
+    const struct launch_plan *before = launch_plan_make(present, c->a), *after = launch_plan_make(restored, c->a);
+    if (!directory_in_place_of_volume(before, after).p && !directory_in_place_of_volume(after, before).p) return;
+    command_warn(c, arena_strf(c->a,
+                               "job %.*s changes between \"data\" and \"storage\", so it gets the files that it had in "
+                               "that version; those written since then are not copied",
+                               STR_ARG(restored->job->name)));
 }
 
 /* These methods have no way to confirm a loss. applyJob has, and so makes the check itself. */

@@ -12,6 +12,7 @@ static const struct api_job_configuration *rehearse(struct command *dry, const s
 {
     struct deployment d;
     struct api_deploy_request request = { .description = (struct api_job_configuration *)job };
+    THRIFT_SET(&request, start_empty, true); /* the dump fills a new volume */
     if (!deployment_init(&d, dry, &request, (struct change_terms){ 0 })) return NULL;
 
     *ret_restarts = d.action == API_DEPLOY_ACTION_UPDATE;
@@ -35,6 +36,7 @@ static const char *deploy(struct sched *s, const struct api_volume_transfer *t, 
 
     /* Replace the waiting task without an update, whose rollback would start the old version on the new volume. */
     struct api_deploy_request request = { .description = job, .message = STR("Restored from a dump") };
+    THRIFT_SET(&request, start_empty, true);
     if (restarts) job_stop(&c, job->key, request.message);
     if (c.response->response_code == API_RESPONSE_CODE_OK) deployment_apply(&c, &request, (struct change_terms){ 0 });
     return deployment_error(c.response, c.a).p;

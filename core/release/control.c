@@ -5,6 +5,7 @@
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
+#include "core/jobs/storage_changes.h"
 #include "core/record/record.h"
 
 static struct str abort_reason(struct command *c)
@@ -285,12 +286,16 @@ void cmd_revert_application(struct command *c)
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
     struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
     review_data_jobs(c, draft->info, &request, preview);
-    for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++)
-        warn_of_openings(c, request_job(&request, j->key)->description->task_config);
+    for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++) {
+        const struct api_task_config *restored = request_job(&request, j->key)->description->task_config;
+        warn_of_openings(c, restored);
+        storage_warn_of_return(c, restored);
+    }
     release_note_lock(c, draft->info, &request);
     if (!args->number) note_mere_abort(c, app, target);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
         mark_unchanged_jobs(c->s, draft->info, &request);
+        release_add_stops(c->s, draft->info, &request, c->a);
         preview->release = release_show(c->s, draft->info, true, c->a);
         THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);
         command_result(c)->release_result = preview;

@@ -221,6 +221,24 @@ static void mark_versions(struct sched *s, const struct api_release *r)
     }
 }
 
+/* Whether the release has the jobs and the images of that one, like a retry, or a forced release of the same file. */
+static bool repeats(struct sched *s, const struct api_release *r, const struct api_release *earlier)
+{
+    const struct api_release_request *own = request_find(s, r->application, r->number);
+    const struct api_release_request *other = request_find(s, r->application, earlier->number);
+    if (!own || !other || own->n_jobs != other->n_jobs) return false;
+
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        if (j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN) return false;
+        const struct api_release_job *same = release_job(earlier, j->key);
+        if (same && !str_eq(same->image_id, j->image_id)) return false;
+
+        const struct api_deploy_request *a = request_job(own, j->key), *b = request_job(other, j->key);
+        if (!a || !b || thrift_compare(&api_job_configuration_desc, a->description, b->description) != 0) return false;
+    }
+    return true;
+}
+
 static void conclude(struct sched *s, struct execution *x)
 {
     struct api_release *r = x->release;
@@ -245,6 +263,11 @@ static void conclude(struct sched *s, struct execution *x)
     /* Mark the application as mixed, so that a revert restores the current release. A failed revert must not do that:
      * its current release is the bad one. */
     if (r->failure && !r->reverts_to && release_has_left_changes(s, r)) app->is_mixed = true;
+
+    /* A repetition is no step for a revert to undo. */
+    const struct api_stored_release *before = release_find(s, app->key, x->stored->predecessor);
+    if (before && !r->reverts_to && release_is_deployed(r) && repeats(s, r, before->info))
+        x->stored->predecessor = before->predecessor;
 
     mark_versions(s, r);
     x->is_changed = false;
@@ -493,10 +516,19 @@ static bool stop_other_jobs(struct sched *s, struct operation *op)
     return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
+/* A service may have needed a job that has just stopped. */
+static bool confirm_stops(struct sched *s, struct operation *op)
+{
+    const struct api_release *r = execution_of(op)->release;
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
+        if (j->action == API_RELEASE_ACTION_STOP) return confirm_services(s, op);
+    return true;
+}
+
 static bool roll_back(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    x->n_confirmed = 0;
+    x->check = (struct last_check){ 0 };
     return !execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
@@ -518,9 +550,16 @@ static bool finish(struct sched *s, struct operation *op)
 /* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
  * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
-    { .run = await_earlier_runs }, { .run = check_images },    { .run = deploy_jobs },
-    { .run = confirm_services },   { .run = stop_other_jobs }, { .run = roll_back },
-    { .run = confirm_rollback },   { .run = finish },          { .run = NULL },
+    { .run = await_earlier_runs },
+    { .run = check_images },
+    { .run = deploy_jobs },
+    { .run = confirm_services },
+    { .run = stop_other_jobs },
+    { .run = confirm_stops },
+    { .run = roll_back },
+    { .run = confirm_rollback },
+    { .run = finish },
+    { .run = NULL },
 };
 
 /* ---------------- the operation ---------------- */
@@ -637,16 +676,6 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
     }
 }
 
-/* The release that runs now. The retry of one that has left a service down is no step for a revert to undo. */
-static int32_t choose_predecessor(struct sched *s, const struct api_stored_application *app,
-                                  const struct api_stored_release *next)
-{
-    const struct api_stored_release *present = release_find(s, app->key, application_present(s, app));
-    if (!present) return app->current;
-    bool is_retry = present->info->failure && present->digest == next->digest;
-    return is_retry ? present->predecessor : present->info->number;
-}
-
 void execution_begin_next(struct sched *s, const struct api_job_key *application)
 {
     struct api_stored_application *app = application_load(s, application);
@@ -662,7 +691,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     struct api_release *r = x->release;
     r->state = API_RELEASE_STATE_DEPLOYING;
     r->replaces = application_present(s, app);
-    if (!r->reverts_to) x->stored->predecessor = choose_predecessor(s, app, queued);
+    if (!r->reverts_to) x->stored->predecessor = r->replaces;
     release_add_stops(s, r, request, &x->op.arena);
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;

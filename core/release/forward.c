@@ -104,7 +104,11 @@ static bool revert_keeps_size(struct sched *s, const struct execution *x, const 
     struct job_versions all = store_job_versions(s->store, j->key);
     if (!all.n || (all.v[0]->info->has_failure && all.v[0]->replaced_instances != j->previous_instances)) return false;
 
+    /* The version that a revert or a rollback makes has the size that it has kept, and not that of a file. */
     const struct api_stored_job_version *present = store_job_version(s->store, j->key, j->previous_version);
+    const struct api_deploy_request *in_file = request_job(replaced, j->key);
+    if (present && present->origin == API_VERSION_ORIGIN_REVERT && in_file)
+        return in_file->description->instance_count != j->previous_instances;
     return present && present->job->instance_count != j->previous_instances;
 }
 

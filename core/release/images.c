@@ -8,6 +8,8 @@
 #include "core/tasks/launch_failures.h"
 #include "core/thrift/task_data.h"
 
+#define FOR_A_NEWER_IMAGE "for a newer one, give its exact tag, or set \"pull: always\""
+
 /* ---------------- names ---------------- */
 
 /* Any other name may be that of an image which was built on the agent. A pull would fail, or bring a stranger's. */
@@ -111,6 +113,8 @@ static const struct api_release_job *find_resolved(struct sched *s, const struct
         const struct api_release_job *j = &current->info->jobs[i];
         const struct api_deploy_request *job = request_job(request, j->key);
         if (!job || !j->image_id.n || !str_eq(image_name(job->description->task_config), name)) continue;
+        const struct api_resolved_image *stored = job_image(s, j->key, &s->step.scratch);
+        if (stored && str_eq(stored->lost_id, j->image_id)) return NULL;
 
         /* In a cluster, agents pull by digest, so the tag on any one of them may be out of date. */
         bool has_run = job_running_image_id(s, j->key, &s->step.scratch).n > 0;
@@ -123,6 +127,28 @@ static const struct api_release_job *find_resolved(struct sched *s, const struct
     return NULL;
 }
 
+/* A service with data whose code `force` leaves running, unless another service of the file gets the name's newest
+ * image. NULL: there is none. */
+static const struct api_job_key *find_unmoved_service(struct sched *s, const struct api_release *r, struct str name)
+{
+    const struct api_release_request *request = request_find(s, r->application, r->number);
+    const struct api_job_key *found = NULL;
+    for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
+        const struct api_task_config *task = job->description->task_config;
+        if (!task->is_service || !str_eq(image_name(task), name)) continue;
+        if (!job_is_unchanged(s, job) || job_is_restarted_by_force(s, job->description)) return NULL;
+        if (image_at_present(s, task->job).id.n) found = task->job;
+    }
+    return found;
+}
+
+static bool has_pulled(const struct execution *x, struct str name)
+{
+    for (const struct image_answer *known = x->images.answers; known; known = known->next)
+        if (known->mode == PULL_ALWAYS && str_eq(known->image, name)) return true;
+    return false;
+}
+
 static bool resolve(struct sched *s, struct execution *x, struct api_release_job *j,
                     const struct api_deploy_request *wanted, bool is_forced)
 {
@@ -130,7 +156,7 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
     bool is_restarted = wanted->description->cron_schedule.p || job_is_restarted_by_force(s, wanted->description);
     if (job_is_unchanged(s, wanted) && !(is_forced && is_restarted)) {
         if (is_forced && task->is_service && task_data_mb(task))
-            j->image_remark = STR("keeps its image, because it has data; for a newer one, give its exact tag");
+            j->image_remark = STR("keeps its image, because it has data; " FOR_A_NEWER_IMAGE);
         return true;
     }
 
@@ -142,6 +168,15 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         return true;
     }
 
+    /* A migration must not get ahead of the code that goes on running. */
+    bool is_migration = is_forced && !follows_tag && job_is_batch(wanted->description);
+    const struct api_job_key *unmoved = is_migration ? find_unmoved_service(s, x->release, image_name(task)) : NULL;
+    if (unmoved) {
+        image_note(x, j, image_at_present(s, unmoved));
+        j->image_remark = arena_strf(&x->op.arena, "has the image that job %.*s keeps", STR_ARG(unmoved->name));
+        return true;
+    }
+
     /* Look first, because `force` must not replace an image that was built or loaded. */
     const struct pull_result *own = follows_tag ? NULL : ask(s, x, task, (struct launch_image){ 0 }, PULL_IF_MISSING);
     if (!follows_tag && !own) return false;
@@ -150,6 +185,9 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         j->image_remark = STR("keeps the image that the agent has, which did not come from its registry");
         pulls = false;
     }
+    if (is_forced && names_registry(image_name(task)) && !is_pulled_by_force(s, task) && own->state == PULL_DONE &&
+        !has_pulled(x, image_name(task)) && job_is_live(s, j->key))
+        j->image_remark = STR("gets the image that the agent has, because it has data; " FOR_A_NEWER_IMAGE);
     const struct pull_result *result = pulls ? ask(s, x, task, (struct launch_image){ 0 }, PULL_ALWAYS) : own;
     if (!result) return false;
 

@@ -10,7 +10,7 @@
 enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
     PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
-    AFTERMATH_MS = 5000,     /* after a migration, within which a running service may fail because of it */
+    AFTERMATH_MS = 5000,     /* after a migration or a stop, within which a running service may fail because of it */
     REPORT_MS = 2000,        /* in which a health check usually has its result */
     EXAMINED_TASKS = 16,     /* of one job; those that changed last */
 };
@@ -34,20 +34,24 @@ static bool is_unchanged(const struct api_release_job *j)
     return j->action == API_RELEASE_ACTION_NONE && !j->restart_id.p;
 }
 
-/* For how much longer the service may be hit by a migration: a batch job after which it has not been started anew. */
+/* For how much longer the service may be hit by the stop of another job, or by a migration: a batch job after which it
+ * has not been started anew. */
 static int64_t aftermath_left_ms(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
-    int64_t migrated_ms = 0;
-    for (const struct api_release_job *run = x->release->jobs; run < x->release->jobs + x->release->n_jobs; run++)
-        if (run->action == API_RELEASE_ACTION_RUN && (run > j || is_unchanged(j))) migrated_ms = run->finished_ms;
-    if (!migrated_ms || migrated_ms > s->wall_ms || execution_is_turned_back(x)) return 0;
+    int64_t changed_ms = 0;
+    for (const struct api_release_job *k = x->release->jobs; k < x->release->jobs + x->release->n_jobs; k++) {
+        bool is_migration = k->action == API_RELEASE_ACTION_RUN && (k > j || is_unchanged(j));
+        if ((is_migration || k->action == API_RELEASE_ACTION_STOP) && k->finished_ms > changed_ms)
+            changed_ms = k->finished_ms;
+    }
+    if (!changed_ms || changed_ms > s->wall_ms || execution_is_turned_back(x)) return 0;
 
     /* Its health check must have had a turn. */
     const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
     const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
     int64_t turn_ms = check ? (int64_t)(check->interval_secs * 1000) + REPORT_MS : 0;
     if (turn_ms > STEADY_MS) turn_ms = STEADY_MS;
-    return migrated_ms + (turn_ms > AFTERMATH_MS ? turn_ms : AFTERMATH_MS) - s->wall_ms;
+    return changed_ms + (turn_ms > AFTERMATH_MS ? turn_ms : AFTERMATH_MS) - s->wall_ms;
 }
 
 static bool keeps_crashing(const struct api_job_status_result *status)
@@ -115,7 +119,8 @@ static void end_penalties(struct sched *s, const struct job *job)
 static bool check_troubled_service(struct sched *s, struct execution *x, struct api_release_job *j,
                                    const struct api_job_status_result *status)
 {
-    if (!service_is_down(s, j->key)) return true;
+    /* An earlier round may have judged it. */
+    if (!service_is_down(s, j->key) || j->remark.n || (x->down.job && job_key_eq(x->down.job, j->key))) return true;
 
     const struct job *job = store_job(s->store, j->key);
     int64_t waited_ms = s->mono_ms - x->op.progress_ms;
@@ -164,7 +169,7 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
     if (was_in_trouble && !x->release->reverts_to) return check_troubled_service(s, x, j, status);
 
     if (aftermath_left_ms(s, x, j) > 0)
-        return execution_wait(s, x, j->key, STR("It must stay available after the migration."));
+        return execution_wait(s, x, j->key, STR("It must stay available after the changes of other jobs."));
 
     const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
     int64_t waited_ms = s->mono_ms - x->op.progress_ms, watch_ms = watch_ms_of(s, j, status, crash != NULL);
@@ -193,10 +198,18 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
 
 bool last_check_advance(struct sched *s, struct execution *x)
 {
+    struct last_check *check = &x->check;
     bool was_turned_back = execution_is_turned_back(x);
-    for (; x->n_confirmed < x->release->n_jobs; x->n_confirmed++) {
-        if (!check_service(s, x, &x->release->jobs[x->n_confirmed])) return false;
-        if (execution_is_turned_back(x) != was_turned_back) break;
+    while (check->n_passed < x->release->n_jobs && execution_is_turned_back(x) == was_turned_back) {
+        uint32_t n_waits = x->waits.all;
+        if (!check_service(s, x, &x->release->jobs[check->n_passed])) {
+            check->is_stale |= check->n_passed && x->waits.all != n_waits;
+            return false;
+        }
+
+        /* Those that have passed may have failed during the wait for a later one, so only a round without one counts. */
+        if (++check->n_passed == x->release->n_jobs && check->is_stale) *check = (struct last_check){ 0 };
     }
+    *check = (struct last_check){ 0 };
     return true;
 }

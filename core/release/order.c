@@ -269,9 +269,11 @@ static void make_room(const struct plan *p)
 /* A service that a revert has failed to restore may still need the jobs that its release has added. */
 static bool leavers_are_needed(const struct plan *p)
 {
-    for (uint32_t at = 0; at < p->n_deployed && !p->is_rollback; at++)
-        if (p->deployed[at]->state == API_RELEASE_JOB_STATE_FAILED && !job_has_data(p->s, p->deployed[at]->key))
-            return true;
+    for (uint32_t at = 0; at < p->n_deployed && !p->is_rollback; at++) {
+        const struct api_release_job *j = p->deployed[at];
+        if (j->state != API_RELEASE_JOB_STATE_FAILED || j->action == API_RELEASE_ACTION_NONE) continue;
+        if (!job_has_data(p->s, j->key)) return true;
+    }
     return false;
 }
 

@@ -39,7 +39,9 @@ bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
 /* The current release, or a later one that has failed only because a service was down already; 0: none. */
 int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app);
-/* The same, unless a revert has since restored a job and then failed: then its target. */
+/* The target of the latest revert that has restored a job and failed, if no release was deployed since; 0: none. */
+int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app);
+/* That target, or else the last deployed release. */
 int32_t application_present(struct sched *s, const struct api_stored_application *app);
 /* Whether a release after that one has left changes behind. */
 bool application_is_mixed(struct sched *s, const struct api_stored_application *app);
@@ -119,6 +121,12 @@ struct image_check {
     const struct image_answer *answers;
 };
 
+/* The state of last_check_advance(). */
+struct last_check {
+    uint32_t n_passed; /* jobs, in this round */
+    bool is_stale;     /* the round has waited since one of them passed */
+};
+
 /* What the jobs of a release have waited for in one run of its steps. */
 struct waits {
     uint32_t all;
@@ -133,10 +141,10 @@ struct execution {
     struct api_stored_release *stored; /* the working copy, in op.arena */
     struct api_release *release;       /* stored->info */
     bool is_changed;                   /* the copy must be stored in this step */
-    uint32_t n_confirmed;              /* jobs that have passed the last check */
-    struct api_release_failure down;   /* for a service that was down before, and still is; job NULL: there is none */
-    bool *is_postponed;                /* for each job: order_postpone(). NULL: none is */
-    bool *was_retried;                 /* for each job: order_second_chance(). NULL: none was */
+    struct last_check check;
+    struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
+    bool *is_postponed;              /* for each job: order_postpone(). NULL: none is */
+    bool *was_retried;               /* for each job: order_second_chance(). NULL: none was */
     struct image_check images;
     struct str delayed_job; /* the subject of its problem PROBLEM_LOCK_WAIT; unset: there is none */
     struct waits waits;

@@ -87,7 +87,9 @@ class AppTest(unittest.TestCase):
         smoke_test = {"job": "www/prod/smoke", "service": False, "command": "false"}
         self.assertIn("without the password of shop.example.com", run("old", private, smoke_test, status=4))
         run("new", private)
-        self.assertIn("drops the password of shop.example.com, in job old", self.aurora(f"app revert --dry-run {APP}"))
+        plan = self.aurora(f"app revert --dry-run {APP}")
+        self.assertIn("drops the password of shop.example.com, in job old", plan)
+        self.assertIn("www/prod/new would stop.", plan)
 
     def test_release_failure_and_revert(self):
         self.assertIn("app.yaml:1:18: {{env}} is not bound", self.aurora("job run app.yaml", status=3))

@@ -247,6 +247,9 @@ class WarningTest(GrowthCase):
         for _ in "running", "stopped":
             for name, job, warning in cases:
                 self.assertIn(warning, self.run_client(f"job plan www-data/prod/{name}", job))
+            for name, job, _ in cases[0], cases[1], cases[5]:
+                self.assertIn("would start without its files at /srv/a",
+                              self.run_client(f"job run www-data/prod/{name}", job, status=10))
             for name, job in jobs.items():
                 said = self.run_client(f"job plan www-data/prod/{name}", job | {"env": {"A": "b"}})
                 self.assertNotRegex(said, "(?i)warning.*(volume|files)")

@@ -28,7 +28,7 @@ static const struct option file_options[] = {
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
     FLAG("keep-instances", 0, &o.keep_instances, "services and cron jobs that exist keep their number of instances"),
     FLAG("take-routes", 0, &o.take_routes, "move routes here from other jobs of the role"),
-    FLAG("start-empty", 0, &o.start_empty, "accept a change between \"data\" and \"storage\", which copies no files"),
+    FLAG("start-empty", 0, &o.start_empty, "accept a change of \"data\" or \"storage\" that hides the job's files"),
     GROUP(jobfile_options),
     FLAG("prune", 0, &o.prune, "at the end, stop the application's jobs that the file lacks"),
     FLAG("adopt", 0, &o.adopt, "take jobs over from other applications"),

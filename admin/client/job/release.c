@@ -154,8 +154,9 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
     diagnosis_add_line(&out, "", arena_strf(a, "Release %d is waiting. %s", r->number, buf_cstr(&f->wait)));
     add_obstacles(&out, f->cluster, r, a);
 
-    /* A rollback cannot be aborted, but a revert takes its place. */
-    if (!f->has_shown_remedy && r->state != API_RELEASE_STATE_QUEUED)
+    /* A rollback cannot be aborted, but a revert takes its place. The abort of a revert would be no remedy. */
+    bool is_reverting = r->reverts_to && r->state == API_RELEASE_STATE_DEPLOYING;
+    if (!f->has_shown_remedy && r->state != API_RELEASE_STATE_QUEUED && !is_reverting)
         buf_addf(&out, "'aurora app %s %s' ends the release.\n",
                  r->state == API_RELEASE_STATE_ROLLING_BACK ? "revert" : "abort",
                  job_text(f->cluster->name, r->application));
@@ -290,7 +291,8 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
         say("The same command has started release %d, so no other is made.", r->number);
     if (started->origin == API_RELEASE_ORIGIN_UNCHANGED) return show_unchanged(c, started);
     if (has_ended(r) || !rollout_waits()) return show_outcome(c, started, goal);
-    timeout_set_consequence("The release continues; 'aurora app abort' rolls it back.");
+    timeout_set_consequence(r->reverts_to ? "The revert continues."
+                                          : "The release continues; 'aurora app abort' rolls it back.");
 
     struct follower f = { .cluster = c };
     for (uint32_t i = 0; goal == GOAL_ROLLBACK && i < r->n_jobs && i < MAX_JOBS; i++) f.shown[i] = r->jobs[i].state;
@@ -360,7 +362,8 @@ static enum status preview_revert(struct cluster *c, const struct api_revert_app
     printf("Would revert to release %d.\n", r->reverts_to);
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         bool stays = j->action == API_RELEASE_ACTION_NONE || j->state == API_RELEASE_JOB_STATE_KEPT;
-        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : "change");
+        const char *change = j->action == API_RELEASE_ACTION_STOP ? "stop" : "change";
+        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : change);
     }
     return STATUS_OK;
 }

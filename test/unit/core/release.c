@@ -655,6 +655,72 @@ CASE(no_revert_returns_to_a_release_that_a_failed_revert_has_left)
     assert_string_equal(running(), "api=1 web=1");
 }
 
+CASE(a_failed_revert_shows_its_target_and_stops_what_the_bad_release_has_added)
+{
+    run("web=1 api=1");
+    run("web=2 api=1 purger=2");
+    with.broken = "api";
+    small_run(m, MINUTE);
+    assert_int_equal(revert()->state, API_RELEASE_STATE_FAILED);
+    assert_int_equal(application()->release, 1);
+    assert_string_equal(running(), "api=1 web=1");
+}
+
+CASE(a_forced_release_of_the_same_file_is_no_step_of_a_revert)
+{
+    run("migrate=1 web=1");
+    run("migrate=2 web=2");
+    for (int i = 0; i < 2; i++) {
+        send_file("startRelease", "migrate=2 web=2", TEXT(",'force':true,'callId':'%d'", i));
+        assert_int_equal(finish()->number, 3 + i);
+    }
+    assert_int_equal(revert()->reverts_to, 1);
+    assert_string_equal(running(), "web=1");
+
+    /* A new migration is one. */
+    run("migrate=6 web=6");
+    run("migrate=7 web=6");
+    assert_int_equal(revert()->reverts_to, 6);
+}
+
+CASE(a_service_that_fails_while_a_later_one_is_checked_fails_the_release)
+{
+    run("web=1 api=1 smoke=1");
+    start("web=2 api=1 smoke=2");
+    while (!release(2)->jobs[2].finished_ms) small_run(m, TICK);
+    crash("api");
+    small_run(m, 12 * SECOND);
+    EXPECT_IN(release(2)->waiting_for.p, "api: ");
+    with.broken = "web";
+    EXPECT_IN(finish()->summary.p, "at job web. It has not stayed available.");
+}
+
+CASE(a_service_that_needs_a_pruned_job_fails_the_release)
+{
+    run("cache=1 web=1");
+    send_file("startRelease", "web=2", ",'prune':true");
+    while (!release(2)->jobs[1].finished_ms) small_run(m, TICK);
+    with.broken = "web";
+    while (release(2)->state == API_RELEASE_STATE_DEPLOYING) small_run(m, TICK);
+    with.broken = NULL;
+    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
+    assert_string_equal(running(), "cache=1 web=1");
+}
+
+CASE(every_revert_keeps_the_size_that_a_user_has_chosen)
+{
+    for (int version = 1; version <= 3; version++) run(TEXT("web=%d smoke=1", version));
+    scale("web", 3);
+    run("web=4x3 smoke=1!");
+    result_of(call("revertApplication", ",'number':3"));
+    finish();
+    for (int version = 2; version >= 1; version--) {
+        assert_int_equal(count_running("web"), 3);
+        assert_int_equal(revert()->reverts_to, version);
+    }
+    assert_string_equal(running(), "web=1 web=1 web=1");
+}
+
 CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
 {
     run("web=1 api=1 old=1");
@@ -1166,6 +1232,11 @@ int main(void)
         TEST(a_release_that_breaks_an_unchanged_service_is_rolled_back),
         TEST(a_migration_that_breaks_a_service_before_it_fails_the_release),
         TEST(no_revert_returns_to_a_release_that_a_failed_revert_has_left),
+        TEST(a_failed_revert_shows_its_target_and_stops_what_the_bad_release_has_added),
+        TEST(a_forced_release_of_the_same_file_is_no_step_of_a_revert),
+        TEST(a_service_that_fails_while_a_later_one_is_checked_fails_the_release),
+        TEST(a_service_that_needs_a_pruned_job_fails_the_release),
+        TEST(every_revert_keeps_the_size_that_a_user_has_chosen),
         TEST(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix),
         TEST(an_unchanged_file_names_each_service_that_is_down),
         TEST(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs),
