@@ -126,18 +126,20 @@ static const struct api_release_job *release_job_of(const struct api_feature_rec
     return NULL;
 }
 
-/* The id that the release has resolved the name to; unset: it has not. */
-static struct str resolved_by(const struct sched *s, const struct api_feature_record *r, struct str name)
+/* A job for which the release has resolved the name, if possible no batch job; NULL: none. */
+static const struct api_release_job *resolved_by(const struct sched *s, const struct api_feature_record *r,
+                                                 struct str name)
 {
+    const struct api_release_job *found = NULL;
     const struct api_feature_record *stored = store_record(s->store, API_RECORD_KIND_RELEASE_REQUEST, r->key);
     const struct api_release_request *request = stored ? stored->release_request : NULL;
     for (uint32_t i = 0; request && i < request->n_jobs; i++) {
         const struct api_job_configuration *job = request->jobs[i].description;
         if (!job || !job->key || !job->task_config || !str_eq(image_name(job->task_config), name)) continue;
         const struct api_release_job *j = release_job_of(r, job->key);
-        if (j && j->image_id.n) return j->image_id;
+        if (j && j->image_id.n && (!found || found->action == API_RELEASE_ACTION_RUN)) found = j;
     }
-    return (struct str){ 0 };
+    return found;
 }
 
 /* Whether the last release that has resolved the name has not succeeded, and found another image than this one. */
@@ -148,12 +150,14 @@ static bool tag_is_tainted(const struct sched *s, struct str name, struct str id
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));) {
         const struct api_release *release = r->release ? r->release->info : NULL;
         if (!release || release->reverts_to || release->created_ms < latest_ms) continue;
-        struct str resolved = resolved_by(s, r, name);
+        const struct api_release_job *j = resolved_by(s, r, name);
+        if (!j) continue;
 
-        /* A release that has succeeded with the same image has not looked at the tag. */
-        if (!resolved.n || str_eq(resolved, id)) continue;
+        /* A release that has only kept this image has not looked at the tag. */
+        bool is_same = str_eq(j->image_id, id);
+        if (is_same && (j->action == API_RELEASE_ACTION_RUN || str_eq(j->previous_image_id, id))) continue;
         latest_ms = release->created_ms;
-        is_tainted = release->state != API_RELEASE_STATE_SUCCEEDED;
+        is_tainted = !is_same && release->state != API_RELEASE_STATE_SUCCEEDED;
     }
     return is_tainted;
 }
@@ -193,7 +197,7 @@ static struct str last_known_id(const struct sched *s, const struct api_stored_j
         return t && version_has_config(v, t->config->api) ? arena_str(a, task_image_id(t)) : (struct str){ 0 };
     }
 
-    /* A cron job may not have run since its release, but that has recorded the id. */
+    /* A cron job may not have run since its release, but that has recorded the id. A later run knows better. */
     const struct api_feature_record *r =
         store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(key, a));
     if (!v->job->cron_schedule.n || !r || !r->member || !job_key_valid(r->member->application))
@@ -203,7 +207,11 @@ static struct str last_known_id(const struct sched *s, const struct api_stored_j
     if (!r || !r->application) return (struct str){ 0 };
     r = store_record(s->store, API_RECORD_KIND_RELEASE, arena_strf(a, "%s/%d", application.p, r->application->current));
     const struct api_release_job *j = release_job_of(r, key);
-    return j && j->version == v->info->number ? arena_str(a, j->image_id) : (struct str){ 0 };
+    if (!j || j->version != v->info->number) return (struct str){ 0 };
+
+    const struct task *t = find_task_with_image(s, key);
+    bool is_later = t && t->n_events && t->events[0].timestamp_ms > r->release->info->finished_ms;
+    return arena_str(a, is_later && version_has_config(v, t->config->api) ? task_image_id(t) : j->image_id);
 }
 
 struct str job_running_image_id(const struct sched *s, const struct api_job_key *key, struct arena *a)

@@ -6,6 +6,7 @@
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/queue/pending_groups.h"
+#include "core/record/images.h"
 #include "core/record/record.h"
 #include "core/restart/restart.h"
 #include "core/sched/read.h"
@@ -365,6 +366,11 @@ static void describe_record(struct inquiry *q, const struct api_job_record *reco
     struct str deadline = metadata_value(v ? v->metadata : NULL, v ? v->n_metadata : 0, STR(OPTION_PROGRESS_DEADLINE));
     if (deadline.p) THRIFT_SET(r, progress_deadline_ms, option_positive(deadline));
     if (record->release) THRIFT_SET(r, version, version_shown(q->s, record));
+    if (v && v->image) {
+        bool is_one_server = job_is_on_one_server(q->s, record->key);
+        struct launch_image image = image_locate(image_name(v->job->task_config), v->image, is_one_server, q->a);
+        r->resolved_image = is_one_server ? image.id : image.reference;
+    }
     THRIFT_SET(r, runs, ARENA_ARRAY(q->a, struct api_job_run, record->n_runs));
     for (; r->n_runs < record->n_runs; r->n_runs++) r->runs[r->n_runs] = run_describe(&record->runs[r->n_runs], q->a);
 }

@@ -1,7 +1,10 @@
 /* The steps that only a dump has: README.md. */
+#include "core/base/ipv4.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/launch/script.h"
+#include "core/record/images.h"
+#include "core/record/record.h"
 #include "core/store/new_tasks.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/status.h"
@@ -239,6 +242,17 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
     return loader;
 }
 
+/* A job file that changes the job is deployed with the image that its name has now, so that one must load the dump. */
+static struct launch_image image_of_loader(struct sched *s, struct operation *op)
+{
+    const struct transfer *t = transfer_of(op);
+    struct arena *a = &s->step.scratch;
+    const struct api_task_config *present = record_job(s, record_load(s, t->listed.api.job, a)).task_config;
+    if (t->new_job && (!present || thrift_compare(&api_task_config_desc, present, t->new_job->task_config) != 0))
+        return (struct launch_image){ 0 };
+    return image_of_launch(s, t->load.loader->config, host_is_loopback(target_of(s, op)->host), a);
+}
+
 bool dump_launch_loader(struct sched *s, struct operation *op)
 {
     /* The stopped task may still have a socket or a lock on the host. */
@@ -254,7 +268,7 @@ bool dump_launch_loader(struct sched *s, struct operation *op)
     if (!w->loader) return operation_fail(s, op, "the job's configuration is too large");
 
     download_store_key(s);
-    const char *obstacle = copy_launch_loader(s, op, target_of(s, op), w->loader, w->secrets);
+    const char *obstacle = copy_launch_loader(s, op, target_of(s, op), w->loader, image_of_loader(s, op), w->secrets);
     if (obstacle) return operation_wait(op, obstacle);
 
     op->fetching_task = w->loader;

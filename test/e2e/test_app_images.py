@@ -128,6 +128,34 @@ class MovingTags(ImageCase):
         self.revert()
         self.assertEqual(self.edition(), "first")
         self.assertTrue(self.would_run_other_image_under_0_9())
+        self.assertEqual(self.aurora("run", "--like", self.application, "--", "cat", "/etc/edition").stdout, b"first")
+
+    @extended
+    def test_no_migration_gets_ahead_of_a_service_with_data(self):
+        image, data = self.push("one"), {"size": 10, "mount": "/srv"}
+        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
+                     "service": False, "command": "grep one /etc/edition"}
+        self.release(image, before=[migration], data=data)
+        self.push("two")
+        self.assertIn("keeps its image", self.release(image, "--force", before=[migration], data=data))
+        self.assertIn("gets the image that the agent has", self.release(image, "--force", data=data, env={"V": "2"}))
+        self.assertEqual(self.edition(), "one")
+
+    @extended
+    def test_a_failure_that_was_repaired_does_not_keep_a_job_from_its_tag(self):
+        image = self.push("good at first")
+        self.release(image)
+        self.push("broken for a while")
+        self.release(image, "--force", status=4)
+        self.push("repaired")
+        self.release(image, "--force")
+        self.aurora("job", "stop", self.application)
+        ENGINE.run("rmi", "--force", self.image_of(3))
+        shutil.rmtree(self.registry.directory / "content")
+        self.push("rebuilt")
+        self.aurora("job", "start", "--detach", self.application)
+        wait_until(lambda: self.running(self.name), DEADLINE_S)
+        self.assertEqual(self.edition(), "rebuilt")
 
     @extended
     def test_a_rollback_returns_to_the_image(self):
@@ -308,6 +336,22 @@ class Move(TransferCase):
         before = self.running("db")
         self.assertIn("could not be pulled", self.aurora("volume move --yes @db/0", status=None))
         self.assertEqual(self.running("db"), before)
+
+    def test_consent_to_the_stop_of_a_database_stops_no_service_that_cannot_start_elsewhere(self):
+        c = self.prepare(flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"],
+                         master_flags=["--agent-hostname=host%d"])
+        c.start()
+        self.aurora("agent drain host2")
+        self.aurora("job run @db", service())
+        with Registry(Path(c.dir), private=False) as registry:
+            self.aurora("job run @web", {"docker": {"image": registry.push("web", "only")}, "pull": "always",
+                                         "command": "exec sleep 9999", "update": {"watch": "0s"}})
+        before = self.running("web")
+        self.aurora("agent activate host2")
+        self.assertIn("will be down", self.aurora("agent drain --yes --detach host1"))
+        self.wait(lambda: "could not be pulled" in self.aurora("host_status --hosts=host1", program="aurora_admin"),
+                  "the drain waits")
+        self.assertEqual(self.running("web"), before)
 
 
 @extended

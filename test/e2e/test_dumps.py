@@ -239,6 +239,19 @@ class DockerTest(DumpCase):
         self.assertIn("localhost/mistyped", self.aurora(f"{RESTORE} --job-file", mistyped, status=4))
         self.assertEqual(self.running("db"), task)
 
+    def test_the_image_that_a_job_file_deploys_loads_the_dump(self) -> None:
+        def job(version: int) -> Job:
+            self.engine.add_image("localhost/db:latest", cmd=["/bin/sh"], settings=(f"ENV MAJOR={version}",))
+            dump = {"save": "echo rows", "load": "cat >/dev/null; echo $MAJOR >/srv/loaded-by"}
+            return service("echo $MAJOR >/srv/run-by; trap exit TERM; sleep 9999 & wait", job="www-data/prod/db",
+                           docker={"image": "localhost/db:latest"}, data=backup(dump, mount="/srv"), ram=32 + version)
+
+        self.c.start()
+        self.aurora("job run", {"application": "www-data/prod/shop", "jobs": [job(17)]})
+        self.aurora("volume backup @db/0")
+        self.aurora(f"{RESTORE} --job-file", job(18))
+        self.assertEqual([(self.files("db") / name).read_text() for name in ("loaded-by", "run-by")], ["18\n"] * 2)
+
     def test_no_dump_goes_into_a_temporary_server(self) -> None:
         like_mongo = """trap exit TERM
             if mkdir /srv/journal; then httpd -f -p 127.0.0.1:27017 & sleep 4; kill $!; wait; fi

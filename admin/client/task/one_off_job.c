@@ -3,6 +3,7 @@
 #include "admin/client/compose/item.h"
 #include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/changes.h"
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
@@ -34,7 +35,9 @@ static void copy_field(struct buf *out, const struct node *like, const char *nam
 /* The fields of the table that --like does not copy as they are. */
 #define OF_THE_COMMAND "command args entrypoint process_group docker.init sidecars executor "
 #define OF_THE_JOB "instances data routes tier priority "
-#define ADAPTED "image docker docker.parameters docker.owner registry pull env secrets cpus ram disk gpus limits ports"
+#define ADAPTED                                                                                                        \
+    "image docker docker.image docker.parameters docker.owner registry pull env secrets cpus ram disk gpus limits "    \
+    "ports"
 
 /* Copies every other field that says what runs, with what and where, so a new one needs no line here. `prefix` is ""
  * for the job itself, and "docker." for that group. */
@@ -109,7 +112,7 @@ static void add_variables(struct buf *out, const struct one_off *job, const stru
 }
 
 /* Without the parameters that a second container cannot share with the first, or that replace the command. */
-static void copy_docker(struct buf *out, const struct node *docker, bool is_owned_by_role)
+static void copy_docker(struct buf *out, const struct node *docker, struct str resolved_image, bool is_owned_by_role)
 {
     const struct node *image = node_member(docker, "image"), *parameters = node_member(docker, "parameters");
     if (!image) return;
@@ -121,6 +124,7 @@ static void copy_docker(struct buf *out, const struct node *docker, bool is_owne
         buf_add_str(&kept, n->source);
     }
     json_begin_object_field(out, "docker");
+    json_add_string_field(out, "image", resolved_image.n ? resolved_image : image->string);
     copy_table_fields(out, docker, "docker.");
     if (kept.len) json_add_raw_field(out, "parameters", "[%s]", buf_cstr(&kept));
     if (is_owned_by_role) json_add_string_field(out, "owner", STR("role"));
@@ -215,11 +219,15 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
 
     add_setting(&out, like, "image", job->image);
     if (!job->image) {
-        copy_docker(&out, node_member(like, "docker"), is_owned_by_role);
+        /* The tag may name the image of a release that has failed, or was reverted. */
+        const struct node *docker = node_member(like, "docker");
+        const struct api_job_status_result *status = docker ? diagnosis_fetch(c, &job->like, &client.arena) : NULL;
+        struct str resolved_image = status ? status->resolved_image : (struct str){ 0 };
+        copy_docker(&out, docker, resolved_image, is_owned_by_role);
         copy_field(&out, like, "registry");
 
         /* The other job may have it only for its sidecars. */
-        if (node_member(like, "docker") || node_member(like, "image")) copy_field(&out, like, "pull");
+        if (!resolved_image.n && (docker || node_member(like, "image"))) copy_field(&out, like, "pull");
     }
     add_variables(&out, job, like, "env", &job->variables);
     add_variables(&out, job, like, "secrets", &job->secrets);

@@ -1,6 +1,4 @@
-#include "core/base/ipv4.h"
 #include "core/placement/volumes/transfer_tasks.h"
-#include "core/record/images.h"
 
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/fit/bookings.h"
@@ -373,7 +371,7 @@ bool copy_loader_fits(struct sched *s, const struct api_persistent_volume *v, co
 }
 
 const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
-                               const struct task *loader, struct secret_list secrets)
+                               const struct task *loader, struct launch_image image, struct secret_list secrets)
 {
     const char *obstacle = copy_prepare_volume(s, v, loader->config);
     if (obstacle) return obstacle;
@@ -394,14 +392,13 @@ const char *copy_launch_loader(struct sched *s, struct operation *op, const stru
     bag_take(&o->bag, &r, NULL, 0, &s->config, &o->arena, &taken, &of_executor);
     record_task(s, op, loader->id, &o->offer, &r);
     offer_use(s, o,
-              &(struct launch_task){
-                  .task = loader,
-                  .tier = r.tier,
-                  .volume = whole,
-                  .image = image_of_launch(s, loader->config, host_is_loopback(o->offer.hostname), &o->arena),
-                  .secrets = secret_list_copy(secrets, &o->arena),
-                  .task_resources = taken.v,
-                  .n_task_resources = taken.n });
+              &(struct launch_task){ .task = loader,
+                                     .tier = r.tier,
+                                     .volume = whole,
+                                     .image = { arena_str(&o->arena, image.reference), arena_str(&o->arena, image.id) },
+                                     .secrets = secret_list_copy(secrets, &o->arena),
+                                     .task_resources = taken.v,
+                                     .n_task_resources = taken.n });
     offer_launch(s, o);
     return NULL;
 }

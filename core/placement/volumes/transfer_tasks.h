@@ -40,7 +40,7 @@ const char *copy_prepare_volume(struct sched *s, const struct api_persistent_vol
 bool copy_loader_fits(struct sched *s, const struct api_persistent_volume *v, const struct api_task_config *loader);
 /* Launches a task that is not stored on that volume, in the instance's room. Returns NULL, or why it cannot start. */
 const char *copy_launch_loader(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
-                               const struct task *loader, struct secret_list secrets);
+                               const struct task *loader, struct launch_image image, struct secret_list secrets);
 /* Launches the task on the volume's agent, without the volume. Returns NULL, or why it cannot start yet. */
 const char *copy_launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
                                struct transfer_task task);

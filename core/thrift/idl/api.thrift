@@ -1774,6 +1774,8 @@ struct JobStatusResult {
   70: optional string refusedCall
   /** Set if the state is FAILING only for health checks that an update would still tolerate. */
   102: optional bool mayRecover
+  /** The Docker image that a release has resolved for the job: its id on one server, and otherwise NAME@DIGEST. */
+  103: optional string resolvedImage
 }
 
 /** The jobs of an application, to be deployed as one release. Give either `file`, or `application` and `jobs`. */
@@ -1972,7 +1974,7 @@ struct Application {
   1: JobKey key
   2: ApplicationState state
   3: string summary
-  /** The last release that has succeeded. */
+  /** The last release that has succeeded, or the target of a later revert that has restored a job and failed. */
   4: optional i32 release
   5: optional i32 activeRelease
   6: optional i32 queuedRelease
