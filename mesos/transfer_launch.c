@@ -79,6 +79,7 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
+    if (t->mount_names.n) set_variable(e, TRANSFER_MOUNTS, t->mount_names, a);
     if (t->dump.script.p) {
         share_processes(info, a);
         set_variable(e, TRANSFER_SCRIPT, t->dump.script, a);

@@ -23,6 +23,7 @@ struct transfer_task {
     bool is_live;  /* files may change while they are read */
     bool verifies; /* it reports a checksum of the files on its disk */
     bool for_docker;
+    struct str mount_names; /* the directories in which the job looks for imported files, with spaces between */
 
     /* If this is set, the task copies no files, but runs the script inside another task. */
     struct {

@@ -198,7 +198,16 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
                                    .side = side,
                                    .is_live = t->is_live,
                                    .verifies = t->listed.api.kind == API_TRANSFER_KIND_MOVE,
-                                   .for_docker = v->for_docker };
+                                   .for_docker = v->for_docker,
+                                   .mount_names = t->mount_names };
+}
+
+static struct str join_mount_names(const struct launch_plan *plan, struct arena *a)
+{
+    struct str all = STR("");
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        all = arena_strf(a, "%s%s%.*s", all.p, i ? " " : "", STR_ARG(plan->data_mounts[i].name));
+    return all;
 }
 
 /* Brings the job's images to the chosen agent before a running instance stops, or a dump's loader needs them. */
@@ -842,6 +851,8 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->is_expendable = order->is_expendable;
     t->can_load = order->can_load;
     t->load.options.is_rehearsal = api->rehearsal;
+    if (order->api.kind == API_TRANSFER_KIND_IMPORT && order->wish.config)
+        t->mount_names = join_mount_names(config_plan(order->wish.config), &op->arena);
     if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
     t->deploy = order->deploy;
     t->on_end = order->on_end;

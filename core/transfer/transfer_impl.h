@@ -73,6 +73,7 @@ struct transfer {
     struct directory_work directory;
     struct load_work load;
     struct api_job_configuration *new_job; /* may be NULL */
+    struct str mount_names;                /* transfer_task.mount_names */
     transfer_deployer *deploy;
     enum transfer_content content;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */

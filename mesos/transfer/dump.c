@@ -164,7 +164,7 @@ static bool run_session(int fd, bool (*move)(const struct session *, int, struct
     }
 
     const char *messages = as_ascii_line(&b), *warning = strstr(messages, DUMP_WARNING);
-    if (warning) (void)snprintf(r->dump_warning, sizeof(r->dump_warning), "%s", warning + strlen(DUMP_WARNING));
+    if (warning) (void)snprintf(r->remark, sizeof(r->remark), "%s", warning + strlen(DUMP_WARNING));
 
     int status = await_exit(s.pid);
     bool is_moved = await_exit(mover) == 0;

@@ -45,7 +45,7 @@ struct copy_result {
     uint64_t files_sum; /* of names, types, owners, modes, times and contents, in any order and with any holes */
     uint64_t losses[N_LOSSES];
     char first_loss[128]; /* the name of its entry */
-    char dump_warning[256];
+    char remark[256];
     char error[768]; /* the first one */
 };
 

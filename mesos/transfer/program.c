@@ -116,6 +116,20 @@ static void open_outside_files(struct copy_options *o)
     o->groups = fopen("/etc/group", "re");
 }
 
+/* An archive of one directory's content, as of a volume of Docker, has its files where no mount shows them. */
+static void look_for_mounts(struct copier *c)
+{
+    const char *names = getenv(TRANSFER_MOUNTS);
+    if (!names) return;
+    for (struct str rest = str_c(names); rest.n;)
+        if (faccessat(AT_FDCWD, arena_str(&c->arena, str_cut(&rest, ' ')).p, F_OK, AT_SYMLINK_NOFOLLOW) == 0) return;
+
+    (void)snprintf(c->result->remark, sizeof(c->result->remark),
+                   "the job will see none of these files: pack them into the directories of \"data.mounts\" (%s), and "
+                   "import again",
+                   names);
+}
+
 static bool copy_files(struct copier *c, const char *directory, int fd)
 {
     const struct copy_options *o = &c->options;
@@ -137,7 +151,9 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
         return copy_fail(c->result, "the volume has .aurora-rescuing, so files of an earlier container are still "
                                     "outside it. Start the job, which moves them or says what to do");
     if (!o->size_mb) return files_pack(fd, o, c->result);
-    return files_unpack(fd, o, c->result) && (!o->verifies || files_pack(-1, o, c->result));
+    if (!files_unpack(fd, o, c->result)) return false;
+    look_for_mounts(c);
+    return !o->verifies || files_pack(-1, o, c->result);
 }
 
 /* ---------------- the leader ---------------- */
@@ -209,7 +225,7 @@ static bool report_success(struct copier *c)
     const struct copy_result *r = c->result;
     struct buf text = { 0 };
     copy_write_warning(r, &text);
-    buf_adds(&text, r->dump_warning);
+    buf_addf(&text, "%s%s", text.len && *r->remark ? "; " : "", r->remark);
     bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;

@@ -15,6 +15,8 @@
 #define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
+/* For an import into a job with `data.mounts`: their names, with spaces between. */
+#define TRANSFER_MOUNTS "AURORA_TRANSFER_MOUNTS"
 /* Only for a dump: the script, and the id and the kind of launch of the task in which it runs. mesos-local adds that
  * task's AURORA_TRANSFER_PID and _OWNER, or its AURORA_TRANSFER_CONTAINER and _ENGINE. */
 #define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"

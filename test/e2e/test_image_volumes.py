@@ -44,9 +44,12 @@ def setUpModule():
     ENGINE.run("rm", "setup")
 
 
+def newest_container():
+    return ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()[0]
+
+
 def inside(command):
-    """In the newest container."""
-    return ENGINE.run("exec", ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()[0], "sh", "-c", command)
+    return ENGINE.run("exec", newest_container(), "sh", "-c", command)
 
 
 def starts():
@@ -108,6 +111,17 @@ class AgentTest(TransferCase):
         self.assertEqual((self.storage / "www-data/prod/up/db/log").read_text(), "start\n" * 2)
         self.aurora("job killall @web")
         self.wait(lambda: "/prod/up/db " not in Path("/proc/self/mountinfo").read_text(), "no mount is left")
+
+    def test_an_archive_without_the_directories_of_its_mounts_gets_a_warning(self):
+        self.start()
+        self.run_job(data={"size": 50, "mounts": {"uploads": "/srv"}})
+        source = Path(self.c.dir, "source")
+        source.mkdir()
+        (source / "photo").write_text("teapot")
+        for options, is_seen in ([], False), (["--transform", r"s,^\.,./uploads,S"], True):
+            archive = subprocess.check_output(["tar", *options, "-C", source, "-c", "."])
+            self.assertEqual("will see none of these files" not in self.load("@db/0", archive), is_seen)
+        self.assertEqual(inside("cat /srv/photo"), "teapot")
 
     def test_a_link_in_the_volume_is_not_followed(self):
         self.start()
@@ -241,7 +255,7 @@ class ServerTest(Case):
         inside("head -c 3000000 /dev/urandom >/srv/db/rows")
         rows, volume = inside("md5sum /srv/db/rows"), self.volume()
         with self.c.mesos_down(signal.SIGKILL):
-            ENGINE.run("kill", *ENGINE.containers())
+            ENGINE.run("kill", newest_container())
             for stored in (self.c.work_dir / "tasks").iterdir():
                 stored.unlink()
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", volume], check=True)
@@ -286,6 +300,17 @@ class ServerTest(Case):
 
         self.deploy("new", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/data"})
         wait_until(lambda: "prod/new" in problems(self.c), DEADLINE_S)
+
+        # An archive would be empty, and its stop would delete the files.
+        refusal = self.aurora("volume", "export", "--stop", f"{self.ROLE}/prod/new/0", "-", status=10)
+        self.assertIn(b"the job writes to /srv-beside", refusal.stderr)
+
+    def test_the_user_of_an_image_can_list_its_volume(self):
+        self.c.start()
+        self.deploy("db", COUNTS, docker={"image": IMAGE}, data={"size": 50, "mount": "/srv"})
+        self.volume().chmod(0o771)  # as 0.9.0 has left it
+        self.restart()
+        self.assertIn("db", ENGINE.run("exec", "--user=999:999", newest_container(), "ls", "/srv"))
 
     def test_a_container_that_docker_has_lost_stops_before_its_task_ends(self):
         self.c.start()

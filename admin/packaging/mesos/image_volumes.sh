@@ -183,7 +183,6 @@ rescue_files() {
   "${engine[@]}" stop "$1" >/dev/null || return
   if [[ -d $volume ]]; then
     [[ $(find "$volume" -path "$volume/$rescued" -prune -o ! -type d ! -name "$rescuing" -print -quit 2>&1) ]] || is_empty=yes
-    ln -sfT pending "$volume/$rescuing"
   fi
 
   # An outer directory comes before those in it.
@@ -194,6 +193,7 @@ rescue_files() {
       base=$volume below=
     fi
     [[ -d $base ]] || continue
+    [[ ! -d $volume ]] || ln -sfT pending "$volume/$rescuing"
     with_helper "$image" rescue_volume "$1" "$path" "${anonymous[$path]}" ||
       complain "the files in $path of the container $1 cannot be moved to $base, so it is not removed" || return
   done

@@ -85,8 +85,18 @@ static bool make_parent(const char *path, mode_t mode)
     return ok;
 }
 
-/* As on a real agent, every user of a container may pass through: an image may give only a subdirectory to its own. */
-enum { SEALED_MODE = 0771 };
+/* As on a real agent, every user of a container may list a volume. An image may give only a subdirectory to its own
+ * user, and then look for the files of its other versions. Until 0.9.0, that user could only pass through. */
+enum { SEALED_MODE = 0775 };
+
+/* Gives other users that right, unless the job has chosen a mode of its own. `mode` has it. */
+static bool let_others_list(const char *path, mode_t mode)
+{
+    struct stat st;
+    if (stat(path, &st)) return false;
+    mode_t present = st.st_mode & ALLPERMS;
+    return present == mode || (present | S_IROTH | S_IXOTH) != mode || chmod(path, mode) == 0;
+}
 
 /* The group stands in for the ACL of a real agent, so that a trial needs no setfacl. The link lets people, and a
  * mesos-local of 0.3.0, find the data. */
@@ -94,6 +104,7 @@ static bool make_sealed(const char *sealed, const char *path)
 {
     if (!make_parent(sealed, 0700)) return false;
     if (!exists(sealed) && (mkdir(sealed, 0700) || chmod(sealed, SEALED_MODE))) return false;
+    if (!let_others_list(sealed, SEALED_MODE)) return false;
     struct stat st;
     if (lstat(path, &st) == 0) return true;
 
@@ -124,7 +135,8 @@ static bool unseal(const char *sealed, const char *path)
     /* Keep the other users of the host out, unless the job has chosen a mode of its own. */
     struct stat st;
     if (stat(sealed, &st)) return false;
-    if ((st.st_mode & ACCESSPERMS) == SEALED_MODE && chmod(sealed, st.st_mode & ALLPERMS & ~S_IRWXO)) return false;
+    bool has_our_mode = ((st.st_mode & ACCESSPERMS) | S_IROTH) == SEALED_MODE;
+    if (has_our_mode && chmod(sealed, st.st_mode & ALLPERMS & ~S_IRWXO)) return false;
 
     return (unlink(path) == 0 || errno == ENOENT) && rename(sealed, path) == 0;
 }
@@ -256,12 +268,10 @@ static bool keeps_owner(const struct run *run, const char *path)
     return stat(path, &st) == 0 && (st.st_uid != 0 || (st.st_gid != 0 && st.st_gid != VOLUME_GID));
 }
 
-/* Lets the image's user pass through, as in a sealed volume, unless the job has chosen a mode of its own. */
 static bool open_for_image_user(const struct run *run, const char *path)
 {
-    struct stat st;
     if (run->config->is_private || !task_info_is_docker(run->info)) return true;
-    return stat(path, &st) == 0 && ((st.st_mode & ALLPERMS) != NEW_MODE || chmod(path, NEW_MODE | S_IXOTH) == 0);
+    return let_others_list(path, NEW_MODE | S_IROTH | S_IXOTH);
 }
 
 /* Returns the directory of the volume, which now belongs to the owner of the sandbox, unless it keeps its own. NULL on
