@@ -286,10 +286,13 @@ class Stops(Supervised):
                             stop_signal="SIGQUIT", stop="1m")
         database = self.start("db", f'trap "echo \\{now}; exit" INT; {IDLE}', docker=DOCKER, stop_signal="SIGINT",
                               stop="1m", data={"size": 10})
+        web = self.start("web", f'trap "echo \\{now}; sleep 0.1; exit" TERM; {IDLE}', ports=["http"], stop="1m")
         with self.c.mesos_down(signal.SIGTERM):
             self.assertEqual(ENGINE.containers(), [])
-            worker_exit, database_signal = (float(self.output(task).split()[-1]) for task in (worker, database))
-            self.assertLess(worker_exit, database_signal)
+            worker_exit, web_signal, database_signal = (
+                float(re.findall(r"(?m)^[\d.]+$", self.output(task))[-1]) for task in (worker, web, database))
+            self.assertLessEqual(worker_exit, web_signal)
+            self.assertLess(web_signal, database_signal)
             self.assertEqual(self.running("db"), set())
 
     def test_the_ends_are_reported_to_a_scheduler_that_was_away(self):

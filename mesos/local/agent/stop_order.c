@@ -2,18 +2,36 @@
 
 #include "mesos/local/agent/disk/volumes.h"
 
+#include <string.h>
+
+/* No task starts meanwhile, so the sites stay up while a worker completes its work. The databases outlast both. */
+enum wave { WAVE_WORKERS, WAVE_SERVERS, WAVE_DATA };
+
 static bool are_of_one_task(const struct run *a, const struct run *b)
 {
     return a == b || (a->member.group && a->member.group == b->member.group);
 }
 
-/* A sidecar has the data of its main process. */
-static bool has_data(const struct run *run)
+static bool has_ports(const Mesos__TaskInfo *info)
 {
-    if (!run->member.group) return volumes_any(run->info);
-    for (const struct run *other = runner_runs(run->r); other; other = other->next)
-        if (are_of_one_task(run, other) && volumes_any(other->info)) return true;
+    for (size_t i = 0; i < info->n_resources; i++)
+        if (strcmp(info->resources[i]->name, "ports") == 0) return true;
     return false;
+}
+
+static enum wave wave_of_process(const Mesos__TaskInfo *info)
+{
+    if (volumes_any(info)) return WAVE_DATA;
+    return has_ports(info) ? WAVE_SERVERS : WAVE_WORKERS;
+}
+
+/* A sidecar stops with its main process. */
+static enum wave wave_of(const struct run *run)
+{
+    enum wave wave = wave_of_process(run->info);
+    for (const struct run *other = run->member.group ? runner_runs(run->r) : NULL; other; other = other->next)
+        if (are_of_one_task(run, other) && wave_of_process(other->info) > wave) wave = wave_of_process(other->info);
+    return wave;
 }
 
 static bool runs_detached(const struct run *run)
@@ -31,11 +49,11 @@ static bool can_be_adopted(const struct run *run)
 }
 
 /* Returns whether there are any. */
-static bool stop_those(struct runner *r, enum stop_scope scope, bool with_data)
+static bool stop_those(struct runner *r, enum stop_scope scope, enum wave wave)
 {
     bool found = false;
     for (struct run *run = runner_runs(r); run; run = run->next) {
-        if (has_data(run) != with_data || (scope == STOP_FOR_RESTART && can_be_adopted(run))) continue;
+        if (wave_of(run) != wave || (scope == STOP_FOR_RESTART && can_be_adopted(run))) continue;
         found = true;
 
         /* The end of a sidecar would cut the main process's time short. Sidecars follow it by the group's rule. */
@@ -44,8 +62,8 @@ static bool stop_those(struct runner *r, enum stop_scope scope, bool with_data)
     return found;
 }
 
-/* Tasks with data go last, so that the others can use their databases until they have exited. */
 bool stop_order_advance(struct runner *r, enum stop_scope scope)
 {
-    return !stop_those(r, scope, false) && !stop_those(r, scope, true);
+    return !stop_those(r, scope, WAVE_WORKERS) && !stop_those(r, scope, WAVE_SERVERS) &&
+           !stop_those(r, scope, WAVE_DATA);
 }
