@@ -632,6 +632,29 @@ class Application(TaskClientTest):
                               "environment": {"QUEUE": "sqlite:///data/queue"}})
         self.assertEqual(self.jobs["web"]["data"]["backup"]["while"], "stopped")
 
+    def test_a_program_beside_an_object_store_may_have_a_database_of_its_own(self):
+        for used, variables in ({"image": "minio/minio"}, {}), (DB, {"QUEUE": "file:/data/app.db"}):
+            self.load(db=used, web={"depends_on": ["db"], "volumes": ["/srv/web:/data"], "environment": variables})
+            self.assertEqual(self.jobs["web"]["data"]["backup"]["while"], "stopped")
+
+    def test_dockers_resolver_and_a_durable_redis_without_a_volume_get_notes(self):
+        self.load(conf="server { resolver 127.0.0.11; location / { root /srv; } }",
+                  web={"image": "nginx", "volumes": ["./conf:/etc/nginx/conf.d/default.conf"]},
+                  redis={"image": "redis:7", "command": "redis-server --appendonly yes"})
+        self.assertRegex(self.notes, r"resolver 127\.0\.0\.11 does not exist")
+        self.assertIn("lost at each restart", self.notes)
+
+    def test_passwords_that_nobody_has_escaped_are_hidden(self):
+        values = "smtp://a@b.test:Hunter2@c.test:587", "smtps://KEY:x/Hunter2@c.test", "Host=db; Pwd=Hunter2"
+        (self.dir / ".env").write_text("".join(f"V{i}='{value}'\n" for i, value in enumerate(values)))
+        variables = {f"V{i}": f"${{V{i}}}" for i in range(3)} | {"PAGE": "http://c.test:8080/@me"}
+        for conf in ("<?php define('DB_PASSWORD', 'x');", "requirepass x", '{"db": {"host": "a", "password": "x"}}',
+                     "PrivateKey = x="):
+            self.load("--hide-passwords", conf=conf, web={"environment": variables, "volumes": ["./conf:/a.conf:ro"]})
+            self.assertNotIn("Hunter2", self.text)
+            self.assertIn("8080/@me", self.text)
+            self.assertIn("%secret:", json.dumps(self.jobs["web"]["files"]), conf)
+
     def test_a_key_alone_points_to_it(self):
         self.write(db=DB)
         done = self.aurora("job", "import", "--key=shop/prod", str(self.dir / "compose.yaml"))

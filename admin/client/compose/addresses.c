@@ -108,6 +108,12 @@ void note_local_addresses(struct project *p, const struct service *s)
             "%.*s no longer reaches other services, since jobs may run on different agents; call a job by its name",
             STR_ARG(loopback));
 
+    if (service_mentions_host(s, STR("127.0.0.11")))
+        note_action(
+            p, s->from,
+            "Docker's resolver 127.0.0.11 does not exist here; write the names of jobs without variables, so that "
+            "no resolver is needed, or use that of /etc/resolv.conf with their full names");
+
     struct str machine = mentioned_host(s, "host.docker.internal host.containers.internal 172.17.0.1");
     if (machine.p)
         note_add(p, s->from,

@@ -122,17 +122,28 @@ bool mount_has_database(struct str target, struct str path)
 
 /* ---------------- the field ---------------- */
 
+/* Such as file:/data/app.db?mode=rwc */
+static bool names_database_file(struct str value)
+{
+    struct str path = str_cut(&value, '?');
+    return str_has_prefix(path, "file:") || (memchr(path.p, '/', path.n) && name_ends_in(path, ".db .db3 .duckdb"));
+}
+
 static bool has_embedded_database(const struct service *s)
 {
     EACH_ITEM (variable, item_find(s->from, STR("environment")))
-        if (variable->text.p && strcasestr(variable->text.p, "sqlite")) return true;
+        if (variable->text.p && (strcasestr(variable->text.p, "sqlite") || names_database_file(variable->text)))
+            return true;
     return service_has_image(s, "grafana meilisearch");
 }
 
 static bool uses_database(const struct project *p, const struct service *s)
 {
-    for (const struct service *other = p->services; other; other = other->next)
+    for (const struct service *other = p->services; other; other = other->next) {
+        /* A program may use these beside a database in its own files. */
+        if (service_has_image(other, "minio elasticsearch opensearch influxdb clickhouse clickhouse-server")) continue;
         if ((service_is_database(other) || database_kind(other)) && service_uses(s, other)) return true;
+    }
     return false;
 }
 

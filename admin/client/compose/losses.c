@@ -168,6 +168,17 @@ static void note_database(struct project *p, const struct service *s)
     note_detail(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
 }
 
+/* Any other Redis may be a cache. */
+static bool is_durable_redis(const struct service *s)
+{
+    if (!service_has_image(s, "redis valkey keydb")) return false;
+    const struct item *command = item_find(s->from, STR("command"));
+    if (command && command->text.p) return strstr(command->text.p, "appendonly yes") != NULL;
+    EACH_ITEM (word, command)
+        if (item_is(word, "--appendonly") && item_is(word->next, "yes")) return true;
+    return false;
+}
+
 void note_losses(struct project *p, const struct service *s)
 {
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++) {
@@ -175,6 +186,6 @@ void note_losses(struct project *p, const struct service *s)
         note_sharing(p, s, m);
     }
 
-    bool has_queues = p->application && service_is_rabbitmq(s);
+    bool has_queues = p->application && (service_is_rabbitmq(s) || is_durable_redis(s));
     if ((service_is_database(s) || has_queues) && !s->is_batch) note_database(p, s);
 }

@@ -139,21 +139,39 @@ static struct str read_small_text(const char *path)
     return text;
 }
 
-/* The number of the first line such as NAME=value or "NAME": value that sets a password, or 0. */
+/* Whether the text is NAME=value, "NAME": value, define('NAME', value) or `requirepass value`, with a password. */
+static bool sets_password(struct str text)
+{
+    bool is_call = str_has_prefix(text, "define") || memmem(text.p, text.n, " define", 7);
+    const char *separators = is_call ? "," : "=:";
+    if (str_has_prefix(text, "requirepass ") || str_has_prefix(text, "masterauth ")) separators = " ";
+
+    struct str name = { text.p, 0 };
+    while (name.n < text.n && !strchr(separators, text.p[name.n])) name.n++;
+    if (name.n == text.n) return false;
+
+    struct str value = str_trim((struct str){ text.p + name.n + 1, text.n - name.n - 1 });
+    while (name.n && strchr(" \t\"'", name.p[name.n - 1])) name.n--;
+
+    /* By itself, this is the name of many other things. */
+    return !str_eq(name, STR("key")) && is_password((struct env_variable){ name, value });
+}
+
+/* The number of the first line that sets a password, or 0. */
 static unsigned password_line(struct str text)
 {
     for (unsigned number = 1; text.n; number++) {
-        struct str value = str_trim(str_cut(&text, '\n')), name = { value.p, 0 };
-        if (str_has_prefix(value, "#")) continue;
-        while (name.n < value.n && !strchr("=:", value.p[name.n])) name.n++;
-        if (name.n == value.n) continue;
+        struct str line = str_trim(str_cut(&text, '\n'));
+        if (str_has_prefix(line, "#")) continue;
+        if (sets_password(line)) return number;
 
-        value = str_trim((struct str){ value.p + name.n + 1, value.n - name.n - 1 });
-        while (name.n && strchr(" \t\"'", name.p[name.n - 1])) name.n--;
-
-        /* By itself, this is the name of many other things. */
-        if (str_eq(name, STR("key"))) continue;
-        if (is_password((struct env_variable){ name, value })) return number;
+        /* JSON may have all its members in one line. */
+        for (struct str members = str_has_prefix(line, "{") ? line : STR(""); members.n;) {
+            struct str member = str_cut(&members, ',');
+            const char *inner = memrchr(member.p, '{', member.n);
+            if (inner) member = (struct str){ inner, (uint32_t)(member.p + member.n - inner) };
+            if (sets_password(member)) return number;
+        }
     }
     return 0;
 }

@@ -275,23 +275,21 @@ void settle_names(struct project *p)
 {
     for (struct service *s = p->services; s; s = s->next) mention_check(p, s);
 
-    const struct item *last_written[LIMIT_COMPOSE_SERVICES], **last = last_written;
     for (struct service *s = p->services; s; s = s->next) {
         if (p->application) adopt_alias(p, s);
-        *last++ = s->names->last;
+        s->last_written_name = s->names->last;
     }
 
-    last = last_written;
-    for (struct service *s = p->current = p->services; s; s = p->current = s->next, last++) {
-        for (const struct item *name = s->names->first; name != (*last)->next; name = name->next)
+    for (struct service *s = p->current = p->services; s; s = p->current = s->next) {
+        for (const struct item *name = s->names->first; name != s->last_written_name->next; name = name->next)
             for (const struct service *user = p->services; user; user = user->next)
                 EACH_ITEM (mention, user->mentions) collect_derived_names(p, s, name->name, mention->text);
     }
 
     /* Without --application, check_other_names() reports the names that the file itself gives. */
-    last = last_written;
-    for (const struct service *s = p->services; s; s = s->next, last++) {
-        for (const struct item *name = p->application ? s->names->first : (*last)->next; name; name = name->next)
+    for (const struct service *s = p->services; s; s = s->next) {
+        const struct item *first = p->application ? s->names->first : s->last_written_name->next;
+        for (const struct item *name = first; name; name = name->next)
             for (struct service *user = p->services; user; user = user->next)
                 if (!leads_to_job(p, user, s, name->name)) note_calls(p, user, s, name->name);
     }

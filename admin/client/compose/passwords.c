@@ -30,7 +30,7 @@ static bool names_password(struct str name)
     if (str_eq(name, STR("PWD"))) return false;
     return name_ends_in(name,
                         "PASSWORD PASSWD PASSPHRASE SECRET TOKEN APIKEY _PASS _PW _PWD _KEY _SALT _KEY_BASE _AUTH "
-                        "_ERLANG_COOKIE");
+                        "_ERLANG_COOKIE PRIVATEKEY PRESHAREDKEY REQUIREPASS MASTERAUTH");
 }
 
 /* A key in Base64 may begin with a slash too, but it has capitals. */
@@ -44,14 +44,20 @@ static bool is_path_of_key(struct env_variable variable)
            (memchr(value.p + 1, '/', value.n - 1) || memchr(value.p, '.', value.n));
 }
 
-/* scheme://user:password@host */
+/* scheme://user:password@host. People escape neither the "@" of an address as a user, nor a "/" in a password. */
 static bool is_url_with_password(struct str value)
 {
     const char *start = memmem(value.p, value.n, "://", 3);
     if (!start) return false;
     struct str rest = { start + 3, (uint32_t)(value.p + value.n - start - 3) };
-    struct str authority = str_cut(&rest, '/'), login = str_cut(&authority, '@');
-    return authority.n && memchr(login.p, ':', login.n);
+    struct str password = str_cut(&rest, ' '), user = str_cut(&password, ':');
+    const char *end = password.n ? memrchr(password.p, '@', password.n) : NULL;
+    if (!end || memchr(user.p, '/', user.n)) return false;
+
+    /* In host:8080/@name, that is a port. */
+    uint32_t n_digits = 0;
+    while (isdigit((unsigned char)password.p[n_digits])) n_digits++;
+    return !n_digits || password.p[n_digits] != '/';
 }
 
 /* "host=db password=x", "Server=db;Pwd=x", "jdbc:...?password=x" or "user:x@tcp(db)/name" */
@@ -64,6 +70,7 @@ static bool is_connection_with_password(struct str value)
 
     const char *field = strcasestr(text, "password=");
     if (!field) field = strcasestr(text, ";pwd=");
+    if (!field) field = strcasestr(text, "; pwd=");
     if (!field) return false;
     struct str password = str_c(strchr(field, '=') + 1);
     password.n = (uint32_t)strcspn(password.p, " ;&");

@@ -35,10 +35,11 @@ enum service_order { ORDER_NOT_YET, ORDER_VISITING, ORDER_PLACED };
 struct service {
     struct item *from; /* its name is that of the service */
     struct str job_name;
-    struct str host;         /* by which the other services call it */
-    struct item *names;      /* a map of its host names, its own first */
-    struct item *variables;  /* a map, with the values of passwords */
-    struct port_list *ports; /* ports.h */
+    struct str host;                      /* by which the other services call it */
+    struct item *names;                   /* a map of its host names, its own first */
+    const struct item *last_written_name; /* those after it are derived */
+    struct item *variables;               /* a map, with the values of passwords */
+    struct port_list *ports;              /* ports.h */
     struct item *job;
     struct item *mentions; /* its variables, arguments and files, which may name other services */
     struct mount *mounts;  /* mounts.h; an outer path comes before those in it */
