@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from . import addresses, checks, client, mesos_checks, mesos_storage, settings
+from . import addresses, checks, client, mesos_checks, mesos_storage, restore_accounts, settings
 from .machine import Failure, Machine, bash, text_of
 from .mesos_add_agent import BUNDLE, cluster_problems
 from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, instance_text, job_text, parse, resolve
@@ -19,6 +19,7 @@ from .steps import Step, holds_soon, perform, say, wait_until
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
 OFFER_S = 10  # until Mesos has offered an agent again
+STEADY_MS, RETURN_S = 10_000, 600  # for which a service must be available after its move, and within which time
 MOVE_ATTEMPTS = 2  # the first may fail on an agent that has just rebooted
 
 
@@ -144,16 +145,57 @@ def move_volume(r: Removal, volume: Any) -> None:
         except Failure as e:
             if attempt == MOVE_ATTEMPTS:
                 raise
-            say(f"{e}\nTrying once more.")
+            say(str(e) if has_moved(r.data(), volume) else f"{e}\nTrying once more.")
 
-    if has_moved(r.data(), volume):
-        r.call("deleteVolume", job=volume["job"], volumeId=volume["id"])
+
+def await_services(r: Removal, jobs: list[Any]) -> None:
+    """The files on this agent are the way back for a service that cannot work on the next one."""
+    def works(job: Any) -> bool:
+        status = r.call("getJobStatus", job=job)["jobStatusResult"]
+        if not status["isService"] or not status["active"]:
+            return True
+        return bool(status["available"] == status["active"] and status["steadyMs"] >= STEADY_MS)
+
+    for job in jobs:
+        wait_until(f"{job_text(job)} stays available", partial(works, job), RETURN_S,
+                   f"Its files are still on {r.name}. See `aurora job status {job_text(job)}`, and run this again when "
+                   "it works, or with --even-if-blocked.")
+
+
+def delete_moved_volumes(r: Removal) -> None:
+    for volume in r.volumes():
+        if has_moved(r.data(), volume):
+            r.call("deleteVolume", job=volume["job"], volumeId=volume["id"])
 
 
 def volume_steps(r: Removal) -> Iterator[Step]:
-    for volume in r.volumes():
-        yield Step(r.machine, f"move the volume of {instance_text(volume)}, verify the copy, and delete it here",
+    volumes = r.volumes()
+    for volume in volumes:
+        yield Step(r.machine, f"move the volume of {instance_text(volume)}, and verify the copy",
                    partial(move_volume, r, volume))
+
+    # The shared directories may have moved in an earlier run.
+    has_had_storage = not r.options.dead and r.machine.exists(mesos_storage.root_of(r.cluster.here))
+    jobs = [volume["job"] for volume in volumes] + (mesos_storage.storage_jobs(r.cluster.here) if has_had_storage else [])
+    if jobs and not r.options.even_if_blocked and not r.options.dead:
+        yield Step(r.cluster.here, "wait until the services work with their moved files", partial(await_services, r, jobs))
+    if volumes:
+        yield Step(r.machine, "delete the volumes that have moved", partial(delete_moved_volumes, r))
+
+
+def account_problems(r: Removal, move: Move | None) -> Iterator[str]:
+    """Files keep their numeric owners, and a job without `docker` runs as the account that its role names."""
+    jobs = [volume["job"] for volume in r.volumes()] + (mesos_storage.storage_jobs(r.cluster.here) if move else [])
+    targets = [r.options.to] if r.options.to else list(r.other_agents())
+    for role in sorted({job["role"] for job in jobs}):
+        configs = r.call("getJobs", ownerRole=role)["getJobsResult"]["configs"]
+        own = restore_accounts.find(r.machine, role)
+        if not own or all(c["key"] not in jobs or "docker" in c["taskConfig"].get("container", {}) for c in configs):
+            continue
+        for target in filter(Machine.is_reachable, map(r.cluster.machine, targets)):
+            if (ids := restore_accounts.find(target, role)) and ids.user != own.user:
+                yield (f"the files of {role} belong to the user id {own.user}, but that account has {ids.user} on "
+                       f"{target.name}. Give it the same id on all agents, or choose another agent with --to.")
 
 
 def confirm_empty(r: Removal) -> None:
@@ -235,7 +277,7 @@ def loses_storage(r: Removal) -> bool:
 
 def stale_storage(r: Removal) -> Iterator[str]:
     """Jobs would start on what the next agent has kept from an earlier time, and backups would copy that."""
-    root = f"{mesos_storage.site_of(r.cluster.here)[0]}/{mesos_storage.ROOT}"
+    root = mesos_storage.root_of(r.cluster.here)
     if r.cluster.machine(r.options.to).sh('[[ ! -d $1 ]] || find "$1" ! -type d -print -quit', root):
         yield f"{root} has files already. Move them away, or give --even-if-blocked if they are the present ones."
 
@@ -285,9 +327,9 @@ def task_problems(r: Removal, move: Move | None) -> Iterator[str]:
 
 def drain(r: Removal) -> None:
     """The client writes to the terminal, since it says what the drain waits for."""
-    words = ["--yes"] if r.options.even_if_blocked else []
+    words = ["--even-if-blocked"] if r.options.even_if_blocked or r.options.dead else []
     if r.options.dead:
-        words = ["--yes", "--detach"]
+        words.append("--detach")
     command = r.cluster.here.command_line(tuple(bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name)))
     if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
         raise Failure("the drain has not completed. Run this command again.")
@@ -364,6 +406,8 @@ def run(options: argparse.Namespace) -> None:
     checks.require({machine: [agent_problems(r)]})
     move = plan_move(r)
     found = {machine: [task_problems(r, move), volume_problems(r, move)]}
+    if not options.dead and not options.even_if_blocked:
+        found[machine].append(account_problems(r, move))
     if move:
         found[machine].append(storage_problems(r, move))
         found[move.target] = [move.target_problems()]

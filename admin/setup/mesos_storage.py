@@ -51,6 +51,10 @@ def site_of(server: Machine) -> tuple[str, str]:
     return (directory.rstrip("/"), host) if at and "/" not in host else ("", "")
 
 
+def root_of(server: Machine) -> str:
+    return f"{site_of(server)[0]}/{ROOT}"
+
+
 def mounts_storage(task: Any) -> bool:
     try:
         data = json.loads(task["assignedTask"]["task"].get("executorConfig", {}).get("data", ""))
@@ -62,6 +66,13 @@ def mounts_storage(task: Any) -> bool:
 def storage_tasks(here: Machine, host: str) -> list[Any]:
     found = call(here, "getTasksStatus", query={"slaveHosts": [host], "statuses": ON_AGENT})
     return list(filter(mounts_storage, found["scheduleStatusResult"]["tasks"]))
+
+
+def storage_jobs(here: Machine) -> list[Any]:
+    """The keys of those that have an active task."""
+    found = call(here, "getTasksStatus", query={"statuses": [*ON_AGENT, "PENDING", "THROTTLED"]})
+    keys = (task["assignedTask"]["task"]["job"] for task in found["scheduleStatusResult"]["tasks"] if mounts_storage(task))
+    return list({job_text(key): key for key in keys}.values())
 
 
 def restart_tasks(here: Machine, host: str, tasks: list[Any], at_once: bool = False) -> dict[str, str]:

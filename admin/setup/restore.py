@@ -76,8 +76,9 @@ def restart_step(machine: Machine) -> Step:
     return services.start_step(machine, "aurora-scheduler", reads)
 
 
-def server_steps(machine: Machine, plan: Plan) -> Iterator[Step]:
-    local_settings = plan.state.files.get(f"files{paths.LOCAL_SETTINGS}")
+def server_steps(machine: Machine, plan: Plan, is_rehearsal: bool) -> Iterator[Step]:
+    local_settings = restore_settings.local_settings(plan.state, settings.read(machine, paths.LOCAL_SETTINGS),
+                                                     is_rehearsal)
     if local_settings and not server.is_server(machine):
         yield file_step(machine, paths.LOCAL_SETTINGS, local_settings, 0o644)
     yield from server.configure_steps(machine)
@@ -249,7 +250,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
         confirm()
 
     if not plan.is_resumed and not is_mesos:
-        perform(server_steps(local, plan), options.dry_run)
+        perform(server_steps(local, plan, options.rehearse), options.dry_run)
     elif not plan.is_resumed and local.exists(backup_path(local)):
         perform(bundle_steps(schedulers), options.dry_run)
 

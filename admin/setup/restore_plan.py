@@ -181,5 +181,6 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
         say("Updates that were in progress come back paused: see `aurora status`.")
     if is_rehearsal:
         say("The services will start with their real secrets, and can reach whatever this machine can.")
+        say("Close it off from each bucket to which a job writes, such as the archive of a database's log.")
     else:
         say("If the old cluster still runs, each job will run twice. To practice, give --rehearse.")

@@ -45,13 +45,18 @@ def old_variable(state: State, path: str, name: str) -> str:
     return settings.overlay(operators, entries).get(name, "")
 
 
+def own_flags_text(state: State) -> str:
+    """Where the operator has written flags. The start script adds others."""
+    return old_text(state, paths.SCHEDULER_SETTINGS) + old_text(state, paths.OWN_FLAGS)
+
+
 def chosen_flags(state: State) -> dict[str, str]:
     """Without those that only the old set-up has given."""
     flags = {name: value for name, value in state.flags.items()
              if not OF_THE_SETUP.fullmatch(name) and not value.startswith(f"{UNPACKED_BUNDLE}/")}
     if old_variable(state, paths.SCHEDULER_SETTINGS, "MESOS_LOCAL") == "true":
         for name in OF_ONE_SERVER:
-            if f"-{name}" not in old_text(state, paths.SCHEDULER_SETTINGS) + old_text(state, paths.OWN_FLAGS):
+            if f"-{name}" not in own_flags_text(state):
                 flags.pop(name, None)
     if "shiro_ini_path" not in flags:
         flags = {name: value for name, value in flags.items() if not OF_USERS.fullmatch(name)}
@@ -68,6 +73,24 @@ def restored_flags(state: State, is_rehearsal: bool) -> dict[str, str]:
     return flags
 
 
+def openings(state: State, is_rehearsal: bool) -> list[str]:
+    """One server's settings that would expose the new machine. It may lack the old one's other firewall."""
+    names = ["FIREWALL"] if old_variable(state, paths.LOCAL_SETTINGS, "FIREWALL") not in ("", "true") else []
+    if is_rehearsal and old_variable(state, paths.LOCAL_SETTINGS, "OPEN_PORTS"):
+        names.append("OPEN_PORTS")
+    return names
+
+
+def local_settings(state: State, present: Mapping[str, str], is_rehearsal: bool) -> bytes:
+    """The old file, with the new machine's values in place of the openings."""
+    text = old_text(state, paths.LOCAL_SETTINGS)
+    for name in openings(state, is_rehearsal):
+        text = re.sub(rf"(?m)^[ \t]*(?:export +)?{name}=", r"# Not restored: \g<0>", text)
+        if present.get(name):
+            text += f"\n{name}={present[name]}\n"
+    return settings.encode(text)
+
+
 def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
     restored, present = restored_flags(state, is_rehearsal), settings.flags(machine)
     names = [f"-{name}" for name in chosen_flags(state)
@@ -76,7 +99,11 @@ def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
         names.append("EDGE_FLAGS")
     if old_variable(state, paths.EDGE_SETTINGS, "SETUP_FLAGS"):
         names.append("--trusted-proxies")
-    return names
+
+    # Its files are in the copy, but not on the new machine.
+    if "-offsite_include" in own_flags_text(state) and "offsite_include" not in present:
+        names.append("-offsite_include")
+    return names + openings(state, is_rehearsal)
 
 
 def flags_step(machine: Machine, text: str, flags: Mapping[str, str]) -> Step:

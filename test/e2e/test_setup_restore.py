@@ -128,6 +128,13 @@ class RulesTest(unittest.TestCase):
         self.assertEqual(restore_settings.restored_flags(state, is_rehearsal=True),
                          {"reconciliation_initial_delay": "5secs"})
 
+    def test_a_new_machine_keeps_its_firewall(self) -> None:
+        old = b"FIREWALL=true\nOPEN_PORTS=5432\nLOCAL_FLAGS=--x\nFIREWALL=false\n"
+        state = restore_copies.State(b"", {}, {"files/etc/default/aurora-local": old})
+        for is_rehearsal, kept in (False, [b"OPEN_PORTS=5432", b"LOCAL_FLAGS=--x"]), (True, [b"LOCAL_FLAGS=--x"]):
+            lines = restore_settings.local_settings(state, {}, is_rehearsal).splitlines()
+            self.assertEqual([line for line in lines if not line.startswith(b"#")], kept)
+
     def test_a_job_that_is_created_at_the_last_moment_is_not_overwritten(self) -> None:
         with Cluster(simulate=True) as c:
             c.rpc("stageRecovery", backupId=c.rpc("performBackup")["result"]["writtenBackup"]["backupId"])

@@ -101,11 +101,13 @@ struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct host
     const struct api_pinned_instances_result *found =
         diagnosis_try(c, API_METHOD_GET_PINNED_INSTANCES, &args, &client.arena).pinned_instances_result;
     uint32_t n_down = 0, n_placed = 0;
+    bool needs_consent = false;
     for (uint32_t i = 0; found && i < found->n_instances; i++) {
         const struct api_pinned_instance *p = &found->instances[i];
         bool waits = p->blocks_drain && !goes_ahead_if_blocked();
         n_down += !waits && !p->lacks_extra;
         n_placed += p->lacks_extra;
+        needs_consent |= waits;
         const char *outcome = p->lacks_extra ? "and will be down while it moves" : "and will be down";
         const char *instance = arena_strf(&client.arena, "%s/%d", job_text(c->name, p->job), p->instance).p;
         const char *cure = "";
@@ -122,7 +124,8 @@ struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct host
     /* The response to each drain names the other volumes of its hosts. */
     rpc_resume_warnings(NULL);
     if (!found) return (struct pinned_count){ 0 };
-    return (struct pinned_count){ found->n_instances, n_down, found->n_instances - n_placed, found->instances };
+    return (struct pinned_count){ found->n_instances, n_down, found->n_instances - n_placed, found->instances,
+                                  needs_consent };
 }
 
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)

@@ -156,11 +156,14 @@ static enum status drain(void)
         return STATUS_OK;
     }
 
-    /* A user who agrees to stop the instances that cannot move does not want to wait for them. */
+    /* A user who agrees to stop the instances that cannot move does not want to wait for them. One with data stops in
+     * any case, so it is no reason to give up the protection of the others. */
     if (pinned.all && (o.yes || user_can_be_asked())) {
+        if (pinned.needs_consent)
+            warn("with your consent, every task stops even if its replacement cannot start, as with --even-if-blocked");
         if (!o.yes) maintenance_preview_drain(c, &hosts);
         if (!o.yes && !user_agrees("Drain anyway?")) return fail(STATUS_FAILED, "Nothing was drained.");
-        go_ahead_if_blocked();
+        if (pinned.needs_consent) go_ahead_if_blocked();
         pinned.down = pinned.down_with_consent;
     }
 

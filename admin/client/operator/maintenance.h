@@ -29,6 +29,7 @@ struct pinned_count {
     uint32_t all, down;                          /* the drain waits for the rest */
     uint32_t down_with_consent;                  /* the rest lack only an extra instance */
     const struct api_pinned_instance *instances; /* all */
+    bool needs_consent;                          /* the drain would wait for one of them */
 };
 /* Warns of the instances that no other host can run. An older scheduler reports none. */
 struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
