@@ -128,7 +128,8 @@ class MovingTags(ImageCase):
         self.revert()
         self.assertEqual(self.edition(), "first")
         self.assertTrue(self.would_run_other_image_under_0_9())
-        self.assertEqual(self.aurora("run", "--like", self.application, "--", "cat", "/etc/edition").stdout, b"first")
+        command = self.aurora("run", f"{self.ROLE}/prod", "--like", self.application, "cat", "/etc/edition")
+        self.assertEqual(command.stdout, b"first")
 
     @extended
     def test_no_migration_gets_ahead_of_a_service_with_data(self):

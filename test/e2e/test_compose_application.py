@@ -640,6 +640,7 @@ class Application(TaskClientTest):
     def test_dockers_resolver_and_a_durable_redis_without_a_volume_get_notes(self):
         self.load(conf="server { resolver 127.0.0.11; location / { root /srv; } }",
                   web={"image": "nginx", "volumes": ["./conf:/etc/nginx/conf.d/default.conf"]},
+                  worker={"environment": {"QUEUE": "redis://redis:6379"}},
                   redis={"image": "redis:7", "command": "redis-server --appendonly yes"})
         self.assertRegex(self.notes, r"resolver 127\.0\.0\.11 does not exist")
         self.assertIn("lost at each restart", self.notes)
