@@ -17,8 +17,12 @@ const struct api_route *next_dropped_password(struct route_list *present, struct
     while (present->n) {
         const struct api_route *route = present->v;
         *present = (struct route_list){ present->v + 1, present->n - 1 };
-        const struct api_route *same = route_find(restored, route->host, route->path);
-        if (route_password_in(route, environment).p && !(same && route_password_in(same, environment).p)) return route;
+        const struct api_route *same = route_serving(restored, route->host, route->path);
+
+        /* A host that merely goes opens nothing, unless the restored version has an open route in its place. */
+        for (uint32_t i = 0; !same && i < restored.n; i++)
+            if (!restored.v[i].redirect.p && !route_password_in(&restored.v[i], environment).p) same = &restored.v[i];
+        if (route_password_in(route, environment).p && same && !route_password_in(same, environment).p) return route;
     }
     return NULL;
 }

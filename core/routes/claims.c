@@ -117,29 +117,33 @@ static void move_before(struct api_route_claim *claim, struct api_route_claim *f
     *first = moved;
 }
 
-static bool has_endpoint(const struct sched *s, const struct api_job_key *key)
+/* Whether the job has an instance, and the table has its route without the password of another version. */
+static bool can_serve(const struct sched *s, struct str host, const struct api_route_claim *claim)
 {
-    const struct job *j = store_job(s->store, key);
-    return j && job_running_healthy(j) > 0;
+    const struct job *j = store_job(s->store, claim->job);
+    const struct api_route *route = claimed_route(s, host, claim);
+    const struct routed_job *job = routes_of_job(s, claim->job);
+    return j && job_running_healthy(j) > 0 && route && !job->is_lent[route - job->routes.v];
 }
 
-static bool goes_first(const struct sched *s, const struct api_route_claim *claim, const struct api_route_claim *first)
+static bool goes_first(const struct sched *s, struct str host, const struct api_route_claim *claim,
+                       const struct api_route_claim *first)
 {
     if (claim == first) return true;
     if (job_has_ended(s, claim->job)) return false;
     if (job_yields_routes(s, first->job, claim->job)) return true;
 
     /* The old job serves until the new one can, so that a move fails no request. */
-    return claim->takes_over && has_endpoint(s, claim->job);
+    return claim->takes_over && can_serve(s, host, claim);
 }
 
-static void advance_claims(const struct sched *s, struct api_route_host *h)
+static void advance_claims(const struct sched *s, struct str host, struct api_route_host *h)
 {
     for (uint32_t i = 0; i < h->n_claims; i++) {
         struct api_route_claim *claim = &h->claims[i];
         if (!claim->path.p || !str_eq(claim->job->role, h->role)) continue;
         struct api_route_claim *first = serving_claim(h, claim->path);
-        if (goes_first(s, claim, first)) move_before(claim, first);
+        if (goes_first(s, host, claim, first)) move_before(claim, first);
     }
 }
 
@@ -161,7 +165,7 @@ bool claims_review(struct sched *s, struct str host, const struct routed_job *jo
     for (uint32_t i = 0; i < job->routes.n; i++)
         if (str_eq(job->routes.v[i].host, host)) (void)ensure_claim(s, host, h, job->key, job->routes.v[i].path);
     drop_unwanted(s, host, h, job->key);
-    advance_claims(s, h);
+    advance_claims(s, host, h);
     save_host(s, host, h);
 
     for (uint32_t i = 0; i < h->n_claims; i++)
@@ -180,7 +184,7 @@ void claims_take(struct sched *s, struct str host, const struct api_job_key *job
             if (str_eq(h->claims[i].path, r->path)) h->claims[i].takes_over = false;
         if (route_rival(s, r, job)) ensure_claim(s, host, h, job, r->path)->takes_over = true;
     }
-    advance_claims(s, h);
+    advance_claims(s, host, h);
     save_host(s, host, h);
 }
 

@@ -83,6 +83,7 @@ struct routed_job {
     struct feed_entry entry; /* first member; it changes with its routes, their owners and its endpoints */
     struct api_job_key *key;
     struct route_list routes; /* that it wants. Without any, it only tells edges that they have ended. */
+    const bool *is_lent;      /* for each route: another version has given it its password */
 
     struct map_link in_queue; /* while its routes must be reviewed */
     struct map_link by_age;   /* for walks */

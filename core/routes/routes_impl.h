@@ -25,6 +25,22 @@ struct routes {
 /* Edges must hear of the job again, if it is in the table. */
 void routes_note_change(struct sched *s, const struct api_job_key *key);
 
+/* ---- passwords.c ---- */
+
+/* The routes of all versions of a job. */
+struct merged_routes {
+    struct route_list list;
+    bool *is_lent; /* for each: it has its password only from another version */
+    uint32_t capacity;
+};
+
+/* The secret with which a version guards what `route` would reach in its tasks; unset: it has none. */
+struct str password_of_version(struct route_list version, const struct api_route *route, struct str environment);
+/* Whether `route`, which is one of `all`, is open, and leads to the longer path that `guarded` has on another host. */
+bool route_bypasses(struct route_list all, const struct api_route *route, const struct api_route *guarded,
+                    struct str environment);
+void passwords_lend(struct merged_routes *all, struct route_list version, struct str environment);
+
 /* ---- claims.c ---- */
 
 /* An empty one if none is stored. */

@@ -70,8 +70,7 @@ static void forget_removals(struct routes *all)
 
 /* ---------------- what a job wants ---------------- */
 
-/* Configs with different routes. Of two routes with one host and path, the earlier counts. Every route leads to the
- * tasks of all of them, so one without a password gets that of any other config which guards its requests. */
+/* Configs with different routes. Of two routes with one host and path, the earlier counts. All lend their passwords. */
 struct sources {
     const struct api_task_config *v[1 + OLD_CONFIGS + GUARDED_CONFIGS];
     uint32_t n;
@@ -124,57 +123,32 @@ static void add_guarded_tasks(struct sched *s, const struct routed_job *job, str
     arena_release(&a);
 }
 
-/* The secret with which a version guards what `route` would reach in its tasks; unset: it has none. */
-static struct str password_of_version(struct route_list version, const struct api_route *route, struct str environment)
-{
-    const struct api_route *same_host = route_serving(version, route->host, route->path);
-    if (same_host && !same_host->redirect.p) return route_password_in(same_host, environment);
-
-    /* The version serves these requests on other hosts, if at all. They are public if one of those is open. */
-    struct str secret = { 0 };
-    for (const struct api_route *r = version.v; r < version.v + version.n; r++) {
-        if (!str_eq(r->port, route->port) || !path_covers(r->path, route->path)) continue;
-        if (route_serving(version, r->host, route->path) != r) continue;
-        secret = route_password_in(r, environment);
-        if (!secret.p) break;
-    }
-    return secret;
-}
-
-static void lend_passwords(struct sched *s, struct route_list version, struct route_list all, struct str environment)
-{
-    if (!has_password(version, environment)) return;
-    for (struct api_route *route = all.v; route < all.v + all.n; route++) {
-        /* A redirect leads no request to an instance. */
-        if (route->redirect.p || route_password_in(route, environment).p) continue;
-
-        struct str secret = password_of_version(version, route, environment);
-        s->step.sla_looks += version.n;
-        if (!secret.p) continue;
-        route->password_secret = secret;
-        route->has_open_environments = false;
-        route->n_open_environments = 0;
-    }
-}
-
-static struct route_list merge_sources(struct sched *s, const struct sources *sources, struct str environment,
-                                       struct arena *a)
+/* Sets job->routes and job->is_lent. */
+static void merge_sources(struct sched *s, const struct sources *sources, struct routed_job *job)
 {
     struct arena *scratch = &s->step.scratch;
+    struct str environment = job->key->environment;
     struct route_list *versions = ARENA_ARRAY(scratch, struct route_list, sources->n);
-    struct route_list all = { ARENA_ARRAY(scratch, struct api_route, (size_t)sources->n * LIMIT_JOB_ROUTES), 0 };
+    struct merged_routes all = { .capacity = (sources->n + 1) * LIMIT_JOB_ROUTES };
+    all.list.v = ARENA_ARRAY(scratch, struct api_route, all.capacity);
+    all.is_lent = ARENA_ARRAY(scratch, bool, all.capacity);
     for (uint32_t i = 0; i < sources->n; i++) {
         versions[i] = task_routes(sources->v[i], scratch);
         for (const struct api_route *r = versions[i].v; r < versions[i].v + versions[i].n; r++) {
             bool counts = i < sources->n_wanted || route_password_in(r, environment).p;
-            if (counts && !route_find(all, r->host, r->path)) all.v[all.n++] = *r;
+            if (counts && !route_find(all.list, r->host, r->path)) all.list.v[all.list.n++] = *r;
         }
     }
-    for (uint32_t i = 0; i < sources->n; i++) lend_passwords(s, versions[i], all, environment);
+    for (uint32_t i = 0; sources->n > 1 && i < sources->n; i++) {
+        if (!has_password(versions[i], environment)) continue;
+        passwords_lend(&all, versions[i], environment);
+        s->step.sla_looks += all.list.n * versions[i].n;
+    }
 
-    struct api_edge_job holder = { .has_routes = true, .routes = all.v, .n_routes = all.n };
-    const struct api_edge_job *copy = thrift_clone(&api_edge_job_desc, &holder, a);
-    return (struct route_list){ copy->routes, copy->n_routes };
+    struct api_edge_job holder = { .has_routes = true, .routes = all.list.v, .n_routes = all.list.n };
+    const struct api_edge_job *copy = thrift_clone(&api_edge_job_desc, &holder, &job->routes_arena);
+    job->routes = (struct route_list){ copy->routes, copy->n_routes };
+    job->is_lent = memcpy(ARENA_ARRAY(&job->routes_arena, bool, all.list.n + 1), all.is_lent, all.list.n);
 }
 
 static void review_hosts(struct sched *s, struct routed_job *job, struct route_list routes)
@@ -191,7 +165,7 @@ static void replace_routes(struct sched *s, struct routed_job *job, const struct
     struct arena old_arena = job->routes_arena;
     job->routes_arena = (struct arena){ 0 };
     job->source = arena_str(&job->routes_arena, joined);
-    job->routes = merge_sources(s, sources, job->key->environment, &job->routes_arena);
+    merge_sources(s, sources, job);
     s->step.sla_looks += job->routes.n * CHANGE_LOOKS;
 
     all->n_routes = all->n_routes - old.n + job->routes.n;

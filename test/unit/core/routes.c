@@ -288,6 +288,36 @@ static void no_new_route_leads_past_the_password_of_an_old_instance(void **state
     assert_false(demands_password("b.test", "/") || demands_password("c.test", "/"));
 }
 
+static void a_guarded_path_is_guarded_on_the_hosts_of_other_versions(void **state)
+{
+    (void)state;
+    const char *admin = "routes: [a.test, {host: a.test, path: /admin, password: {secret: site}}";
+    CLUSTER(8);
+    deploy(WEB, small_text(m, "env: {V: 1}\n%s]", admin));
+    assert_has(apply(WEB, "env: {V: 2}\nroutes: b.test", false), "OK");
+    assert_true(demands_password("b.test", "/admin") && !demands_password("b.test", "/"));
+    small_run(m, 5 * MINUTE);
+    assert_string_equal(served(WEB), "b.test 1");
+
+    assert_has(apply(WEB, small_text(m, "env: {V: 3}\n%s]", admin), false), "OK");
+    assert_true(demands_password("b.test", "/admin"));
+    small_run(m, 5 * MINUTE);
+    assert_has(apply(WEB, small_text(m, "env: {V: 3}\n%s, www.test]", admin), false),
+               "route www.test also leads to /admin, without the password of a.test/admin");
+}
+
+static void a_route_with_a_lent_password_takes_no_site_over(void **state)
+{
+    (void)state;
+    CLUSTER(8);
+    deploy(NEXT, "routes: shop.test");
+    deploy(WEB, PRIVATE);
+    assert_has(apply(WEB, "instances: 3\nenv: {V: public}\nroutes: shop.test", true), "present password");
+    for (; has_private_task(); small_run(m, 500)) assert_string_equal(served(NEXT), "shop.test 1");
+    small_run(m, 5 * MINUTE);
+    assert_string_equal(served(WEB), "shop.test 3");
+}
+
 static void a_password_outlasts_the_instances_of_its_version(void **state)
 {
     (void)state;
@@ -696,6 +726,8 @@ int main(void)
         TEST(routes_change_in_place_and_follow_the_job),
         TEST(a_password_outlasts_the_instances_of_its_version),
         TEST(no_new_route_leads_past_the_password_of_an_old_instance),
+        TEST(a_guarded_path_is_guarded_on_the_hosts_of_other_versions),
+        TEST(a_route_with_a_lent_password_takes_no_site_over),
         TEST(old_routes_last_until_an_update_succeeds),
         TEST(a_host_has_one_role_and_a_path_one_job),
         TEST(a_taken_route_moves_when_it_can_be_served_and_may_return),
