@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import shlex
 import tempfile
 import unittest
 from pathlib import Path
@@ -610,6 +611,8 @@ class Application(TaskClientTest):
         self.run_import("--set-secrets")
         self.assertEqual(stored(), before)
         self.assertIn("keep their stored values", self.notes)
+        self.aurora(*shlex.split(re.search("'aurora (secret set .*)'", self.notes)[1]))
+        self.assertNotEqual(stored(), before)
 
     def test_a_stored_secret_with_a_numbered_name_is_questioned(self):
         for name in "api", "blog":
@@ -640,7 +643,7 @@ class Application(TaskClientTest):
     def test_dockers_resolver_and_a_durable_redis_without_a_volume_get_notes(self):
         self.load(conf="server { resolver 127.0.0.11; location / { root /srv; } }",
                   web={"image": "nginx", "volumes": ["./conf:/etc/nginx/conf.d/default.conf"]},
-                  worker={"environment": {"QUEUE": "redis://redis:6379"}},
+                  worker={"depends_on": ["redis"]},
                   redis={"image": "redis:7", "command": "redis-server --appendonly yes"})
         self.assertRegex(self.notes, r"resolver 127\.0\.0\.11 does not exist")
         self.assertIn("lost at each restart", self.notes)
@@ -650,11 +653,27 @@ class Application(TaskClientTest):
         (self.dir / ".env").write_text("".join(f"V{i}='{value}'\n" for i, value in enumerate(values)))
         variables = {f"V{i}": f"${{V{i}}}" for i in range(3)} | {"PAGE": "http://c.test:8080/@me"}
         for conf in ("<?php define('DB_PASSWORD', 'x');", "requirepass x", '{"db": {"host": "a", "password": "x"}}',
-                     "PrivateKey = x="):
+                     "PrivateKey = x=", "CREATE USER a WITH PASSWORD 'x';", "<Password>x</Password>",
+                     "password: x # as defined above"):
             self.load("--hide-passwords", conf=conf, web={"environment": variables, "volumes": ["./conf:/a.conf:ro"]})
             self.assertNotIn("Hunter2", self.text)
             self.assertIn("8080/@me", self.text)
             self.assertIn("%secret:", json.dumps(self.jobs["web"]["files"]), conf)
+
+    def test_a_script_stays_executable(self):
+        (self.dir / "conf").touch(0o755)
+        for value, is_secret in ('"$DB_PASSWORD"', False), ("Hunter2", True):
+            self.load("--hide-passwords", conf=f"#!/bin/sh\nexport PGPASSWORD={value}\n",
+                      web={"volumes": ["./conf:/start.sh:ro"]})
+            (file,) = self.jobs["web"]["files"].values()
+            self.assertEqual((file["mode"], "template" in file), ("755", is_secret))
+
+    def test_code_that_a_volume_brought_to_a_web_server_gets_a_note(self):
+        shared = {"volumes": ["code:/var/www/html"]}
+        compose = {"services": {"php": {"image": "a"} | shared, "nginx": {"image": "nginx"} | shared}}
+        (self.dir / "compose.yaml").write_text(json.dumps(compose | {"volumes": {"code": None}}))
+        self.run_import()
+        self.assertIn("code starts empty, and hides the image's files", self.notes)
 
     def test_a_key_alone_points_to_it(self):
         self.write(db=DB)

@@ -126,12 +126,12 @@ bool mount_has_database(struct str target, struct str path)
 static bool names_database_file(struct str value)
 {
     struct str path = str_cut(&value, '?');
-    return str_has_prefix(path, "file:") || (memchr(path.p, '/', path.n) && name_ends_in(path, ".db .db3 .duckdb"));
+    return (str_has_prefix(path, "file:") || memchr(path.p, '/', path.n)) && name_ends_in(path, ".db .db3 .duckdb");
 }
 
 static bool has_embedded_database(const struct service *s)
 {
-    EACH_ITEM (variable, item_find(s->from, STR("environment")))
+    EACH_ITEM (variable, s->variables)
         if (variable->text.p && (strcasestr(variable->text.p, "sqlite") || names_database_file(variable->text)))
             return true;
     return service_has_image(s, "grafana meilisearch");
@@ -160,7 +160,7 @@ static bool can_copy_while_running(const struct project *p, const struct service
     if (service_has_image(s, "redis valkey keydb caddy nginx")) return true;
     if (service_is_backend(s) && !runs_client(s)) return false;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
-        if (has_database_files(s, m) && !runs_client(s)) return false;
+        if (has_database_files(s, m) && (!runs_client(s) || m->fate == FATE_DATA)) return false;
 
     /* A program with a database server keeps only files, such as uploads. Any other may have SQLite. */
     return uses_database(p, s) && !has_embedded_database(s);

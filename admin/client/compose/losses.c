@@ -69,6 +69,13 @@ static void note_storage(struct project *p, const struct service *s, const struc
         p, m->at,
         "%s is now in \"storage\", which requires the scheduler's -shared_storage, and gets no files from the image",
         m->source.p);
+
+    /* Docker fills a new volume from the first image that mounts it, which is how a web server gets a program's files. */
+    bool has_pages = m->kind == MOUNT_NAMED && !str_has_prefix(m->target, "/etc/") && !strstr(m->target.p, "certbot");
+    if (p->application && has_pages && service_has_image(s, "nginx caddy httpd"))
+        note_add(p, m->at,
+                 "%s starts empty, and hides the image's files; let the program copy its files there at each start",
+                 m->source.p);
     if (service_is_database(s) && !m->is_read_only)
         note_detail(p, m->at,
                     "after a network partition, two tasks may write %s; keep a database's own files in \"data\"",
@@ -153,13 +160,20 @@ static void note_sharing(struct project *p, const struct service *s, const struc
 
 /* ---------------- the service ---------------- */
 
+static bool is_depended_on(const struct project *p, const struct service *s)
+{
+    for (const struct service *other = p->services; other; other = other->next)
+        if (service_depends_on(other, s)) return true;
+    return false;
+}
+
 static void note_database(struct project *p, const struct service *s)
 {
     /* Docker gives it an anonymous volume for the image's VOLUME. */
     bool has_storage = false;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         has_storage |= !m->is_read_only && m->fate != FATE_FILES;
-    if (!has_storage && service_listens(p, s))
+    if (!has_storage && (service_listens(p, s) || (p->application && is_depended_on(p, s))))
         note_loss(p, NOTE_LOSS, s->from,
                   "writes to the database are lost at each restart: it has no volume; add \"data\"");
 

@@ -116,6 +116,12 @@ static struct item *add_file(struct mounter *m, const struct item *at, struct st
     return file;
 }
 
+static void keep_executable(struct item *file, const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) == 0 && st.st_mode & S_IXUSR) item_set_text(file, "mode", STR("755"));
+}
+
 static void add_secret_file(struct mounter *m, const struct item *at, struct str target, struct compose_secret *secret)
 {
     struct item *file = add_file(m, at, target, 0);
@@ -128,6 +134,7 @@ static void add_secret_file(struct mounter *m, const struct item *at, struct str
     item_set_text(file, "text",
                   arena_strf(&client.arena, "%%secret:%s%%%s", secret_use(secret).p, has_line_ending ? "\n" : ""));
     item_set_boolean(file, "template", true);
+    if (secret->path && str_has_prefix(content, "#!")) keep_executable(file, secret->path);
 }
 
 /* The content, or unset if `files` cannot hold it. */
@@ -142,8 +149,7 @@ static struct str read_small_text(const char *path)
 /* Whether the text is NAME=value, "NAME": value, define('NAME', value) or `requirepass value`, with a password. */
 static bool sets_password(struct str text)
 {
-    bool is_call = str_has_prefix(text, "define") || memmem(text.p, text.n, " define", 7);
-    const char *separators = is_call ? "," : "=:";
+    const char *separators = memmem(text.p, text.n, "define(", 7) ? "," : "=:";
     if (str_has_prefix(text, "requirepass ") || str_has_prefix(text, "masterauth ")) separators = " ";
 
     struct str name = { text.p, 0 };
@@ -153,8 +159,25 @@ static bool sets_password(struct str text)
     struct str value = str_trim((struct str){ text.p + name.n + 1, text.n - name.n - 1 });
     while (name.n && strchr(" \t\"'", name.p[name.n - 1])) name.n--;
 
+    /* A script may only pass a variable on. */
+    struct str bare = str_has_prefix(value, "\"") ? (struct str){ value.p + 1, value.n - 1 } : value;
+    bool is_variable = bare.n > 1 && bare.p[0] == '$' && (isupper((unsigned char)bare.p[1]) || bare.p[1] == '{');
+    if (is_variable && !memmem(bare.p, bare.n, ":-", 2)) return false;
+
     /* By itself, this is the name of many other things. */
     return !str_eq(name, STR("key")) && is_password((struct env_variable){ name, value });
+}
+
+/* As in SQL and XML. */
+static bool quotes_password(struct str line)
+{
+    static const char *const beginnings[] = { "password '", "identified by '", "identified by \"", "<password>" };
+    const char *text = arena_str(&client.arena, line).p;
+    for (size_t i = 0; i < sizeof(beginnings) / sizeof(*beginnings); i++) {
+        const char *found = strcasestr(text, beginnings[i]);
+        if (found && !strchr("$'<", found[strlen(beginnings[i])])) return true;
+    }
+    return false;
 }
 
 /* The number of the first line that sets a password, or 0. */
@@ -163,7 +186,7 @@ static unsigned password_line(struct str text)
     for (unsigned number = 1; text.n; number++) {
         struct str line = str_trim(str_cut(&text, '\n'));
         if (str_has_prefix(line, "#")) continue;
-        if (sets_password(line)) return number;
+        if (sets_password(line) || quotes_password(line)) return number;
 
         /* JSON may have all its members in one line. */
         for (struct str members = str_has_prefix(line, "{") ? line : STR(""); members.n;) {
@@ -210,9 +233,7 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     if (line)
         note_add(m->p, at, "readers of the job see the password in %s:%u; list the file in Compose's \"secrets\"", path,
                  line);
-
-    struct stat st;
-    if (stat(path, &st) == 0 && st.st_mode & S_IXUSR) item_set_text(file, "mode", STR("755"));
+    keep_executable(file, path);
 }
 
 /* Appends the paths below `directory`, each after `prefix`. False unless they are a few small text files. */

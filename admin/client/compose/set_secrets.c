@@ -24,6 +24,16 @@ static struct str bytes_of(const struct compose_secret *secret)
     return (struct str){ 0 };
 }
 
+/* The notes of the import concern the file as it is now, but jobs get what is stored. */
+static void warn_of_kept_file(const struct project *p, const struct compose_secret *secret)
+{
+    const char *path = one_line(str_c(secret->path));
+    const char *doubt = secret->has_namesake ? ", which may be another service's if you have added or moved one" : "";
+    warn("The secret %s now stands for %s, but keeps its stored value%s. If the file has changed, run 'aurora secret "
+         "set %s/%s --file %s' before you run the jobs.",
+         secret->name.p, path, doubt, p->key.p, secret->name.p, path);
+}
+
 enum status project_set_secrets(struct project *p)
 {
     const char *key = arena_strf(&client.arena, "%s/any", p->key.p).p;
@@ -47,10 +57,7 @@ enum status project_set_secrets(struct project *p)
         /* Keep a stored value: a database has been created with it. */
         if (is_stored(stored, secret->name)) {
             secret->state = SECRET_KEPT;
-            if (secret->has_namesake && secret->path)
-                warn("The secret %s now stands for %s, but keeps its stored value. If you have added, removed or moved "
-                     "a service, that may be another service's: set it again before you run the file.",
-                     secret->name.p, one_line(str_c(secret->path)));
+            if (secret->path) warn_of_kept_file(p, secret);
             continue;
         }
 
