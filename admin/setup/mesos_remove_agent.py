@@ -19,7 +19,8 @@ from .steps import Step, holds_soon, perform, say, wait_until
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
 OFFER_S = 10  # until Mesos has offered an agent again
-STEADY_MS, RETURN_S = 10_000, 600  # for which a service must be available after its move, and within which time
+STEADY_MS = 10_000, 60_000  # the bounds of the watch for which a service must stay available after its move
+RETURN_S = 300
 MOVE_ATTEMPTS = 2  # the first may fail on an agent that has just rebooted
 
 
@@ -68,7 +69,8 @@ class Removal:
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("host", metavar="HOST", help="the agent")
     parser.add_argument("--to", metavar="HOST", help="the agent that gets its data (default: those with room)")
-    parser.add_argument("--even-if-blocked", action="store_true", help="stop instances that fit on no other agent")
+    parser.add_argument("--even-if-blocked", action="store_true",
+                        help="stop instances that fit on no other agent, and do not wait until moved ones work")
     parser.add_argument("--dead", action="store_true", help="the machine is gone for good; do not contact it")
 
 
@@ -148,44 +150,63 @@ def move_volume(r: Removal, volume: Any) -> None:
             say(str(e) if has_moved(r.data(), volume) else f"{e}\nTrying once more.")
 
 
-def await_services(r: Removal, jobs: list[Any]) -> None:
-    """The files on this agent are the way back for a service that cannot work on the next one."""
-    def works(job: Any) -> bool:
-        status = r.call("getJobStatus", job=job)["jobStatusResult"]
+def status_of(r: Removal, job: Any, instance: int | None = None) -> Any:
+    return r.call("getJobStatus", job=job, **({} if instance is None else {"instances": [instance]}))["jobStatusResult"]
+
+
+def await_service(r: Removal, job: Any, instance: int | None, way_back: str) -> None:
+    def works() -> bool:
+        status = status_of(r, job, instance)
         if not status["isService"] or not status["active"]:
             return True
-        return bool(status["available"] == status["active"] and status["steadyMs"] >= STEADY_MS)
+        steady_ms = min(max(status["watchMs"], STEADY_MS[0]), STEADY_MS[1])
+        return bool(status["available"] == status["active"] and status["steadyMs"] >= steady_ms)
 
-    for job in jobs:
-        wait_until(f"{job_text(job)} stays available", partial(works, job), RETURN_S,
-                   f"Its files are still on {r.name}. See `aurora job status {job_text(job)}`, and run this again when "
-                   "it works, or with --even-if-blocked.")
+    wait_until(f"{job_text(job)} stays available", works, RETURN_S,
+               f"See `aurora job status {job_text(job)}`. {way_back} Run this again when the job works. With "
+               f"--even-if-blocked it does not wait, and deletes the volumes on {r.name}.")
 
 
-def delete_moved_volumes(r: Removal) -> None:
+def delete_moved_volume(r: Removal, volume: Any) -> None:
+    if has_moved(r.data(), volume):
+        r.call("deleteVolume", job=volume["job"], volumeId=volume["id"])
+
+
+def moving_storage_jobs(r: Removal) -> list[Any]:
+    """The shared directories may have moved in an earlier run."""
+    here = r.cluster.here
+    has_had_them = mesos_storage.site_of(here)[1] and not r.options.dead and r.machine.exists(mesos_storage.root_of(here))
+    return mesos_storage.storage_jobs(here) if has_had_them else []
+
+
+def failing_jobs(r: Removal, move: Move | None) -> list[Any]:
+    """Those that fail before their files have moved, so that nothing would be learned by waiting for them."""
+    jobs = [volume["job"] for volume in r.volumes() if is_current(volume)] + (moving_storage_jobs(r) if move else [])
+    return [job for job in jobs if status_of(r, job)["failing"]]
+
+
+def volume_steps(r: Removal, failing: list[Any]) -> Iterator[Step]:
+    """One volume at a time: the next agent may break every job, and each spare takes quota."""
+    def is_awaited(job: Any) -> bool:
+        return job not in failing and not r.options.even_if_blocked and not r.options.dead
+
     for volume in r.volumes():
-        if has_moved(r.data(), volume):
-            r.call("deleteVolume", job=volume["job"], volumeId=volume["id"])
+        instance = instance_text(volume)
+        yield Step(r.machine, f"move the volume of {instance}, and verify the copy", partial(move_volume, r, volume))
+        if is_awaited(volume["job"]):
+            way_back = f"`aurora volume use --stop --id {volume['id']} {instance}` returns it to {r.name}."
+            yield Step(r.cluster.here, f"wait until {instance} works again",
+                       partial(await_service, r, volume["job"], volume["instance"], way_back))
+        yield Step(r.machine, "delete that volume here", partial(delete_moved_volume, r, volume))
+
+    for job in filter(is_awaited, moving_storage_jobs(r)):
+        yield Step(r.cluster.here, f"wait until {job_text(job)} works again",
+                   partial(await_service, r, job, None, f"{r.name} still has the old shared directories."))
 
 
-def volume_steps(r: Removal) -> Iterator[Step]:
-    volumes = r.volumes()
-    for volume in volumes:
-        yield Step(r.machine, f"move the volume of {instance_text(volume)}, and verify the copy",
-                   partial(move_volume, r, volume))
-
-    # The shared directories may have moved in an earlier run.
-    has_had_storage = not r.options.dead and r.machine.exists(mesos_storage.root_of(r.cluster.here))
-    jobs = [volume["job"] for volume in volumes] + (mesos_storage.storage_jobs(r.cluster.here) if has_had_storage else [])
-    if jobs and not r.options.even_if_blocked and not r.options.dead:
-        yield Step(r.cluster.here, "wait until the services work with their moved files", partial(await_services, r, jobs))
-    if volumes:
-        yield Step(r.machine, "delete the volumes that have moved", partial(delete_moved_volumes, r))
-
-
-def account_problems(r: Removal, move: Move | None) -> Iterator[str]:
+def account_problems(r: Removal) -> Iterator[str]:
     """Files keep their numeric owners, and a job without `docker` runs as the account that its role names."""
-    jobs = [volume["job"] for volume in r.volumes()] + (mesos_storage.storage_jobs(r.cluster.here) if move else [])
+    jobs = [volume["job"] for volume in r.volumes()] + moving_storage_jobs(r)
     targets = [r.options.to] if r.options.to else list(r.other_agents())
     for role in sorted({job["role"] for job in jobs}):
         configs = r.call("getJobs", ownerRole=role)["getJobsResult"]["configs"]
@@ -193,9 +214,11 @@ def account_problems(r: Removal, move: Move | None) -> Iterator[str]:
         if not own or all(c["key"] not in jobs or "docker" in c["taskConfig"].get("container", {}) for c in configs):
             continue
         for target in filter(Machine.is_reachable, map(r.cluster.machine, targets)):
-            if (ids := restore_accounts.find(target, role)) and ids.user != own.user:
-                yield (f"the files of {role} belong to the user id {own.user}, but that account has {ids.user} on "
-                       f"{target.name}. Give it the same id on all agents, or choose another agent with --to.")
+            ids = restore_accounts.find(target, role)
+            if not ids or ids.user != own.user:
+                found = f"has the id {ids.user}" if ids else "is missing"
+                yield (f"the files of {role} belong to the user id {own.user}, but that account {found} on "
+                       f"{target.name}. Give it the same id there, or choose another agent with --to.")
 
 
 def confirm_empty(r: Removal) -> None:
@@ -371,12 +394,13 @@ def erase_credentials(r: Removal) -> None:
 def steps(r: Removal, move: Move | None) -> Iterator[Step]:
     here = r.cluster.here
     directory, holder = mesos_storage.site_of(here)
+    failing = failing_jobs(r, move)
     if move:
         yield from move.steps()
     elif loses_storage(r) or (r.options.dead and r.options.to == holder):
         yield from mesos_storage.setting_steps(r.cluster, directory, r.options.to)
         say("Restore each directory of `aurora volume list --shared` with `aurora volume restore --shared`.")
-    yield from volume_steps(r)
+    yield from volume_steps(r, failing)
 
     # The host stays drained, so that its absence is no problem. add-agent activates it.
     yield Step(r.machine, "drain it", lambda: drain(r))
@@ -406,8 +430,8 @@ def run(options: argparse.Namespace) -> None:
     checks.require({machine: [agent_problems(r)]})
     move = plan_move(r)
     found = {machine: [task_problems(r, move), volume_problems(r, move)]}
-    if not options.dead and not options.even_if_blocked:
-        found[machine].append(account_problems(r, move))
+    if not options.dead:
+        found[machine].append(account_problems(r))
     if move:
         found[machine].append(storage_problems(r, move))
         found[move.target] = [move.target_problems()]

@@ -82,13 +82,13 @@ def openings(state: State, is_rehearsal: bool) -> list[str]:
 
 
 def local_settings(state: State, present: Mapping[str, str], is_rehearsal: bool) -> bytes:
-    """The old file, with the new machine's values in place of the openings."""
+    """The old file without the openings, and then what the operator has set on the new machine."""
     text = old_text(state, paths.LOCAL_SETTINGS)
     for name in openings(state, is_rehearsal):
         text = re.sub(rf"(?m)^[ \t]*(?:export +)?{name}=", r"# Not restored: \g<0>", text)
-        if present.get(name):
-            text += f"\n{name}={present[name]}\n"
-    return settings.encode(text)
+    chosen = [f'{name}="{present[name]}"' for name in ("OPEN_PORTS", "FIREWALL", "LOCAL_FLAGS")
+              if present.get(name, "") not in ("", "true")]
+    return settings.encode("\n".join([text.rstrip("\n"), *chosen, ""]) if text else "")
 
 
 def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:

@@ -66,7 +66,7 @@ class RemoveAgent(SetupCluster):
 
         before = self.state()
         self.machines["node2"].run("sed -i 's/^www-data:x:33:/www-data:x:3333:/' /etc/passwd")
-        self.assertIn("that account has 3333 on node2", self.type(f"{REMOVE} node1", status=1))
+        self.assertIn("that account has the id 3333 on node2", self.type(f"{REMOVE} node1", status=1))
         self.machines["node2"].run("sed -i 's/^www-data:x:3333:/www-data:x:33:/' /etc/passwd")
         self.assertIn("Leave out --dead", self.type(f"{REMOVE} --dead node1", status=1))
         self.assertIn("--to must name another", self.type(f"{REMOVE} --to node1 node1", status=1))

@@ -134,6 +134,8 @@ class RulesTest(unittest.TestCase):
         for is_rehearsal, kept in (False, [b"OPEN_PORTS=5432", b"LOCAL_FLAGS=--x"]), (True, [b"LOCAL_FLAGS=--x"]):
             lines = restore_settings.local_settings(state, {}, is_rehearsal).splitlines()
             self.assertEqual([line for line in lines if not line.startswith(b"#")], kept)
+        own = {"FIREWALL": "false", "OPEN_PORTS": ""}
+        self.assertEqual(restore_settings.local_settings(state, own, False).splitlines()[-1], b'FIREWALL="false"')
 
     def test_a_job_that_is_created_at_the_last_moment_is_not_overwritten(self) -> None:
         with Cluster(simulate=True) as c:

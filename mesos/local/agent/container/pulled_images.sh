@@ -52,6 +52,9 @@ remove_image() {
 
 free_percent() {
     root=$("$program" info --format '{{.DockerRootDir}}' 2>/dev/null || "$program" info --format '{{.Store.GraphRoot}}')
+    case $("$program" info --format '{{.DriverStatus}}' 2>/dev/null) in
+    *io.containerd.snapshotter*) [ -d "$root/containerd" ] || root=/var/lib/containerd ;;
+    esac
     formula=$(stat --file-system --format '100 * %a / (%b + 1)' -- "$root") || formula=100
     # shellcheck disable=SC2004 # dash evaluates only numbers in variables
     echo $(($formula))
