@@ -211,7 +211,7 @@ enum gate_verdict image_refresh(struct sched *s, struct replacement *r)
     if (result.state == PULL_UNDER_WAY) return GATE_WAITS_FOR_IMAGE;
 
     r->has_read_tag = true;
-    if (!result.is_local || image_was_released(s, result.image.id)) return GATE_ALLOWS;
+    if (!result.is_local || image_is_of_other_release(s, &j->key, result.image.id)) return GATE_ALLOWS;
     if (str_eq(image_of_launch(s, t->config, true, &s->step.scratch).id, result.image.id)) return GATE_ALLOWS;
 
     result.image.restart_id = restart->id;

@@ -98,12 +98,25 @@ bool storage_keeps_files(struct command *c, const struct api_task_config *task)
         has_volume ? "takes the place of its volume" : "gives way to a new volume");
 }
 
-/* The subdirectory of the volume that the plan shows at this path, or "" for the whole volume; unset: none. */
-static struct str part_at(const struct launch_plan *plan, struct str path)
+/* The path within the volume that the plan shows at this path of the image; unset: none. */
+static struct str part_at(const struct launch_plan *plan, struct str path, struct arena *a)
 {
-    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
-        if (str_eq(plan->data_mounts[i].path, path)) return plan->data_mounts[i].name;
-    return plan->data_mount.p && str_eq(plan->data_mount, path) ? STR("") : (struct str){ 0 };
+    for (const struct launch_data_mount *m = plan->data_mounts; m < plan->data_mounts + plan->n_data_mounts; m++)
+        if (is_within(path, m->path))
+            return arena_strf(a, "/%.*s%.*s", STR_ARG(m->name), (int)(path.n - m->path.n), path.p + m->path.n);
+    if (!is_within(path, plan->data_mount)) return (struct str){ 0 };
+    return (struct str){ path.p + plan->data_mount.n, path.n - plan->data_mount.n };
+}
+
+/* A mount of `plan` at which `other` shows another part of the volume; unset: there is none. */
+static struct str find_displaced_mount(const struct launch_plan *plan, const struct launch_plan *other, struct arena *a)
+{
+    for (uint32_t i = 0; i <= plan->n_data_mounts; i++) {
+        struct str path = i < plan->n_data_mounts ? plan->data_mounts[i].path : plan->data_mount;
+        struct str part = path.n ? part_at(other, path, a) : (struct str){ 0 };
+        if (part.p && !str_eq(part, part_at(plan, path, a))) return path;
+    }
+    return (struct str){ 0 };
 }
 
 static bool is_plan(const struct command *c)
@@ -118,22 +131,19 @@ bool mounts_keep_files(struct command *c, const struct api_task_config *task)
     if (!last || !task_data_mb(task) || !has_used_volume(c->s->store, task->job)) return true;
 
     const struct launch_plan *before = launch_plan_make(last, c->a), *after = launch_plan_make(task, c->a);
-    for (uint32_t i = 0; i <= before->n_data_mounts; i++) {
-        struct str path = i < before->n_data_mounts ? before->data_mounts[i].path : before->data_mount;
-        if (!path.p || !part_at(after, path).p || str_eq(part_at(after, path), part_at(before, path))) continue;
+    struct str path = find_displaced_mount(before, after, c->a);
+    if (!path.p) path = find_displaced_mount(after, before, c->a);
+    if (!path.p) return true;
 
-        struct str text = arena_strf(
-            c->a,
-            "Job %s would start without its files at %.*s, where another part of the volume would be. Keep "
-            "\"data.mount\" or the names in \"data.mounts\", or move the files and confirm with 'aurora job run "
-            "--start-empty'",
-            job_key_text(task->job, c->a).p, STR_ARG(path));
+    struct str text = arena_strf(c->a,
+                                 "Job %s would start without its files at %.*s, where another part of the volume would "
+                                 "be. Keep \"data.mount\" and \"data.mounts\", or move the files and confirm with "
+                                 "'aurora job run --start-empty'",
+                                 job_key_text(task->job, c->a).p, STR_ARG(path));
 
-        /* A plan still shows the difference. */
-        if (!is_plan(c)) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s.", text.p);
-        command_warn(c, text);
-        break;
-    }
+    /* A plan still shows the difference. */
+    if (!is_plan(c)) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s.", text.p);
+    command_warn(c, text);
     return true;
 }
 
@@ -143,10 +153,13 @@ void storage_warn_of_return(struct command *c, const struct api_task_config *res
     if (!present || (!task_data_mb(present) && !task_data_mb(restored))) return;
 
     const struct launch_plan *before = launch_plan_make(present, c->a), *after = launch_plan_make(restored, c->a);
-    if (!directory_in_place_of_volume(before, after).p && !directory_in_place_of_volume(after, before).p) return;
+    bool has_other_mounts = find_displaced_mount(before, after, c->a).p || find_displaced_mount(after, before, c->a).p;
+    if (!has_other_mounts && !directory_in_place_of_volume(before, after).p &&
+        !directory_in_place_of_volume(after, before).p)
+        return;
     command_warn(c, arena_strf(c->a,
-                               "job %.*s changes between \"data\" and \"storage\", so it gets the files that it had in "
-                               "that version; those written since then are not copied",
+                               "job %.*s kept its files elsewhere in that version, and gets those that are there; what "
+                               "it has written since is not copied",
                                STR_ARG(restored->job->name)));
 }
 

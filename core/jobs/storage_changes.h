@@ -11,7 +11,7 @@ bool storage_accept(struct command *c, const struct api_task_config *task);
 bool storage_keeps_files(struct command *c, const struct api_task_config *task);
 /* The same if a path of `data` would show another part of the job's volumes. A plan only gets a warning. */
 bool mounts_keep_files(struct command *c, const struct api_task_config *task);
-/* For a revert to this config. Warns of a change between `data` and `storage`, after which the job has its old files. */
+/* For a revert to this config. Warns of either change, after which the job has its old files. */
 void storage_warn_of_return(struct command *c, const struct api_task_config *restored);
 
 #endif

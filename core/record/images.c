@@ -59,7 +59,10 @@ static const struct task *find_task_with_image(const struct sched *s, const stru
 bool job_is_on_one_server(const struct sched *s, const struct api_job_key *key)
 {
     const struct task *t = find_task_with_image(s, key);
-    return t && host_is_loopback(t->slave_host);
+    if (t) return host_is_loopback(t->slave_host);
+
+    const struct api_host_attributes *any = store_next_host(s->store, (struct str){ 0 });
+    return any && host_is_loopback(any->host);
 }
 
 /* ---------------- versions ---------------- */
@@ -162,13 +165,33 @@ static bool tag_is_tainted(const struct sched *s, struct str name, struct str id
     return is_tainted;
 }
 
-bool image_was_released(const struct sched *s, struct str id)
+/* The record of the current release of the job's application; NULL: it has none. */
+static const struct api_feature_record *current_release_of(const struct sched *s, const struct api_job_key *key,
+                                                           struct arena *a)
 {
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));) {
-        const struct api_release *release = r->release ? r->release->info : NULL;
-        for (uint32_t i = 0; release && i < release->n_jobs; i++)
-            if (str_eq(release->jobs[i].image_id, id)) return true;
-    }
+    const struct api_feature_record *r =
+        store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(key, a));
+    if (!r || !r->member || !job_key_valid(r->member->application)) return NULL;
+    struct str application = job_key_text(r->member->application, a);
+    r = store_record(s->store, API_RECORD_KIND_APPLICATION, application);
+    if (!r || !r->application) return NULL;
+    return store_record(s->store, API_RECORD_KIND_RELEASE,
+                        arena_strf(a, "%s/%d", application.p, r->application->current));
+}
+
+static bool release_has_image(const struct api_feature_record *r, struct str id)
+{
+    const struct api_release *release = r && r->release ? r->release->info : NULL;
+    for (uint32_t i = 0; release && i < release->n_jobs; i++)
+        if (str_eq(release->jobs[i].image_id, id)) return true;
+    return false;
+}
+
+bool image_is_of_other_release(struct sched *s, const struct api_job_key *key, struct str id)
+{
+    if (release_has_image(current_release_of(s, key, &s->step.scratch), id)) return false;
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));)
+        if (release_has_image(r, id)) return true;
     return false;
 }
 
@@ -198,14 +221,7 @@ static struct str last_known_id(const struct sched *s, const struct api_stored_j
     }
 
     /* A cron job may not have run since its release, but that has recorded the id. A later run knows better. */
-    const struct api_feature_record *r =
-        store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(key, a));
-    if (!v->job->cron_schedule.n || !r || !r->member || !job_key_valid(r->member->application))
-        return (struct str){ 0 };
-    struct str application = job_key_text(r->member->application, a);
-    r = store_record(s->store, API_RECORD_KIND_APPLICATION, application);
-    if (!r || !r->application) return (struct str){ 0 };
-    r = store_record(s->store, API_RECORD_KIND_RELEASE, arena_strf(a, "%s/%d", application.p, r->application->current));
+    const struct api_feature_record *r = v->job->cron_schedule.n ? current_release_of(s, key, a) : NULL;
     const struct api_release_job *j = release_job_of(r, key);
     if (!j || j->version != v->info->number) return (struct str){ 0 };
 

@@ -122,6 +122,8 @@ int32_t version_ensure(struct sched *s, const struct api_job_key *key);
 void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source);
 
 bool version_has_config(const struct api_stored_job_version *v, const struct api_task_config *task);
+/* The same for the job's present version. */
+bool job_has_config(struct sched *s, const struct api_task_config *task);
 /* Whether two jobs are the same, apart from their number of instances. */
 bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
 /* Release 0.2.0 stored each scaling as a version, with the update settings of whichever version came before. Returns

@@ -341,12 +341,20 @@ static void list_down_services(struct command *c, const struct admission *m)
 {
     struct api_release_result *result = c->response->result->release_result;
     result->down_jobs = ARENA_ARRAY(c->a, struct api_job_key, m->found.n_jobs);
+    result->starting_jobs = ARENA_ARRAY(c->a, struct api_job_key, m->found.n_jobs);
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
         const struct api_job_key *key = m->found.jobs[i].key;
         if (!service_is_down(c->s, key)) continue;
-        result->down_jobs[result->n_down_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
+
+        /* A client that does not wait takes each of downJobs for a failure. */
+        struct api_job_key copy = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
+        if (m->is_failing[i] || job_is_blocked(c->s, key))
+            result->down_jobs[result->n_down_jobs++] = copy;
+        else
+            result->starting_jobs[result->n_starting_jobs++] = copy;
     }
     result->has_down_jobs = result->n_down_jobs > 0;
+    result->has_starting_jobs = result->n_starting_jobs > 0;
 }
 
 /* An application that has no job and no active release, so that its record can be reused; NULL: there is none. */

@@ -67,10 +67,10 @@ static struct api_application *describe_application(struct sched *s, const struc
     if (app->active) THRIFT_SET(&out, active_release, app->active);
     if (app->queued) THRIFT_SET(&out, queued_release, app->queued);
 
-    /* A release that a revert has begun to leave must not look like the one to return to. */
-    int32_t shown = unfinished_revert_target(s, app);
-    if (shown || app->current) THRIFT_SET(&out, release, shown ? shown : app->current);
-    out.addresses = request_addresses(s, request_find(s, app->key, app->current), &out.n_addresses, scratch);
+    /* Users revert to this number to clear a failure, so it must be that of the release which runs. */
+    int32_t present = application_present(s, app);
+    if (present) THRIFT_SET(&out, release, present);
+    out.addresses = request_addresses(s, request_find(s, app->key, present), &out.n_addresses, scratch);
 
     const struct api_stored_release *news = release_find(s, app->key, app->active ? app->active : app->failed);
     struct operation *destroyer = application_destroyer(s, app->key);

@@ -229,12 +229,14 @@ static bool repeats(struct sched *s, const struct api_release *r, const struct a
     if (!own || !other || own->n_jobs != other->n_jobs) return false;
 
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN) return false;
         const struct api_release_job *same = release_job(earlier, j->key);
-        if (same && !str_eq(same->image_id, j->image_id)) return false;
-
         const struct api_deploy_request *a = request_job(own, j->key), *b = request_job(other, j->key);
-        if (!a || !b || thrift_compare(&api_job_configuration_desc, a->description, b->description) != 0) return false;
+        if (!a || !b || (same && !str_eq(same->image_id, j->image_id))) return false;
+
+        /* With --keep-instances, the size is not that of the file. */
+        struct api_job_configuration job = *a->description;
+        if (own->keep_instances || other->keep_instances) job.instance_count = b->description->instance_count;
+        if (thrift_compare(&api_job_configuration_desc, &job, b->description) != 0) return false;
     }
     return true;
 }

@@ -130,8 +130,7 @@ static bool may_take_routes(struct sched *s, const struct execution *x, const st
 static void deny_surge_to_worker(struct command *c, struct api_stored_job_version *version)
 {
     const struct api_task_config *task = version->job->task_config;
-    for (uint32_t i = 0; i < task->n_resources; i++)
-        if (task->resources[i].named_port.p) return;
+    if (task_has_ports(task)) return;
     if (metadata_value(version->metadata, version->n_metadata, STR(OPTION_SURGE)).p || !surge_to_inherit(c, task).p)
         return;
 

@@ -3,12 +3,13 @@
 #include "core/release/release_impl.h"
 
 #include "core/gate/pulls.h"
+#include "core/jobspec/jobspec.h"
 #include "core/record/images.h"
 #include "core/record/record.h"
 #include "core/tasks/launch_failures.h"
 #include "core/thrift/task_data.h"
 
-#define FOR_A_NEWER_IMAGE "for a newer one, give its exact tag, or set \"pull: always\""
+#define FOR_A_NEWER_IMAGE "for a newer one, give its exact tag, or restart it if you have built that"
 
 /* ---------------- names ---------------- */
 
@@ -87,7 +88,14 @@ bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted)
 
 /* ---------------- a release ---------------- */
 
-/* Whether the file changes a job that has this image. A batch job runs in each release, so it is compared with the
+/* Whether it is a running service whose change, such as a new route, restarts nothing. */
+static bool keeps_its_tasks(struct sched *s, const struct api_task_config *wanted)
+{
+    const struct api_task_config *present = record_job(s, record_load(s, wanted->job, &s->step.scratch)).task_config;
+    return wanted->is_service && present && job_is_live(s, wanted->job) && jobspec_changes_in_place(present, wanted);
+}
+
+/* Whether the file replaces the tasks of a job that has this image. A batch job runs in each release, so it is compared with the
  * application's release. */
 static bool changes_user_of(struct sched *s, const struct api_release *r, struct str name)
 {
@@ -95,6 +103,7 @@ static bool changes_user_of(struct sched *s, const struct api_release *r, struct
     for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
         const struct api_job_configuration *wanted = job->description;
         if (!str_eq(image_name(wanted->task_config), name) || job_is_unchanged(s, job)) continue;
+        if (keeps_its_tasks(s, wanted->task_config)) continue;
         const struct api_deploy_request *before =
             request_job(request_find(s, r->application, r->replaces), wanted->key);
         if (!job_is_batch(wanted) || !before) return true;
@@ -136,7 +145,8 @@ static const struct api_job_key *find_unmoved_service(struct sched *s, const str
     for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
         const struct api_task_config *task = job->description->task_config;
         if (!task->is_service || !str_eq(image_name(task), name)) continue;
-        if (!job_is_unchanged(s, job) || job_is_restarted_by_force(s, job->description)) return NULL;
+        if (!job_is_unchanged(s, job) && !keeps_its_tasks(s, task)) return NULL;
+        if (job_is_restarted_by_force(s, job->description)) return NULL;
         if (image_at_present(s, task->job).id.n) found = task->job;
     }
     return found;
@@ -168,15 +178,6 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         return true;
     }
 
-    /* A migration must not get ahead of the code that goes on running. */
-    bool is_migration = is_forced && !follows_tag && job_is_batch(wanted->description);
-    const struct api_job_key *unmoved = is_migration ? find_unmoved_service(s, x->release, image_name(task)) : NULL;
-    if (unmoved) {
-        image_note(x, j, image_at_present(s, unmoved));
-        j->image_remark = arena_strf(&x->op.arena, "has the image that job %.*s keeps", STR_ARG(unmoved->name));
-        return true;
-    }
-
     /* Look first, because `force` must not replace an image that was built or loaded. */
     const struct pull_result *own = follows_tag ? NULL : ask(s, x, task, (struct launch_image){ 0 }, PULL_IF_MISSING);
     if (!follows_tag && !own) return false;
@@ -185,6 +186,16 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         j->image_remark = STR("keeps the image that the agent has, which did not come from its registry");
         pulls = false;
     }
+
+    /* No pull may take a migration or a cron job ahead of the code that goes on running. */
+    bool could_lead = pulls && !follows_tag && !task->is_service;
+    const struct api_job_key *unmoved = could_lead ? find_unmoved_service(s, x->release, image_name(task)) : NULL;
+    if (unmoved) {
+        image_note(x, j, image_at_present(s, unmoved));
+        j->image_remark = arena_strf(&x->op.arena, "has the image that job %.*s keeps", STR_ARG(unmoved->name));
+        return true;
+    }
+
     if (is_forced && names_registry(image_name(task)) && !is_pulled_by_force(s, task) && own->state == PULL_DONE &&
         !has_pulled(x, image_name(task)) && job_is_live(s, j->key))
         j->image_remark = STR("gets the image that the agent has, because it has data; " FOR_A_NEWER_IMAGE);
@@ -304,6 +315,26 @@ static void secure_present_image(struct sched *s, const struct execution *x, con
     if (was_asked && image.id.n) job_set_image(s, key, &image);
 }
 
+/* The change of another job has given a batch job the tag's image, while a service goes on running its own. */
+static void note_split(struct sched *s, struct execution *x, struct api_release_job *run)
+{
+    const struct api_release *r = x->release;
+    const struct api_release_request *request = request_find(s, r->application, r->number);
+    const struct api_deploy_request *own = request_job(request, run->key);
+    if (run->action != API_RELEASE_ACTION_RUN || !own || !run->image_id.n || request->force) return;
+
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs && !run->image_remark.n; j++) {
+        const struct api_deploy_request *other =
+            j->action == API_RELEASE_ACTION_NONE ? request_job(request, j->key) : NULL;
+        if (!other || !str_eq(image_name(other->description->task_config), image_name(own->description->task_config)))
+            continue;
+        struct str id = image_at_present(s, j->key).id;
+        if (id.n && !str_eq(id, run->image_id))
+            run->image_remark = arena_strf(&x->op.arena, "has a newer image than job %.*s; --force updates that too",
+                                           STR_ARG(j->key->name));
+    }
+}
+
 bool images_check(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
@@ -320,6 +351,7 @@ bool images_check(struct sched *s, struct execution *x)
         if (!execution_take_turn(s, x)) return false;
         if (!(r->reverts_to ? check_old_image(s, x, j, wanted) : resolve(s, x, j, wanted, request->force)))
             return false;
+        note_split(s, x, j);
     }
 
     for (uint32_t i = 0; i < r->n_jobs && x->images.answers; i++) secure_present_image(s, x, r->jobs[i].key);

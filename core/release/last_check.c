@@ -10,9 +10,9 @@
 enum {
     STEADY_MS = 30 * 1000,   /* for which a service must stay available after a crash */
     PATIENCE_MS = 90 * 1000, /* covers the default backoff after a crash, and then STEADY_MS */
-    AFTERMATH_MS = 5000,     /* after a migration or a stop, within which a running service may fail because of it */
-    REPORT_MS = 2000,        /* in which a health check usually has its result */
-    EXAMINED_TASKS = 16,     /* of one job; those that changed last */
+    AFTERMATH_MS = 5000, /* after the change of another job, within which a running service may fail because of it */
+    REPORT_MS = 2000,    /* in which a health check usually has its result */
+    EXAMINED_TASKS = 16, /* of one job; those that changed last */
 };
 
 static bool is_checked(struct sched *s, const struct execution *x, const struct api_release_job *j)
@@ -34,21 +34,29 @@ static bool is_unchanged(const struct api_release_job *j)
     return j->action == API_RELEASE_ACTION_NONE && !j->restart_id.p;
 }
 
-/* For how much longer the service may be hit by the stop of another job, or by a migration: a batch job after which it
- * has not been started anew. */
+/* Whether the service `j` may fail because of what the release has done with the job `k`. */
+static bool may_suffer_from(const struct api_release_job *j, const struct api_release_job *k, bool has_check)
+{
+    if (k->action == API_RELEASE_ACTION_STOP) return k->state == API_RELEASE_JOB_STATE_DONE;
+
+    /* A service that has been started anew after a migration has been watched. */
+    if (k->action == API_RELEASE_ACTION_RUN) return k > j || is_unchanged(j);
+
+    /* It may call the services before it. If it crashes for that, it has done so during their watch. */
+    return has_check && k < j && is_unchanged(j) && !is_unchanged(k) && k->action != API_RELEASE_ACTION_SCHEDULE;
+}
+
+/* For how much longer the service may be hit by the change of another job. */
 static int64_t aftermath_left_ms(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
+    const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
+    const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
     int64_t changed_ms = 0;
-    for (const struct api_release_job *k = x->release->jobs; k < x->release->jobs + x->release->n_jobs; k++) {
-        bool is_migration = k->action == API_RELEASE_ACTION_RUN && (k > j || is_unchanged(j));
-        if ((is_migration || k->action == API_RELEASE_ACTION_STOP) && k->finished_ms > changed_ms)
-            changed_ms = k->finished_ms;
-    }
+    for (const struct api_release_job *k = x->release->jobs; k < x->release->jobs + x->release->n_jobs; k++)
+        if (k->finished_ms > changed_ms && may_suffer_from(j, k, check != NULL)) changed_ms = k->finished_ms;
     if (!changed_ms || changed_ms > s->wall_ms || execution_is_turned_back(x)) return 0;
 
     /* Its health check must have had a turn. */
-    const struct api_task_config *task = record_job(s, record_load(s, j->key, &s->step.scratch)).task_config;
-    const struct api_health_check *check = task ? task_health_check(s, task) : NULL;
     int64_t turn_ms = check ? (int64_t)(check->interval_secs * 1000) + REPORT_MS : 0;
     if (turn_ms > STEADY_MS) turn_ms = STEADY_MS;
     return changed_ms + (turn_ms > AFTERMATH_MS ? turn_ms : AFTERMATH_MS) - s->wall_ms;
@@ -164,12 +172,12 @@ static bool check_service(struct sched *s, struct execution *x, struct api_relea
         return false;
     }
 
+    if (!(is_unchanged(j) && j->was_down) && aftermath_left_ms(s, x, j) > 0)
+        return execution_wait(s, x, j->key, STR("It must stay available after the changes of other jobs."));
+
     const struct api_job_status_result *status = job_status_of(s, j);
     bool was_in_trouble = is_unchanged(j) && (j->was_down || j->was_failing);
     if (was_in_trouble && !x->release->reverts_to) return check_troubled_service(s, x, j, status);
-
-    if (aftermath_left_ms(s, x, j) > 0)
-        return execution_wait(s, x, j->key, STR("It must stay available after the changes of other jobs."));
 
     const struct api_task_exit *crash = job_failure_since(s, j->key, j->finished_ms);
     int64_t waited_ms = s->mono_ms - x->op.progress_ms, watch_ms = watch_ms_of(s, j, status, crash != NULL);

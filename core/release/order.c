@@ -6,6 +6,7 @@
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
+#include "core/thrift/task_routes.h"
 #include "core/update/engine.h"
 
 enum {
@@ -277,6 +278,40 @@ static bool leavers_are_needed(const struct plan *p)
     return false;
 }
 
+/* A service that stays on its newer version, and may call this added one: that has a port, and came before it in the
+ * file. A job with routes has visitors instead, who must return to the earlier job. NULL: there is none. */
+static const struct api_release_job *find_caller(const struct plan *p, const struct api_release_job *leaver)
+{
+    struct sched *s = p->s;
+    const struct api_application_member *member = member_find(s, leaver->key);
+    const struct api_release_request *file = member ? request_find(s, member->application, member->started_by) : NULL;
+    const struct api_deploy_request *added = request_job(file, leaver->key);
+    const struct api_task_config *task = added ? added->description->task_config : NULL;
+    if (!task || !task->is_service || !task_has_ports(task) || task_has_routes(task)) return NULL;
+
+    for (uint32_t at = 0; at < p->n_deployed; at++) {
+        const struct api_release_job *j = p->deployed[at];
+        bool stays = j->state == API_RELEASE_JOB_STATE_KEPT || j->state == API_RELEASE_JOB_STATE_FAILED;
+        if (!stays || j->action == API_RELEASE_ACTION_NONE || !job_is_live(s, j->key)) continue;
+        const struct api_deploy_request *caller = request_job(file, j->key);
+        if (caller && caller > added) return j;
+    }
+    return NULL;
+}
+
+static void keep_called_leavers(const struct plan *p)
+{
+    for (uint32_t i = 0; execution_goes_back(p->x) && i < p->leavers.n; i++) {
+        struct api_release_job *j = p->leavers.v[i];
+        const struct api_release_job *caller = progress_of(p, j) == FINISHED ? NULL : find_caller(p, j);
+        if (!caller || !job_is_live(p->s, j->key)) continue;
+        struct str remark =
+            arena_strf(&p->s->step.scratch, "stays, because job %.*s has not gone back, and may need it",
+                       STR_ARG(caller->key->name));
+        execution_mark(p->s, p->x, j, API_RELEASE_JOB_STATE_KEPT, remark.p);
+    }
+}
+
 /* ---------------- a second chance ---------------- */
 
 bool order_was_retried(const struct execution *x, const struct api_release_job *j)
@@ -348,6 +383,7 @@ bool order_advance(struct sched *s, struct execution *x, enum order_scope scope)
     if (!is_deployed || scope == ORDER_DEPLOYMENTS) return is_deployed;
 
     /* The other leavers stop last, since the versions that are being replaced may need them. */
+    keep_called_leavers(&p);
     if (!leavers_are_needed(&p)) have_stopped &= advance_each(&p, p.leavers);
     if (!have_stopped) return false;
 

@@ -185,7 +185,8 @@ int32_t application_last_deployed(struct sched *s, const struct api_stored_appli
     return app->current;
 }
 
-int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app)
+/* The target of the latest revert that has restored a job and failed, if no release was deployed since; 0: none. */
+static int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app)
 {
     int32_t deployed = application_last_deployed(s, app);
     for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > deployed;) {

@@ -39,9 +39,7 @@ bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
 /* The current release, or a later one that has failed only because a service was down already; 0: none. */
 int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app);
-/* The target of the latest revert that has restored a job and failed, if no release was deployed since; 0: none. */
-int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app);
-/* That target, or else the last deployed release. */
+/* The same, unless a revert has since restored a job and then failed: then its target. */
 int32_t application_present(struct sched *s, const struct api_stored_application *app);
 /* Whether a release after that one has left changes behind. */
 bool application_is_mixed(struct sched *s, const struct api_stored_application *app);
@@ -95,6 +93,13 @@ static inline bool release_has_run_batch(const struct api_release *r)
 {
     for (uint32_t i = 0; i < r->n_jobs; i++)
         if (r->jobs[i].action == API_RELEASE_ACTION_RUN && r->jobs[i].started_ms) return true;
+    return false;
+}
+
+static inline bool task_has_ports(const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].named_port.p) return true;
     return false;
 }
 

@@ -369,7 +369,9 @@ static void describe_record(struct inquiry *q, const struct api_job_record *reco
     if (v && v->image) {
         bool is_one_server = job_is_on_one_server(q->s, record->key);
         struct launch_image image = image_locate(image_name(v->job->task_config), v->image, is_one_server, q->a);
-        r->resolved_image = is_one_server ? image.id : image.reference;
+
+        /* An image in use needs no registry. Any other may have been pruned. */
+        r->resolved_image = is_one_server && r->available ? image.id : image.reference;
     }
     THRIFT_SET(r, runs, ARENA_ARRAY(q->a, struct api_job_run, record->n_runs));
     for (; r->n_runs < record->n_runs; r->n_runs++) r->runs[r->n_runs] = run_describe(&record->runs[r->n_runs], q->a);

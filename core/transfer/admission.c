@@ -185,12 +185,14 @@ static bool admit_dump(struct admission *q, const struct task *t)
 static bool has_all_files(struct admission *q, const struct api_persistent_volume *v)
 {
     struct outside_line outside = volume_outside_writer(q->s, job_key_text(v->job, q->a));
-    if (!outside.task_id.p || v != store_instance_volume(q->s->store, v->job, v->instance)) return true;
+    const struct task *writer = outside.task_id.p ? store_task(q->s->store, outside.task_id) : NULL;
+    if (!writer || v != store_instance_volume(q->s->store, v->job, v->instance)) return true;
     if (outside.kind == OUTSIDE_HIDES)
         return REJECT(q, "The job has files outside its volume. Run 'aurora job restart' first, which moves them in.");
+    if (writer->instance_id != v->instance) return true;
     return REJECT(q,
-                  "The volume is empty, because the job writes to %.*s. Copy those files out with 'aurora task exec' "
-                  "before any restart, and mount \"data\" there.",
+                  "The volume is empty, and the job writes to %.*s. If that is its data, copy it out with 'aurora task "
+                  "exec' before any restart, and mount \"data\" there. If not, put any file into the volume.",
                   STR_ARG(outside.path));
 }
 

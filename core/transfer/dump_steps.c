@@ -246,11 +246,8 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
 static struct launch_image image_of_loader(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
-    struct arena *a = &s->step.scratch;
-    const struct api_task_config *present = record_job(s, record_load(s, t->listed.api.job, a)).task_config;
-    if (t->new_job && (!present || thrift_compare(&api_task_config_desc, present, t->new_job->task_config) != 0))
-        return (struct launch_image){ 0 };
-    return image_of_launch(s, t->load.loader->config, host_is_loopback(target_of(s, op)->host), a);
+    if (t->new_job && !job_has_config(s, t->new_job->task_config)) return (struct launch_image){ 0 };
+    return image_of_launch(s, t->load.loader->config, host_is_loopback(target_of(s, op)->host), &s->step.scratch);
 }
 
 bool dump_launch_loader(struct sched *s, struct operation *op)

@@ -138,6 +138,18 @@ static void note_all_outside(struct sched *s, struct str lines)
     if (oldest && s->mono_ms - oldest->reported_ms > VOLUME_REPORT_KEPT_MS) forget_outside(s, oldest);
 }
 
+/* For a volume in the present report, which would also have named its task. */
+static void forget_if_not_repeated(struct sched *s, const struct api_persistent_volume *v)
+{
+    if (!s->volumes->outside.first) return;
+    struct outside_report *r =
+        (struct outside_report *)map_find(&s->volumes->outside, job_key_text(v->job, &s->step.scratch));
+    const struct task *t = r && r->reported_ms != s->mono_ms ? store_task(s->store, r->line.task_id) : NULL;
+    if (!t || v != store_instance_volume(s->store, v->job, t->instance_id) || r->line.kind != OUTSIDE_BESIDE) return;
+    forget_outside(s, r);
+    job_changed(s, v->job);
+}
+
 /* ---------------- events ---------------- */
 
 void volume_use_on_report(struct sched *s, struct str lines)
@@ -147,7 +159,9 @@ void volume_use_on_report(struct sched *s, struct str lines)
     struct volume_line line;
     for (int n = 0; n < OUTPUT_MAX_VOLUMES && volume_line_next(&lines, &line); n++) {
         const struct api_persistent_volume *v = store_volume(s->store, line.id);
-        if (v && volume_is_kept(v) && !v->incomplete) note_use(s, v, line.used_bytes);
+        if (!v || !volume_is_kept(v) || v->incomplete) continue;
+        note_use(s, v, line.used_bytes);
+        forget_if_not_repeated(s, v);
     }
     expire_reports(s, &s->volumes->expiry);
 }

@@ -116,18 +116,20 @@ static void open_outside_files(struct copy_options *o)
     o->groups = fopen("/etc/group", "re");
 }
 
-/* An archive of one directory's content, as of a volume of Docker, has its files where no mount shows them. */
+/* An archive of one volume of Docker has its files where no mount shows them, and lacks those of the others. */
 static void look_for_mounts(struct copier *c)
 {
-    const char *names = getenv(TRANSFER_MOUNTS);
-    if (!names) return;
-    for (struct str rest = str_c(names); rest.n;)
-        if (faccessat(AT_FDCWD, arena_str(&c->arena, str_cut(&rest, ' ')).p, F_OK, AT_SYMLINK_NOFOLLOW) == 0) return;
-
-    (void)snprintf(c->result->remark, sizeof(c->result->remark),
-                   "the job will see none of these files: pack them into the directories of \"data.mounts\" (%s), and "
-                   "import again",
-                   names);
+    struct buf missing = { 0 };
+    for (struct str rest = str_c(getenv(TRANSFER_MOUNTS)); rest.n;) {
+        const char *name = arena_str(&c->arena, str_cut(&rest, ' ')).p;
+        if (faccessat(AT_FDCWD, name, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+            buf_addf(&missing, "%s%s", missing.len ? ", " : "", name);
+    }
+    if (missing.len)
+        (void)snprintf(c->result->remark, sizeof(c->result->remark),
+                       "the archive lacks these directories of \"data.mounts\", so the job finds them empty: %s",
+                       buf_cstr(&missing));
+    buf_release(&missing);
 }
 
 static bool copy_files(struct copier *c, const char *directory, int fd)

@@ -1,5 +1,6 @@
 """Releases through the command line and the RPC. test/unit/core/release.c has the rules."""
 import json
+import os
 import subprocess
 import unittest
 from pathlib import Path
@@ -90,6 +91,19 @@ class AppTest(unittest.TestCase):
         plan = self.aurora(f"app revert --dry-run {APP}")
         self.assertIn("drops the password of shop.example.com, in job old", plan)
         self.assertIn("www/prod/new would stop.", plan)
+
+    def test_a_release_waits_for_the_check_of_an_unchanged_caller(self):
+        def run(edition, status):
+            common = {"cpus": 0.01, "ram": 32, "disk": 8, "update": {"watch": "0s"}}
+            api = {"job": "www/prod/api", "command": f"echo {edition} >{self.c.dir}/edition; exec sleep 999"}
+            front = {"job": "www/prod/front", "command": "exec sleep 999",
+                     "health": {"command": f"grep good {self.c.dir}/edition", "every": "8s", "failures": 0}}
+            self.write("calls.json", json.dumps({"application": APP, "jobs": [common | api, common | front]}))
+            return self.aurora("job run calls.json", status=status)
+
+        os.chmod(self.c.dir, 0o777)
+        run("good", 0)
+        self.assertIn("Rolled back: api", run("bad", 4))
 
     def test_release_failure_and_revert(self):
         self.assertIn("app.yaml:1:18: {{env}} is not bound", self.aurora("job run app.yaml", status=3))

@@ -143,6 +143,27 @@ class MovingTags(ImageCase):
         self.assertEqual(self.edition(), "one")
 
     @extended
+    def test_a_service_with_data_follows_its_built_migration_at_a_restart(self):
+        image, data = self.build("one"), {"size": 10, "mount": "/srv"}
+        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
+                     "service": False, "command": "cat /etc/edition"}
+        self.release(image, before=[migration], data=data)
+        self.build("two")
+        self.release(image, "--force", before=[migration], data=data)
+        self.assertEqual(self.aurora("task", "logs", f"{self.application}-up").stdout.strip(), b"two")
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "two")
+
+    @extended
+    def test_a_change_that_restarts_nothing_gives_the_migration_no_other_image(self):
+        image = self.push("released")
+        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
+                     "service": False, "command": "grep released /etc/edition"}
+        self.release(image, before=[migration])
+        ENGINE.run("pull", self.push("of staging"))
+        self.release(image, before=[migration], contact="ops@example.com")
+
+    @extended
     def test_a_failure_that_was_repaired_does_not_keep_a_job_from_its_tag(self):
         image = self.push("good at first")
         self.release(image)

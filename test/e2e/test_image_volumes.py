@@ -120,7 +120,7 @@ class AgentTest(TransferCase):
         (source / "photo").write_text("teapot")
         for options, is_seen in ([], False), (["--transform", r"s,^\.,./uploads,S"], True):
             archive = subprocess.check_output(["tar", *options, "-C", source, "-c", "."])
-            self.assertEqual("will see none of these files" not in self.load("@db/0", archive), is_seen)
+            self.assertEqual("finds them empty: uploads" not in self.load("@db/0", archive), is_seen)
         self.assertEqual(inside("cat /srv/photo"), "teapot")
 
     def test_a_link_in_the_volume_is_not_followed(self):
@@ -304,6 +304,8 @@ class ServerTest(Case):
         # An archive would be empty, and its stop would delete the files.
         refusal = self.aurora("volume", "export", "--stop", f"{self.ROLE}/prod/new/0", "-", status=10)
         self.assertIn(b"the job writes to /srv-beside", refusal.stderr)
+        inside("touch /data/first")
+        wait_until(lambda: "prod/new" not in problems(self.c), DEADLINE_S)
 
     def test_the_user_of_an_image_can_list_its_volume(self):
         self.c.start()

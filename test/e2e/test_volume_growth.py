@@ -247,7 +247,8 @@ class WarningTest(GrowthCase):
         for _ in "running", "stopped":
             for name, job, warning in cases:
                 self.assertIn(warning, self.run_client(f"job plan www-data/prod/{name}", job))
-            for name, job, _ in cases[0], cases[1], cases[5]:
+            nested = ("whole", service(mount="/srv")), ("whole", service(mounts={"up": "/srv/a/up/files"}))
+            for name, job, *_ in cases[0], cases[1], cases[5], *nested:
                 self.assertIn("would start without its files at /srv/a",
                               self.run_client(f"job run www-data/prod/{name}", job, status=10))
             for name, job in jobs.items():

@@ -276,9 +276,16 @@ static bool service_returns(struct cluster *c, const struct api_job_key *job)
 static enum status show_unchanged(struct cluster *c, const struct api_release_result *started)
 {
     struct api_release_result result = *started;
-    while (result.n_down_jobs && rollout_waits() && service_returns(c, result.down_jobs)) {
-        result.down_jobs++;
-        result.n_down_jobs--;
+    if (!rollout_waits()) return show_outcome(c, &result, GOAL_SUCCESS);
+
+    uint32_t n = started->n_down_jobs + started->n_starting_jobs;
+    result.down_jobs = ARENA_ARRAY(&client.arena, struct api_job_key, n);
+    result.n_down_jobs = result.n_starting_jobs = 0;
+    result.has_starting_jobs = false;
+    for (uint32_t i = 0; i < n; i++) {
+        const struct api_job_key *job =
+            i < started->n_down_jobs ? &started->down_jobs[i] : &started->starting_jobs[i - started->n_down_jobs];
+        if (result.n_down_jobs || !service_returns(c, job)) result.down_jobs[result.n_down_jobs++] = *job;
     }
     result.has_down_jobs = result.n_down_jobs > 0;
     return show_outcome(c, &result, GOAL_SUCCESS);

@@ -173,8 +173,7 @@ static enum status follow(struct follower *f, struct arena *a, bool *ret_done)
 
     if (r->new_image_id.n)
         say("The job now has the image %s, which was built or loaded under its tag. Other jobs with that tag keep "
-            "theirs; "
-            "'aurora job run --force' updates all.",
+            "theirs.",
             one_line(r->new_image_id));
     f->outcome->job_has_stopped = r->state == API_RESTART_STATE_JOB_STOPPED;
     f->outcome->gave_up = r->state != API_RESTART_STATE_COMPLETED;

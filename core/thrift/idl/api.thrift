@@ -1774,7 +1774,7 @@ struct JobStatusResult {
   70: optional string refusedCall
   /** Set if the state is FAILING only for health checks that an update would still tolerate. */
   102: optional bool mayRecover
-  /** The Docker image that a release has resolved for the job: its id on one server, and otherwise NAME@DIGEST. */
+  /** The Docker image that a release has resolved for the job: NAME@DIGEST, or on one server perhaps its id. */
   103: optional string resolvedImage
 }
 
@@ -1941,6 +1941,8 @@ struct ReleaseResult {
   30: optional list<JobKey> dataJobs
   /** With UNCHANGED: the services of which no instance works. */
   31: optional list<JobKey> downJobs
+  /** The same for those that are neither failing nor blocked, and so may be about to start. */
+  103: optional list<JobKey> startingJobs
   /** From getRelease with withFile: ReleaseRequest.fileText, if it was kept. A revert has that of its target. */
   60: optional string fileText
   /** From getRelease with withFile: a job file that is written from the release's jobs, and needs no values. */
@@ -1974,7 +1976,7 @@ struct Application {
   1: JobKey key
   2: ApplicationState state
   3: string summary
-  /** The last release that has succeeded, or the target of a later revert that has restored a job and failed. */
+  /** The last release whose jobs were all deployed, or the target of a later revert that has restored a job and failed. */
   4: optional i32 release
   5: optional i32 activeRelease
   6: optional i32 queuedRelease

@@ -34,9 +34,9 @@ enum { TICK = 500, SECOND = 1000, MINUTE = 60 * SECOND };
 
 static struct small_cluster *m;
 static struct {
-    const char *application, *task, *settings, *options; /* what the next files have */
-    const char *cron;                                    /* the name of their cron job */
-    const char *broken;                                  /* a job whose tasks fail, whatever its version; or NULL */
+    const char *application, *task, *port, *settings, *options; /* what the next files have */
+    const char *cron;                                           /* the name of their cron job */
+    const char *broken; /* a job whose tasks fail, whatever its version; or NULL */
 } with;
 
 static struct task_list tasks_in(uint32_t states)
@@ -67,7 +67,7 @@ static int set_up(void **state)
     with.application = "store";
     with.cron = "nightly";
     with.broken = NULL;
-    with.task = with.options = "";
+    with.task = with.port = with.options = "";
     with.settings = ",'rollbackOnFailure':true";
     return 0;
 }
@@ -87,11 +87,12 @@ static const char *job_json(struct str word)
     bool is_cron = str_eq(name, str_c(with.cron));
     bool is_service = !is_cron && !str_has_prefix(name, "migrate") && !str_eq(name, STR("smoke"));
     const char *key = TEXT(KEY("%.*s"), STR_ARG(name));
-    return TEXT("{'description':{'key':%s,'instanceCount':%ld,%s'taskConfig':{'job':%s,'isService':%s,"
-                "'resources':[{'numCpus':1},{'ramMb':1},{'diskMb':1}],'executorConfig':{'name':'shell','data':'%c%ld'}"
-                "%s}},'settings':{'updateGroupSize':1,'minWaitInInstanceRunningMs':3000%s},'metadata':[%s]}",
-                key, instances, is_cron ? "'cronSchedule':'0 0 29 2 *'," : "", key, is_service ? "true" : "false",
-                *end > ' ' ? *end : '+', version, with.task, with.settings, with.options);
+    return TEXT(
+        "{'description':{'key':%s,'instanceCount':%ld,%s'taskConfig':{'job':%s,'isService':%s,"
+        "'resources':[{'numCpus':1},{'ramMb':1},{'diskMb':1}%s],'executorConfig':{'name':'shell','data':'%c%ld'}"
+        "%s}},'settings':{'updateGroupSize':1,'minWaitInInstanceRunningMs':3000%s},'metadata':[%s]}",
+        key, instances, is_cron ? "'cronSchedule':'0 0 29 2 *'," : "", key, is_service ? "true" : "false", with.port,
+        *end > ' ' ? *end : '+', version, with.task, with.settings, with.options);
 }
 
 static const char *send_file(const char *method, const char *file, const char *more)
@@ -681,6 +682,29 @@ CASE(a_forced_release_of_the_same_file_is_no_step_of_a_revert)
     run("migrate=6 web=6");
     run("migrate=7 web=6");
     assert_int_equal(revert()->reverts_to, 6);
+
+    /* Nor is a run of the same file that undoes a scaling, or keeps it. */
+    for (int keeps = 0; keeps < 2; keeps++) {
+        run("migrate=9 web=9");
+        scale("web", 2 + keeps);
+        send_file("startRelease", "migrate=9 web=9", keeps ? ",'force':true,'keepInstances':true" : "");
+        finish();
+        revert();
+        EXPECT_IN(running(), "web=6");
+    }
+}
+
+CASE(an_added_service_stays_for_one_after_it_that_cannot_go_back)
+{
+    run("site=1");
+    with.port = ",{'namedPort':'main'}";
+    with.settings = ",'rollbackOnFailure':false";
+    EXPECT_IN(run("cache=2 site=2! later=2")->summary.p, "Job cache stays, because job site has not gone back");
+    EXPECT_IN(running(), "cache=2");
+
+    /* Once that has gone back, the other goes. */
+    revert();
+    assert_string_equal(running(), "site=1");
 }
 
 CASE(a_service_that_fails_while_a_later_one_is_checked_fails_the_release)
@@ -739,7 +763,7 @@ CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
         EXPECT_IN(problem(), "at job api. It was down before the release, and still is.");
         assert_string_equal(running(), TEXT("api=1 web=%d", version));
     }
-    assert_int_equal(application()->release, 1);
+    assert_int_equal(application()->release, 4);
 
     /* A revert undoes the last change, however often its pipeline was retried, and so does the retry of the revert. */
     send_file("startRelease", "web=4 api=1", ",'prune':true");
@@ -1234,6 +1258,7 @@ int main(void)
         TEST(no_revert_returns_to_a_release_that_a_failed_revert_has_left),
         TEST(a_failed_revert_shows_its_target_and_stops_what_the_bad_release_has_added),
         TEST(a_forced_release_of_the_same_file_is_no_step_of_a_revert),
+        TEST(an_added_service_stays_for_one_after_it_that_cannot_go_back),
         TEST(a_service_that_fails_while_a_later_one_is_checked_fails_the_release),
         TEST(a_service_that_needs_a_pruned_job_fails_the_release),
         TEST(every_revert_keeps_the_size_that_a_user_has_chosen),
