@@ -89,11 +89,14 @@ static bool make_parent(const char *path, mode_t mode)
  * user, and then look for the files of its other versions. Until 0.9.0, that user could only pass through. */
 enum { SEALED_MODE = 0775 };
 
-/* Gives other users that right if the volume has this mode. Any other is the job's choice. */
-static bool let_others_list(const char *path, mode_t mode)
+/* Gives other users that right if the volume has this mode, apart from the `ignored` bits. Any other is the job's
+ * choice. */
+static bool let_others_list(const char *path, mode_t mode, mode_t ignored)
 {
     struct stat st;
-    return stat(path, &st) == 0 && ((st.st_mode & ALLPERMS) != mode || chmod(path, mode | S_IROTH | S_IXOTH) == 0);
+    if (stat(path, &st)) return false;
+    mode_t present = st.st_mode & ALLPERMS;
+    return (present & ~ignored) != mode || chmod(path, present | S_IROTH | S_IXOTH) == 0;
 }
 
 /* The group stands in for the ACL of a real agent, so that a trial needs no setfacl. The link lets people, and a
@@ -102,7 +105,7 @@ static bool make_sealed(const char *sealed, const char *path)
 {
     if (!make_parent(sealed, 0700)) return false;
     if (!exists(sealed) && (mkdir(sealed, 0700) || chmod(sealed, SEALED_MODE))) return false;
-    if (!let_others_list(sealed, SEALED_MODE & ~S_IROTH)) return false;
+    if (!let_others_list(sealed, SEALED_MODE & ~S_IROTH, 0)) return false;
     struct stat st;
     if (lstat(path, &st) == 0) return true;
 
@@ -269,7 +272,9 @@ static bool keeps_owner(const struct run *run, const char *path)
 static bool open_for_image_user(const struct run *run, const char *path)
 {
     if (run->config->is_private || !task_info_is_docker(run->info)) return true;
-    return let_others_list(path, NEW_MODE) && let_others_list(path, NEW_MODE | S_IXOTH);
+
+    /* The ACL for an image's USER shows as the group's right to write. */
+    return let_others_list(path, NEW_MODE, S_IWGRP | S_IXOTH);
 }
 
 /* Returns the directory of the volume, which now belongs to the owner of the sandbox, unless it keeps its own. NULL on
