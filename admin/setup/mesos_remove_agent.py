@@ -175,8 +175,9 @@ def delete_moved_volume(r: Removal, volume: Any) -> None:
 def moving_storage_jobs(r: Removal) -> list[Any]:
     """The shared directories may have moved in an earlier run."""
     here = r.cluster.here
-    has_had_them = mesos_storage.site_of(here)[1] and not r.options.dead and r.machine.exists(mesos_storage.root_of(here))
-    return mesos_storage.storage_jobs(here) if has_had_them else []
+    if r.options.dead or not mesos_storage.site_of(here)[1]:
+        return []
+    return mesos_storage.storage_jobs(here) if r.machine.exists(mesos_storage.root_of(here)) else []
 
 
 def failing_jobs(r: Removal, move: Move | None) -> list[Any]:

@@ -71,7 +71,8 @@ def storage_tasks(here: Machine, host: str) -> list[Any]:
 def storage_jobs(here: Machine) -> list[Any]:
     """The keys of those that have an active task."""
     found = call(here, "getTasksStatus", query={"statuses": [*ON_AGENT, "PENDING", "THROTTLED"]})
-    keys = (task["assignedTask"]["task"]["job"] for task in found["scheduleStatusResult"]["tasks"] if mounts_storage(task))
+    tasks = filter(mounts_storage, found["scheduleStatusResult"]["tasks"])
+    keys = (task["assignedTask"]["task"]["job"] for task in tasks)
     return list({job_text(key): key for key in keys}.values())
 
 

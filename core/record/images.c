@@ -222,7 +222,7 @@ static struct str last_known_id(const struct sched *s, const struct api_stored_j
 
     /* A cron job may not have run since its release, but that has recorded the id. A later run knows better. */
     const struct api_feature_record *r = v->job->cron_schedule.n ? current_release_of(s, key, a) : NULL;
-    const struct api_release_job *j = release_job_of(r, key);
+    const struct api_release_job *j = r ? release_job_of(r, key) : NULL;
     if (!j || j->version != v->info->number) return (struct str){ 0 };
 
     const struct task *t = find_task_with_image(s, key);

@@ -95,8 +95,8 @@ static bool keeps_its_tasks(struct sched *s, const struct api_task_config *wante
     return wanted->is_service && present && job_is_live(s, wanted->job) && jobspec_changes_in_place(present, wanted);
 }
 
-/* Whether the file replaces the tasks of a job that has this image. A batch job runs in each release, so it is compared with the
- * application's release. */
+/* Whether the file replaces the tasks of a job that has this image. A batch job runs in each release, so it is
+ * compared with the application's release. */
 static bool changes_user_of(struct sched *s, const struct api_release *r, struct str name)
 {
     const struct api_release_request *request = request_find(s, r->application, r->number);

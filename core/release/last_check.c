@@ -215,7 +215,7 @@ bool last_check_advance(struct sched *s, struct execution *x)
             return false;
         }
 
-        /* Those that have passed may have failed during the wait for a later one, so only a round without one counts. */
+        /* Those that have passed may have failed during a wait, so only a round without one counts. */
         if (++check->n_passed == x->release->n_jobs && check->is_stale) *check = (struct last_check){ 0 };
     }
     *check = (struct last_check){ 0 };

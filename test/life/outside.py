@@ -43,6 +43,9 @@ class Service:
         respond = self.respond
 
         class Handler(BaseHTTPRequestHandler):
+            # Docker's containerd store tries TLS first, and gives that up only if it gets a status line.
+            default_request_version = "HTTP/1.0"
+
             def do_GET(self) -> None:
                 status, headers, body = respond(self.command, self.path, dict(self.headers))
                 try:

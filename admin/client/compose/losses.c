@@ -70,7 +70,7 @@ static void note_storage(struct project *p, const struct service *s, const struc
         "%s is now in \"storage\", which requires the scheduler's -shared_storage, and gets no files from the image",
         m->source.p);
 
-    /* Docker fills a new volume from the first image that mounts it, which is how a web server gets a program's files. */
+    /* Docker fills a new volume from the first image that mounts it. That gives a web server a program's files. */
     bool has_pages = m->kind == MOUNT_NAMED && !str_has_prefix(m->target, "/etc/") && !strstr(m->target.p, "certbot");
     if (p->application && has_pages && service_has_image(s, "nginx caddy httpd"))
         note_add(p, m->at,
