@@ -43,9 +43,9 @@ bool gate_protects(struct sched *s, const struct task *t, const struct config *s
 
 /* ---- images.c ---- */
 
-/* Brings the images of the config, which will follow the task `own`, to the agent, and returns GATE_WAITS_FOR_IMAGE
- * meanwhile. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. Pulls that began before since_ms, on the monotonic clock, count
- * only if they have succeeded. */
+/* Brings the images of the config, which will follow the task `own` if there is one, to the agent, and returns
+ * GATE_WAITS_FOR_IMAGE meanwhile. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. Pulls that began before since_ms, on the
+ * monotonic clock, count only if they have succeeded. */
 enum gate_verdict gate_check_images(struct sched *s, const struct task *own, const struct config *config,
                                     struct str agent_id, int64_t since_ms, struct str *ret_why);
 

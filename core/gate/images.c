@@ -53,11 +53,11 @@ static bool runs_image(struct sched *s, const struct task *t, const struct pull_
     return str_eq(image_of_process(t->config->api, process, &s->step.scratch), request->name);
 }
 
-/* Whether the image is known to be on the agent. `own` is the task that will stop. */
+/* Whether the image is known to be on the agent. `own` is the task that will stop, or NULL. */
 static bool is_present(struct sched *s, const struct pull_request *request, uint32_t process, const struct task *own)
 {
     if (request->mode == PULL_ALWAYS) return false;
-    if (runs_image(s, own, request, process) || pull_has_delivered(s, request)) return true;
+    if ((own && runs_image(s, own, request, process)) || pull_has_delivered(s, request)) return true;
 
     const struct job *j = store_job(s->store, request->job->job);
     const struct task *t = NULL;
@@ -76,7 +76,7 @@ static enum gate_verdict pull_images(struct sched *s, const struct task *own, co
 
     struct pull_request request = { .job = config->api, .agent_id = agent_id, .since_ms = since_ms };
     request.image = image_of_launch(s, config, job_is_on_one_server(s, config->api->job), a);
-    if (plan->always_pulls || operations_pull_for(s, own)) request.mode = PULL_ALWAYS;
+    if (plan->always_pulls || (own && operations_pull_for(s, own))) request.mode = PULL_ALWAYS;
     if (request.image.reference.p) request.mode = PULL_IF_MISSING;
 
     for (uint32_t i = 0; i < plan->n_processes; i++) {

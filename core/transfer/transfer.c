@@ -217,7 +217,7 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     const struct api_volume_transfer *api = &t->listed.api;
     const struct job *j = store_job(s->store, api->job);
     const struct task *task = j ? store_job_instance(j, api->instance) : NULL;
-    if (!task || (!api->dump && !task->slave_id.p)) return true;
+    if (!api->dump && (!task || !task->slave_id.p)) return true;
 
     struct str why;
     const struct config *next = api->dump ? t->wish.config : task->config;

@@ -252,6 +252,19 @@ class DockerTest(DumpCase):
         self.aurora(f"{RESTORE} --job-file", job(18))
         self.assertEqual([(self.files("db") / name).read_text() for name in ("loaded-by", "run-by")], ["18\n"] * 2)
 
+    def test_a_dump_is_loaded_by_an_image_that_had_to_be_built_again(self) -> None:
+        name = self.engine.add_image("localhost/db:1", cmd=["/bin/sh"], settings=("ENV BUILD=first",))
+        job = service("trap exit TERM; sleep 9999 & wait", job="www-data/prod/db", docker={"image": name},
+                      data=backup({"save": "echo rows", "load": "cat >/dev/null; echo $BUILD >/srv/by"}, mount="/srv"))
+        self.c.start()
+        self.aurora("job run", {"application": "www-data/prod/shop", "jobs": [job]})
+        self.aurora("volume backup @db/0")
+        self.aurora("job stop @db")
+        self.engine.run("rmi", "--force", self.engine.run("inspect", "--format={{.Id}}", name).strip())
+        self.engine.add_image(name, cmd=["/bin/sh"], settings=("ENV BUILD=second",))
+        self.aurora(RESTORE)
+        self.assertEqual((self.files("db") / "by").read_text(), "second\n")
+
     def test_no_dump_goes_into_a_temporary_server(self) -> None:
         like_mongo = """trap exit TERM
             if mkdir /srv/journal; then httpd -f -p 127.0.0.1:27017 & sleep 4; kill $!; wait; fi

@@ -10,10 +10,12 @@ from pathlib import Path
 import numbered_rows
 from browser import Browser
 from clock import restart_later
+from cluster import wait_until
 from command_line import run_aurora
 from numbered_rows import PASSWORD, query
 from schedules import NOT_DUE
 from secured import require_logins
+from task_client import DEADLINE_S
 from test_dumps import RESTORE, DumpCase, Job, store
 from test_offsite import ITEM
 from tiers import in_ci
@@ -104,7 +106,13 @@ class RehearsalTest(DumpCase):
         rehearse = "volume restore --rehearse @db/0 --job-file"
         newer = store(load="cat >/dev/null; echo too old >&2; exit 3", job="www-data/prod/db")
         self.assertIn("too old", self.aurora(rehearse, rehearsed(newer), status=4))
-        self.assertIn("Loaded the copy", self.aurora(rehearse, rehearsed(store(job="www-data/prod/db"))))
+
+        # The restic of the failed one may not have exited yet.
+        def next_rehearsal() -> str:
+            said: str = self.aurora(rehearse, rehearsed(store(job="www-data/prod/db")), status=None)
+            return "" if "Another rehearsal is in progress" in said else said
+
+        self.assertIn("Loaded the copy", wait_until(next_rehearsal, DEADLINE_S))
         self.assertEqual(self.running("db"), task)
         self.assertNotIn("does not load", self.problems())
         self.assertRegex(self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1),

@@ -177,7 +177,7 @@ class ResizeTest(GroupTest):
         epoch = g.wait_states({leader: "VOTER", up: "VOTER", down: "DOWN"})["epoch"]
         table = g.admin("list")
         self.assertRegex(table, rf"{down_id} +{name(down)} +down +no +- ")
-        self.assertRegex(table, rf"{name(leader)} +voter +yes +0 +6\n")
+        self.assertRegex(table, rf"{name(leader)} +voter +yes +0 +7\n")
         self.assertIn(f"3 voters; quorum 2, epoch {epoch}", table)
 
         for s in (up, leader):
