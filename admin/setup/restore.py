@@ -197,7 +197,7 @@ def user_steps(schedulers: Sequence[Machine], plan: Plan) -> Iterator[Step]:
 
 # ---------------- the whole ----------------
 
-def report(plan: Plan, missing: list[str], unavailable: dict[str, str]) -> None:
+def report(plan: Plan, missing: list[str], left_over: list[str], unavailable: dict[str, str]) -> None:
     say()
     say("Tokens and logins are as they were in the copy. Revoke again what you have revoked since.")
     say("The tokens of the old edges are revoked. An edge that has survived needs a new one.")
@@ -206,7 +206,7 @@ def report(plan: Plan, missing: list[str], unavailable: dict[str, str]) -> None:
         raise Failure("\n".join(["the state and the data are back, but these services are not available:", *lines,
                                  "`aurora job status` tells more."]))
     if not missing:
-        say("Everything is restored, and the services are available.")
+        say(f"Everything {'else ' * bool(left_over)}is restored, and the services are available.")
         return
 
     lines = ["this data is not back, and its tasks wait:"]
@@ -271,7 +271,8 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
         perform(offsite_steps(schedulers, options.offsite), options.dry_run)
 
     missing = [] if options.dry_run else calls.awaited(local)
-    for name in [name for name in missing if is_left_over(local, plan, name)]:
+    left_over = [name for name in missing if is_left_over(local, plan, name)]
+    for name in left_over:
         missing.remove(name)
         say(f"The {title(name)} has no job, and is not restored. Run its job and `aurora volume restore`, or give it "
             "up with `aurora volume delete`.")
@@ -284,7 +285,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     if not any(plan.data.get(name) for name in missing):
         perform(user_steps(schedulers, plan), options.dry_run)
     if not options.dry_run:
-        report(plan, missing, unavailable)
+        report(plan, missing, left_over, unavailable)
 
 
 def run(options: argparse.Namespace) -> None:

@@ -32,6 +32,9 @@ static void add_jobs(struct buf *out, const struct api_release *r, enum api_rele
     uint32_t n = 0;
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         if (j->state != state || j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
+
+        /* A revert does not restore the jobs that it stops. */
+        if (r->reverts_to && state == API_RELEASE_JOB_STATE_DONE && j->action == API_RELEASE_ACTION_STOP) continue;
         buf_addf(out, "%s%.*s", n++ ? ", " : label, STR_ARG(j->key->name));
     }
     if (n) buf_addc(out, '.');
