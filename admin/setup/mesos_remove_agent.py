@@ -180,29 +180,31 @@ def moving_storage_jobs(r: Removal) -> list[Any]:
     return mesos_storage.storage_jobs(here) if r.machine.exists(mesos_storage.root_of(here)) else []
 
 
-def failing_jobs(r: Removal, move: Move | None) -> list[Any]:
-    """Those that fail before their files have moved, so that nothing would be learned by waiting for them."""
-    jobs = [volume["job"] for volume in r.volumes() if is_current(volume)] + (moving_storage_jobs(r) if move else [])
-    return [job for job in jobs if status_of(r, job)["failing"]]
+def find_failing(r: Removal, move: Move | None) -> set[str]:
+    """The instances and jobs that fail before their files have moved, so that waiting for them would show nothing."""
+    instances = {instance_text(volume) for volume in r.volumes()
+                 if is_current(volume) and status_of(r, volume["job"], volume["instance"])["failing"]}
+    return instances | {job_text(job) for job in moving_storage_jobs(r) if move and status_of(r, job)["failing"]}
 
 
-def volume_steps(r: Removal, failing: list[Any]) -> Iterator[Step]:
+def volume_steps(r: Removal, failing: set[str]) -> Iterator[Step]:
     """One volume at a time: the next agent may break every job, and each spare takes quota."""
-    def is_awaited(job: Any) -> bool:
-        return job not in failing and not r.options.even_if_blocked and not r.options.dead
+    def is_awaited(name: str) -> bool:
+        return name not in failing and not r.options.even_if_blocked and not r.options.dead
 
     for volume in r.volumes():
         instance = instance_text(volume)
         yield Step(r.machine, f"move the volume of {instance}, and verify the copy", partial(move_volume, r, volume))
-        if is_awaited(volume["job"]):
+        if is_awaited(instance):
             way_back = f"`aurora volume use --stop --id {volume['id']} {instance}` returns it to {r.name}."
             yield Step(r.cluster.here, f"wait until {instance} works again",
                        partial(await_service, r, volume["job"], volume["instance"], way_back))
         yield Step(r.machine, "delete that volume here", partial(delete_moved_volume, r, volume))
 
-    for job in filter(is_awaited, moving_storage_jobs(r)):
-        yield Step(r.cluster.here, f"wait until {job_text(job)} works again",
-                   partial(await_service, r, job, None, f"{r.name} still has the old shared directories."))
+    for job in moving_storage_jobs(r):
+        if is_awaited(job_text(job)):
+            yield Step(r.cluster.here, f"wait until {job_text(job)} works again",
+                       partial(await_service, r, job, None, f"{r.name} still has the old shared directories."))
 
 
 def account_problems(r: Removal) -> Iterator[str]:
@@ -395,7 +397,7 @@ def erase_credentials(r: Removal) -> None:
 def steps(r: Removal, move: Move | None) -> Iterator[Step]:
     here = r.cluster.here
     directory, holder = mesos_storage.site_of(here)
-    failing = failing_jobs(r, move)
+    failing = find_failing(r, move)
     if move:
         yield from move.steps()
     elif loses_storage(r) or (r.options.dead and r.options.to == holder):

@@ -187,9 +187,22 @@ static bool release_has_image(const struct api_feature_record *r, struct str id)
     return false;
 }
 
+/* Whether it is no revert, and no release has followed it. */
+static bool is_newest_file(struct sched *s, const struct api_release *release)
+{
+    struct arena *a = &s->step.scratch;
+    const struct api_feature_record *r =
+        store_record(s->store, API_RECORD_KIND_APPLICATION, job_key_text(release->application, a));
+    const struct api_stored_application *app = r ? r->application : NULL;
+    return !release->reverts_to && app && app->n_releases && app->releases[app->n_releases - 1] == release->number;
+}
+
 bool image_is_of_other_release(struct sched *s, const struct api_job_key *key, struct str id)
 {
-    if (release_has_image(current_release_of(s, key, &s->step.scratch), id)) return false;
+    /* A revert, even one that has failed, may have left the current release because of that very image. */
+    const struct api_feature_record *own = current_release_of(s, key, &s->step.scratch);
+    if (release_has_image(own, id) && is_newest_file(s, own->release->info)) return false;
+
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));)
         if (release_has_image(r, id)) return true;
     return false;

@@ -46,7 +46,8 @@ void images_note_status(struct sched *s, const struct status_update *u);
 /* For a config whose image neither an agent nor the registry has. Its version gets the tag's image instead, unless
  * that may be the image of a release that has failed. Returns whether it does. */
 bool image_note_gone(struct sched *s, const struct config *config);
-/* Whether a stored release of any application has resolved a name to this id, and the job's current one has not. */
+/* Whether a stored release of any application has resolved a name to this id. That does not count if the newest release
+ * of the job's own has the image too, has succeeded, and is no revert. */
 bool image_is_of_other_release(struct sched *s, const struct api_job_key *key, struct str id);
 
 #endif

@@ -187,8 +187,9 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         pulls = false;
     }
 
-    /* No pull may take a migration or a cron job ahead of the code that goes on running. */
-    bool could_lead = pulls && !follows_tag && !task->is_service;
+    /* No pull may take a migration or a cron job ahead of the code that goes on running. With an image that was built,
+     * `job restart` lets that catch up. */
+    bool could_lead = is_forced && !follows_tag && !task->is_service && !own->is_local;
     const struct api_job_key *unmoved = could_lead ? find_unmoved_service(s, x->release, image_name(task)) : NULL;
     if (unmoved) {
         image_note(x, j, image_at_present(s, unmoved));

@@ -25,7 +25,7 @@ static bool is_checked(struct sched *s, const struct execution *x, const struct 
     if (job_was_redeployed(s, j) || member_of_other(s, x->release->application, j->key)) return false;
 
     /* A revert keeps some jobs with data as they are, and those must work too. */
-    if (j->state == API_RELEASE_JOB_STATE_KEPT) return x->release->reverts_to != 0;
+    if (j->state == API_RELEASE_JOB_STATE_KEPT) return x->release->reverts_to && j->action != API_RELEASE_ACTION_STOP;
     return j->state == API_RELEASE_JOB_STATE_DONE;
 }
 

@@ -155,6 +155,19 @@ class MovingTags(ImageCase):
         self.assertEqual(self.edition(), "two")
 
     @extended
+    def test_no_restart_brings_back_the_image_that_a_service_with_data_has_kept(self):
+        image = self.build("good")
+        files = {"job": f"{self.application}-files", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
+                 "command": "exec sleep 9999", "data": {"size": 10, "mount": "/srv"}, "update": {"watch": "0s"}}
+        self.release(image, before=[files])
+        self.build("bad")
+        self.release(image, "--force", before=[files])
+        self.aurora("job", "restart", files["job"])
+        self.revert()
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "good")
+
+    @extended
     def test_a_change_that_restarts_nothing_gives_the_migration_no_other_image(self):
         image = self.push("released")
         migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
