@@ -28,20 +28,24 @@ SETTINGS = "find /etc/aurora* /etc/default /var/lib/aurora/{*.*,restored} ~/.aur
 # Runs a command, and kills it with its children in the first step that /srv/seen lacks. The steps that take long are
 # killed several times, each time later.
 INTERRUPT = """
-import os, signal, subprocess, sys, time
+import os, signal, subprocess, sys, threading
 seen = open("/srv/seen").readlines()
 p = subprocess.Popen(sys.argv[1:], stdout=subprocess.PIPE, text=True, start_new_session=True)
 this_run = []
 for line in p.stdout:
-    print(line, end="")
+    print(line, end="", flush=True)
     this_run.append(line.replace(" (already done)", ""))
     step = f"{this_run.count(line)} {line}"
     delays = [0, 0.3, 1.2] if line.startswith(("new: restore the s", "new: restore the v")) else [0.02]
     if line.startswith("new: ") and "already done" not in line and seen.count(step) < len(delays):
-        time.sleep(delays[seen.count(step)])
+        # A step that ends sooner must not let the next ones pass unseen.
+        next_line = threading.Thread(target=any, args=((x.startswith("new: ") for x in p.stdout),), daemon=True)
+        next_line.start()
+        next_line.join(delays[seen.count(step)])
         os.killpg(p.pid, signal.SIGKILL)
-        open("/srv/seen", "a").write(step)
-        sys.exit(99)
+        with open("/srv/seen", "a") as record:
+            record.write(step)
+        os._exit(99)
 sys.exit(p.wait())
 """
 
