@@ -280,11 +280,12 @@ class Files(Case):
         rows = {then + i: Row(requests=i + 1, response_ms=1) for i in range(3)}
         self.start(dict.fromkeys(("web", "db", "run-nightly", *passing), rows))
 
-        def names(*words):
-            return re.findall(r"(?m)^\S*www/prod/(\S+)", self.says("job", "usage", *words))
+        def names(*words, output=self.shows):
+            return re.findall(r"(?m)^\S*www/prod/(\S+)", output("job", "usage", *words))
 
         self.assertEqual(names("www/prod"), ["db", "run-nightly", "web"])
-        self.assertIn("Not shown: 2 jobs", self.says("job", "usage", "www/prod"))
+        self.assertIn("Not shown: 2 jobs", self.shows("job", "usage", "www/prod"))
+        self.assertCountEqual(names("www/prod", output=self.says), ["db", "run-nightly", "web", *passing])
         self.assertEqual(names("www/prod/run-*"), [passing[0], "run-nightly"])
 
         job = {"job": "www/prod/web", "command": "sleep 9", "update": {"watch": "0s"}}

@@ -99,11 +99,12 @@ static const char *notes_text(const struct api_usage_row *r)
 
 /* ---- tables ---- */
 
-/* `aurora run` and the probes of `aurora_admin check` give each of their jobs a new name, and remove it. */
+/* `aurora run` and the probes of `aurora_admin check` give each of their jobs a new name, and remove it. Programs may
+ * add up the rows, so they get all. */
 static bool is_left_out(const struct api_job_usage *j)
 {
     const char *name = arena_str(&client.arena, j->job->name).p;
-    if (j->has_ram_limit_mb || strcmp(pattern.name, "*") != 0) return false;
+    if (!output_is_for_people() || j->has_ram_limit_mb || strcmp(pattern.name, "*") != 0) return false;
     return fnmatch("run-" HEX4 HEX4 HEX4, name, 0) == 0 || fnmatch("check-" HEX4 HEX4 "-[0-9]*", name, 0) == 0;
 }
 
