@@ -7,7 +7,7 @@ import re
 import shlex
 import unittest
 
-from debian_image import install_build
+from debian_image import BUILD, install_build
 from restored_shop import serve_repository
 from setup_cluster import AGENTS, SERVERS, lend
 from visited_cluster import VisitedCluster
@@ -55,6 +55,10 @@ class LifeTest(VisitedCluster):
                      routes=[{"host": "shop.test", "certificate": "none"}])
         self.start_visitor()
 
+    def assert_runs_installed_programs(self) -> None:
+        for name, machine in self.machines.items():
+            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
+
     def test_2_an_interrupted_upgrade_completes(self) -> None:
         tasks = self.running()
         self.reboot("aurora1")
@@ -69,11 +73,23 @@ class LifeTest(VisitedCluster):
         with self.nothing_changes():
             self.assertIn("would start aurora-mesos-agent", self.type("sudo aurora-setup upgrade --dry-run"))
         self.assertIn("killed after", self.type_with_interruptions("sudo aurora-setup upgrade", "aurora3: "))
-        for name, machine in self.machines.items():
-            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
+        self.assert_runs_installed_programs()
         with self.nothing_changes():
             self.type("sudo aurora-setup upgrade", "aurora2")
         self.assert_undisturbed(tasks)
+
+    def test_2_the_way_back_restarts_no_task(self) -> None:
+        """The list of docs/upgrading.md, and then the upgrade once more."""
+        tasks = self.running()
+        last_version = (self.first_build.parent / "VERSION").read_text().strip()
+        self.assertIn("OK: A rollback", self.type(f"aurora_admin check --rollback-to={last_version}"))
+        for build in self.first_build, BUILD:
+            for machine in self.machines.values():
+                install_build(machine, build)
+            self.assertIn("start aurora-scheduler", self.type("sudo aurora-setup upgrade"))
+            self.assert_runs_installed_programs()
+            self.assert_undisturbed(tasks)
+            self.type("aurora status && aurora_admin scheduler_snapshot")
 
     def test_3_each_server_reboots_in_both_orders(self) -> None:
         tasks = self.running()
