@@ -64,10 +64,11 @@ class RemoveAgent(SetupCluster):
         self.type("aurora volume export --live www-data/prod/db/0 db.tar && "
                   "aurora volume import --stop --yes www-data/prod/db/0 db.tar")
 
-        before = self.state()
         self.machines["node2"].run("sed -i 's/^www-data:x:33:/www-data:x:3333:/' /etc/passwd")
         self.assertIn("that account has the id 3333 on node2", self.type(f"{REMOVE} node1", status=1))
         self.machines["node2"].run("sed -i 's/^www-data:x:3333:/www-data:x:33:/' /etc/passwd")
+
+        before = self.state()
         self.assertIn("Leave out --dead", self.type(f"{REMOVE} --dead node1", status=1))
         self.assertIn("--to must name another", self.type(f"{REMOVE} --to node1 node1", status=1))
         refusal = self.type(f"{REMOVE} node1", status=1)
