@@ -54,11 +54,11 @@ const struct offer *probe_find_offer(struct sched *s, const struct config *probe
     if (has_agent && *ret_is_coming) return NULL;
     *ret_is_coming = !has_agent;
 
+    /* As for the job's tasks, postponed offers come last, but count. */
     const struct offers *all = &s->placement->offers;
     for (uint32_t i = 0; i < offers_end(all) && i < EXAMINED_OFFERS; i++) {
         struct held_offer *o = offers_at(all, i);
-        if (choose_resources(s, o, &r) && o->rank == OFFER_PLAIN && filter_host(offer_host(s, o), probe->api))
-            return &o->offer;
+        if (choose_resources(s, o, &r) && filter_host(offer_host(s, o), probe->api)) return &o->offer;
     }
     return NULL;
 }

@@ -303,6 +303,21 @@ class ClusterTest(TransferCase):
         self.assertIn("\0start\n\0", self.aurora(f"volume export --id {lost['id']} @db/0 -"))
         self.assertEqual(self.running("db"), task)
 
+    @extended
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "only mesos-local loses an agent on request")
+    def test_jobs_that_crash_without_their_database_do_not_prevent_its_return(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(LOGS_STARTS))
+        lost = self.current("db")["host"]
+        self.c.master.post("/control/agents/lose", {"agent": lost, "how": "unreachable", "kill_tasks": True})
+        self.wait(lambda: not self.c.tasks(statuses=["RUNNING"]), "the scheduler knows of the loss")
+        for name in "web", "worker", "clock":
+            self.aurora(f"job create @{name}", {"command": "exit 1", "cpus": 0.1, "ram": 64})
+        self.wait(lambda: self.c.scheduler.var("black_hole_agents_doubted") == 1, "the other agent is doubted")
+
+        self.load("@db/0", archive(("log", b"imported\n")))
+        self.wait(lambda: (self.files("db") / "log").read_text() == "imported\nstart\n", "it starts there")
+
     def test_two_instances_are_not_down_together(self):
         self.prepare().start()
         self.aurora("job run @db", service("head -c 20M /dev/zero >data/large; exec sleep 9999", instances=2,

@@ -50,7 +50,7 @@ struct failing_agent {
 struct black_holes {
     struct failing_agent *agents;
     struct failing_job *jobs;
-    uint32_t n_resting;
+    uint32_t n_doubted, n_resting;
     struct stat *doubted, *resting, *rests;
 };
 
@@ -175,6 +175,7 @@ static void set_trust(struct sched *s, struct failing_agent *a, enum agent_trust
     struct black_holes *b = s->black_holes;
     stat_add(b->doubted, (trust == AGENT_DOUBTED) - (a->trust == AGENT_DOUBTED));
     stat_add(b->resting, (trust == AGENT_RESTS) - (a->trust == AGENT_RESTS));
+    b->n_doubted += (uint32_t)(trust == AGENT_DOUBTED) - (uint32_t)(a->trust == AGENT_DOUBTED);
     b->n_resting += (uint32_t)(trust == AGENT_RESTS) - (uint32_t)(a->trust == AGENT_RESTS);
     a->trust = trust;
     a->since_ms = s->wall_ms;
@@ -182,11 +183,15 @@ static void set_trust(struct sched *s, struct failing_agent *a, enum agent_trust
     offers_renew(s, a->id);
 }
 
-static bool another_may_rest(const struct sched *s)
+static int64_t count_agents(const struct sched *s)
 {
     uint32_t offered = map_count(&s->placement->offers.by_id), busy = store_busy_agents(s->store);
-    int64_t agents = offered > busy ? offered : busy;
-    return 100 * ((int64_t)s->black_holes->n_resting + 1) <= s->config.black_hole_max_agents * agents;
+    return offered > busy ? offered : busy;
+}
+
+static bool another_may_rest(const struct sched *s)
+{
+    return 100 * ((int64_t)s->black_holes->n_resting + 1) <= s->config.black_hole_max_agents * count_agents(s);
 }
 
 static void let_rest(struct sched *s, struct failing_agent *a)
@@ -284,6 +289,11 @@ enum agent_trust agent_trust(const struct sched *s, struct str agent_id)
 {
     const struct failing_agent *a = agent_find(s, agent_id);
     return a ? a->trust : AGENT_TRUSTED;
+}
+
+bool no_agent_is_trusted(const struct sched *s)
+{
+    return s->black_holes->n_doubted + s->black_holes->n_resting >= count_agents(s);
 }
 
 enum agent_failures agent_failures(const struct sched *s, struct str agent_id)

@@ -31,6 +31,7 @@ struct doubtful_agent {
 extern const struct sched_feature black_holes_feature;
 
 enum agent_trust agent_trust(const struct sched *s, struct str agent_id);
+bool no_agent_is_trusted(const struct sched *s);
 /* What has lately failed there at startup, even if that is too little to doubt the agent. */
 enum agent_failures {
     FAILURES_NONE,

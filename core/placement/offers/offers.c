@@ -171,8 +171,7 @@ static void make_usable(struct sched *s, struct held_offer *o)
     o->mode = h ? h->mode : API_MAINTENANCE_MODE_NONE;
     o->doubted = trust == AGENT_DOUBTED;
     o->seq = ++offers->seq;
-    bool leaves = o->offer.unavailable_from_ms >= 0 || o->mode != API_MAINTENANCE_MODE_NONE;
-    o->rank = leaves || o->doubted ? OFFER_POSTPONED : OFFER_PLAIN;
+    o->rank = offer_is_leaving(o) || o->doubted ? OFFER_POSTPONED : OFFER_PLAIN;
     if (o->rank == OFFER_PLAIN)
         plain_add(offers, o);
     else

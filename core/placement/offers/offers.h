@@ -80,6 +80,12 @@ struct offers {
     struct usage free;         /* on all offers, as they came */
 };
 
+/* Whether maintenance is announced for the host of a usable offer. */
+static inline bool offer_is_leaving(const struct held_offer *o)
+{
+    return o->offer.unavailable_from_ms >= 0 || o->mode != API_MAINTENANCE_MODE_NONE;
+}
+
 /* Usable offers have positions in the order in which they are tried. They are valid until an offer is added or removed,
  * which does not happen while a group is evaluated. */
 static inline uint32_t offers_end(const struct offers *o)

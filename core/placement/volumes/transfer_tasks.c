@@ -1,6 +1,7 @@
 #include "core/placement/volumes/transfer_tasks.h"
 
 #include "core/placement/agents/agent_roster.h"
+#include "core/placement/agents/black_holes.h"
 #include "core/placement/fit/bookings.h"
 #include "core/placement/placement_impl.h"
 #include "core/store/config_ports.h"
@@ -88,6 +89,15 @@ static bool unsuited(struct buf *why, const char *obstacle)
     return false;
 }
 
+/* Whether the agent gets data that no user has sent to it. */
+static bool is_fit_for_data(const struct sched *s, const struct held_offer *o)
+{
+    if (o->rank == OFFER_PLAIN) return true;
+
+    /* Jobs that crash without their database cause a doubt, which must not keep that database from returning. */
+    return o->rank == OFFER_POSTPONED && !offer_is_leaving(o) && no_agent_is_trusted(s);
+}
+
 static bool agent_suits(struct sched *s, const struct copy_search *search, struct held_offer *o, struct buf *why)
 {
     const struct copy_wish *w = search->wish;
@@ -98,7 +108,7 @@ static bool agent_suits(struct sched *s, const struct copy_search *search, struc
 
     if (!w->config) {
         bool is_open = filter_host(offer_host(s, o), &(struct api_task_config){ .job = w->volume.job });
-        return (is_open && o->rank == OFFER_PLAIN) || unsuited(why, "it is dedicated, suspect or in maintenance");
+        return (is_open && is_fit_for_data(s, o)) || unsuited(why, "it is dedicated, suspect or in maintenance");
     }
 
     const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_HOST, o->offer.hostname);
@@ -139,9 +149,7 @@ static struct held_offer *search_agents(struct sched *s, const struct copy_searc
     for (uint32_t i = 0, cost = 0; i < n && cost < SEARCH_COST; i++) {
         struct held_offer *o = offers_at(all, (first + i) % n);
         if (!o || o == own) continue;
-
-        /* An agent that is about to leave gets data only on request. */
-        if (w->host.p ? !str_eq(w->host, o->offer.hostname) : o->rank != OFFER_PLAIN) continue;
+        if (w->host.p ? !str_eq(w->host, o->offer.hostname) : !is_fit_for_data(s, o)) continue;
 
         if (agent_suits(s, search, o, why)) return o;
         cost += 1 + (w->config ? filter_cost(w->config->api) : 0);

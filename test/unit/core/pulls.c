@@ -240,6 +240,18 @@ static void test_a_release_stops_nothing_during_a_pull_of_an_hour(void **state)
     assert_int_equal(world.n_late_pulls, 0);
 }
 
+/* The offers of doubted agents have the same rank. */
+static void test_a_release_resolves_its_image_on_an_agent_that_is_the_last_choice(void **state)
+{
+    (void)state;
+    call("startMaintenance", "{'hosts':{'hostNames':['host-a0','host-a1','host-a2']}}");
+    world.registry_is_down = true;
+    start_release("latest", 1, false);
+    assert_int_equal(await_release(), API_RELEASE_STATE_FAILED);
+    EXPECT_IN(newest_release()->summary.p, "could not be pulled");
+    for (int i = 0; i < world.n_launches; i++) assert_true(world.launches[i].is_probe);
+}
+
 static void test_a_pull_has_a_time_limit(void **state)
 {
     (void)state;
@@ -430,6 +442,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_release_stops_nothing_during_a_pull_of_an_hour),
+        TEST(test_a_release_resolves_its_image_on_an_agent_that_is_the_last_choice),
         TEST(test_a_pull_has_a_time_limit),
         TEST(test_a_plain_update_pulls_on_each_agent_beyond_its_deadline_and_a_failover),
         TEST(test_a_failed_pull_fails_a_plain_update_and_stops_nothing),
