@@ -341,18 +341,28 @@ test-cluster: mesos-programs ## one cluster's life on a real Mesos, its launches
 test-aurora: has-aurora deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
 	+@$(SUBMAKE) all
 	@AURORA_BIN="$(AURORA_BIN)" BUILD=build PYTHONPATH=test/lib $(PYTHON) -B test/java_aurora.py -v $(if $(ONLY),-k $(ONLY))
-.PHONY: has-mesos has-aurora release-check
+.PHONY: has-mesos has-aurora release-check release-server release-cluster release-code
 has-mesos:
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
-RELEASE_STEPS := test-all pairs test-cluster test-package
 # The caller's values of these variables would narrow a step.
 WHOLE_STEP := ONLY= TEST_OPTIONS= FILES= QUICK_LINT= MINUTES= PACKAGES= SUITES=
+# $(1): the targets, $(2): their variables, $(3): words before the command.
+run_steps = for step in $(1); do began=$$(date +%s); MAKEFLAGS= $(3) $(MAKE) --no-print-directory $$step $(WHOLE_STEP) $(2) || exit; \
+    echo "== make $$step has passed in $$(($$(date +%s) - began)) s"; done
 release-check: has-mesos ## what a release must pass, as root: make release-check MESOS_BIN=DIR
 	@test "$(IS_ROOT)" || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
-	+@for step in $(RELEASE_STEPS); do began=$$(date +%s); $(MAKE) --no-print-directory $$step $(WHOLE_STEP) || exit; \
-	    echo "== make $$step has passed in $$(($$(date +%s) - began)) s"; done
+	+@$(call run_steps,test-all,TEST_OPTIONS=--tier=all)
+	+@$(MAKE) --no-print-directory -j1 mesos-programs deps-deb deps-bench deps-lint
+	+@$(MAKE) --no-print-directory -j3 release-server release-cluster release-code
+# The first two mostly wait, so all run side by side. What they need is installed before, since only one apt can run.
+release-server:
+	+@$(call run_steps,pairs test-package)
+release-cluster:
+	+@$(call run_steps,test-cluster)
+release-code:
+	+@$(call run_steps,slow-checks,,nice -n 19)
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local
