@@ -197,8 +197,8 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
         return true;
     }
 
-    if (is_forced && names_registry(image_name(task)) && !is_pulled_by_force(s, task) && own->state == PULL_DONE &&
-        !has_pulled(x, image_name(task)) && job_is_live(s, j->key))
+    bool is_held_back = is_forced && names_registry(image_name(task)) && !is_pulled_by_force(s, task);
+    if (is_held_back && own && own->state == PULL_DONE && !has_pulled(x, image_name(task)) && job_is_live(s, j->key))
         j->image_remark = STR("gets the image that the agent has, because it has data; " FOR_A_NEWER_IMAGE);
     const struct pull_result *result = pulls ? ask(s, x, task, (struct launch_image){ 0 }, PULL_ALWAYS) : own;
     if (!result) return false;
