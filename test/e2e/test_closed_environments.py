@@ -99,7 +99,8 @@ class Scenario:
         """The agent and the description of each job's container."""
         found = {}
         for agent in self.agents:
-            listed = agent.run("docker ps -q | xargs -r docker inspect", check=False).stdout
+            # A container that ends between the two commands must not hide the others.
+            listed = agent.run("docker ps -q | xargs -r docker inspect 2>/dev/null", check=False).stdout
             for one in json.loads(listed) if listed.startswith("[") and listed.endswith("]\n") else []:
                 found |= {text[4:]: (agent, one) for text in one["Config"]["Env"] if text.startswith("KEY=")}
         return found
