@@ -269,9 +269,22 @@ static bool keeps_owner(const struct run *run, const char *path)
     return stat(path, &st) == 0 && (st.st_uid != 0 || (st.st_gid != 0 && st.st_gid != VOLUME_GID));
 }
 
-static bool open_for_image_user(const struct run *run, const char *path)
+/* As with `data.mounts`. */
+static bool mounts_subdirectory(const Mesos__ContainerInfo *container, const Mesos__Resource *r)
+{
+    for (size_t i = 0; i < container->n_volumes; i++) {
+        struct str rest = str_c(container->volumes[i]->host_path ? container->volumes[i]->host_path : "");
+        if (str_eq(str_cut(&rest, '/'), str_c(r->disk->volume->container_path)) && rest.n) return true;
+    }
+    return false;
+}
+
+static bool open_for_image_user(const struct run *run, const Mesos__Resource *r, const char *path)
 {
     if (run->config->is_private || !task_info_is_docker(run->info)) return true;
+
+    /* All may write those subdirectories, so the ACL of the scheduler's check must keep the host's users out. */
+    if (mounts_subdirectory(run->info->container, r)) return let_others_list(path, NEW_MODE, S_IXOTH);
 
     /* The ACL for an image's USER shows as the group's right to write. */
     return let_others_list(path, NEW_MODE, S_IWGRP | S_IXOTH);
@@ -295,7 +308,7 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
     if (!make_volume(path)) return NULL;
     if (keeps_owner(run, path)) return path;
     if (s->has_user && chown(path, s->uid, s->gid)) return NULL;
-    return open_for_image_user(run, path) ? path : NULL;
+    return open_for_image_user(run, r, path) ? path : NULL;
 }
 
 static bool add_to_sandbox(const struct run *run, const char *name, const char *directory, struct arena *a)
