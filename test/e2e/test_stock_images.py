@@ -116,7 +116,11 @@ class StockImages(OnAgents):
 
         self.wait_updates()
         self.kill_all()
-        self.run_job(key, command=IDLE, data={"size": "10 MB", "mounts": {"link": "/a"}}, **job)
+        linked = {"job": key, "cpus": 0.1, "ram": "64 MB", "command": IDLE,
+                  "data": {"size": "10 MB", "mounts": {"link": "/a"}}, **job}
+        self.assertIn("--start-empty", self.c.rpc("applyJob", **linked)["details"][0]["message"])
+        response = self.c.rpc("applyJob", request={"file": json.dumps(linked), "startEmpty": True})
+        self.assertEqual(response["responseCode"], "OK", response)
         self.wait_reason("parts", "is a file or a link")
         self.assertEqual([f.read_text() for f in self.dir.glob("**/volumes/**/roles/aurora/*/top")], ["top\n"])
 
