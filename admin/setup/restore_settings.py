@@ -86,8 +86,14 @@ def local_settings(state: State, present: Mapping[str, str], is_rehearsal: bool)
     text = old_text(state, paths.LOCAL_SETTINGS)
     for name in openings(state, is_rehearsal):
         text = re.sub(rf"(?m)^[ \t]*(?:export +)?{name}=", r"# Not restored: \g<0>", text)
-    chosen = [f'{name}="{present[name]}"' for name in ("OPEN_PORTS", "FIREWALL", "LOCAL_FLAGS")
-              if present.get(name, "") not in ("", "true")]
+
+    # Jobs may need the old flags, such as attributes. Of two values for one flag, the later counts.
+    values = dict(present)
+    old_flags, own_flags = old_variable(state, paths.LOCAL_SETTINGS, "LOCAL_FLAGS"), present.get("LOCAL_FLAGS", "")
+    if own_flags and not own_flags.startswith(old_flags):
+        values["LOCAL_FLAGS"] = f"{old_flags} {own_flags}"
+    chosen = [f'{name}="{values[name]}"' for name in ("OPEN_PORTS", "FIREWALL", "LOCAL_FLAGS")
+              if values.get(name, "") not in ("", "true")]
     return settings.encode("\n".join([text.rstrip("\n"), *chosen, ""]) if text else "")
 
 

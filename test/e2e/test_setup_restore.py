@@ -141,6 +141,12 @@ class RulesTest(unittest.TestCase):
         own = {"FIREWALL": "false", "OPEN_PORTS": ""}
         self.assertEqual(restore_settings.local_settings(state, own, False).splitlines()[-1], b'FIREWALL="false"')
 
+    def test_the_flags_of_a_new_machine_follow_the_old_ones(self) -> None:
+        state = restore_copies.State(b"", {}, {"files/etc/default/aurora-local": b"LOCAL_FLAGS=--old\n"})
+        for present in "--own", "--old --own":
+            lines = restore_settings.local_settings(state, {"LOCAL_FLAGS": present}, False).splitlines()
+            self.assertEqual(lines[-1], b'LOCAL_FLAGS="--old --own"')
+
     def test_a_job_that_is_created_at_the_last_moment_is_not_overwritten(self) -> None:
         with Cluster(simulate=True) as c:
             c.rpc("stageRecovery", backupId=c.rpc("performBackup")["result"]["writtenBackup"]["backupId"])
