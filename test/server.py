@@ -144,6 +144,13 @@ class LifeTest(ProductionTest):
             self.until(f"orders after {after}", lambda: len(results()) > n + 25)
             self.assertEqual(set(results()), {"0"}, after)
 
+        def problems_of_docker() -> list[str]:
+            """The hourly dump fails if it begins during a fault. By the end, it must have been repeated."""
+            has_begun = time.time() // 3600 != hour
+            return [kind for kind in problems() if not (has_begun and kind == "volume_backup_failing")]
+
+        hour = time.time() // 3600
+
         # The reboot or a kill may have interrupted the backup that follows the guide's restore.
         self.until("the backup is repeated", lambda: "volume_backup_failing" not in problems())
         before, usual = (self.server.run(CONTAINERS).stdout, self.running("shop")), problems()
@@ -153,11 +160,11 @@ class LifeTest(ProductionTest):
         for fault in "restart docker", "kill -s KILL --kill-who=main docker", "kill -s KILL --kill-who=main containerd":
             self.server.run(f"systemctl {fault}")
             goes_on(fault)
-            self.assertEqual(problems(), usual)
+            self.assertEqual(problems_of_docker(), usual)
 
         self.server.run("systemctl stop docker.socket docker")
         time.sleep(120)
-        self.assertCountEqual(problems(), [*usual, "docker_down"])
+        self.assertCountEqual(problems_of_docker(), [*usual, "docker_down"])
         self.assertIn("systemctl restart containerd docker", self.type("aurora_admin check", 2))
         self.server.run("systemctl restart containerd docker")
         goes_on("two minutes without Docker")
