@@ -3,6 +3,8 @@ import json
 import operator
 import pathlib
 import re
+import signal
+import time
 import unittest
 
 from cluster import Process, free_port, wait_until
@@ -14,6 +16,7 @@ from trimming import LINE, append, numbered, trim
 TIER = "full"
 
 PACKAGE = pathlib.Path(ROOT, "build/syslog-ng")
+RELOAD_EVERY_S = 3  # The guide's cron job, sped up.
 
 
 class Syslog(Process):
@@ -64,6 +67,18 @@ class ShippingTest(TaskClientTest):
         text = "".join(path.read_text() for path in sorted(self.logs.glob("www/prod/web/*.json")))
         return [json.loads(line) for line in text.split("\n")[:-1]]
 
+    def wait_with_reloads(self, condition):
+        wait_until(lambda: "starting up" in self.shipper.log, DEADLINE_S, what="the shipper handles signals")
+        due = time.monotonic() + RELOAD_EVERY_S
+
+        def check():
+            nonlocal due
+            if time.monotonic() >= due:
+                self.shipper.popen.send_signal(signal.SIGHUP)
+                due = time.monotonic() + RELOAD_EVERY_S
+            return condition()
+        wait_until(check, DEADLINE_S, pause=0.2, what="the lines are stored")
+
     def wait_for_stdout(self, wanted):
         def stored():
             return "".join(r["line"] + "\n" for r in self.records() if r["stream"] == "stdout").encode()
@@ -79,12 +94,27 @@ class ShippingTest(TaskClientTest):
                   for sidecar, stream, line in (("", "stdout", '<3>"out"'), ("", "stderr", "err"),
                                                 (".side", "stdout", "aside"))}
         labels = operator.itemgetter("job", "instance", "task", "stream", "line")
-        wait_until(lambda: wanted <= set(map(labels, self.records())), DEADLINE_S, pause=0.2)
+        self.wait_with_reloads(lambda: wanted <= set(map(labels, self.records())))
+
+    def test_files_that_appear_while_the_shipper_lists_their_directory(self):
+        self.shipper.stop()
+        files = 1500
+        for number in range(files):
+            if number == files // 5:
+                self.shipper.spawn()
+            path = self.links / f"www/prod/web/{number % 3}/{number}.stdout"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(f"{number}\n")
+            time.sleep(0.0005)
+        wait_until(self.records, DEADLINE_S, what="the shipper runs again")
+        self.wait_with_reloads(lambda: len(self.records()) >= files)
+        self.assertEqual(sorted(int(record["line"]) for record in self.records()), list(range(files)))
 
     def test_trimming_and_restarts(self):
         path = self.links / f"www/prod/web/0/{self.deploy('web')}.stdout"
         wait_until(path.exists, DEADLINE_S)
         append(path, numbered(0, 1000))
+        self.wait_with_reloads(self.records)
         self.wait_for_stdout(numbered(0, 1000))
 
         # Trimming behind the shipper changes nothing.
