@@ -337,6 +337,15 @@ class Pruning(ImageCase):
         subprocess.run(["sh", "-c", script, ROOT], cwd=kept.parent, check=True)
         self.assertEqual(len(list(kept.iterdir())), 3)
 
+    def test_an_image_that_starts_during_a_review_stays_the_newest(self):
+        kept = Path(self.enterContext(tempfile.TemporaryDirectory()), ".kept")
+        kept.mkdir()
+        (kept / "old@job").touch()
+        script = """engine() { sleep 0.1; touch .kept/new@job; sleep 0.1; echo container; }
+            program=engine; . "$0/mesos/local/agent/container/pulled_images.sh"; review_kept_images 600"""
+        subprocess.run(["sh", "-c", script, ROOT], cwd=kept.parent, check=True)
+        self.assertLess((kept / "old@job").stat().st_mtime_ns, (kept / "new@job").stat().st_mtime_ns)
+
 
 @extended
 class AgentUpkeep(unittest.TestCase):

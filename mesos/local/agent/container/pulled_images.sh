@@ -90,13 +90,15 @@ keep_image() {
 
 # Gives up the images of each job that has had no container for $1 seconds.
 review_kept_images() {
+    # A record gets the time of the listing, so that it stays behind that of an image which has started since.
+    listed=$(date +%s.%N)
     # shellcheck disable=SC2012 # the names are ids and keys of jobs
     ls -t "$kept" 2>/dev/null | awk -F@ '!seen[$2]++ { print $1, $2 }' | while read -r id job; do
         # The newest image may be that of a release that has failed, beside which an older one still runs.
         for record in "$kept/$id@$job" "$kept/"*"@$job"; do
             image=${record##*/}
             users=$("$program" ps --all --quiet --filter "ancestor=${image%%@*}") || return
-            [ -z "$users" ] || { touch "$kept/$id@$job" && break; }
+            [ -z "$users" ] || { touch -c -d "@$listed" "$kept/$id@$job" && break; }
         done
         [ "$(age_of "$kept/$id@$job")" -gt "$1" ] || continue
         for record in "$kept/"*"@$job"; do stop_keeping "$record"; done
