@@ -290,6 +290,7 @@ struct file_request {
     struct control c;
     int status;
     struct file_request *next;
+    struct file_request *next_in_batch; /* of those that share a search of /proc */
 };
 
 static bool is_for_machine(const struct http_request *r)
@@ -303,30 +304,77 @@ static bool is_for_statistics(const struct http_request *r)
     return str_eq(r->path, STR("/monitor/statistics")) || is_for_machine(r);
 }
 
+static void finish(struct file_request *f)
+{
+    LL_DELETE(f->c.w->file_requests, f);
+    if (f->original) respond(f->original, f->status, &f->c);
+    buf_release(&f->c.out);
+    arena_release(&f->arena);
+    free(f);
+}
+
 static void read_files(uv_work_t *work)
 {
     struct file_request *f = work->data;
-    if (!is_for_statistics(&f->copy)) {
-        f->status = dispatch(&f->c);
-        return;
-    }
-    if (!f->c.w->runner) return; /* simulated tasks have no processes */
-    if (f->needs_census) memory_census_take(&f->c.census);
-    memory_census_apportion(&f->c.census);
-    if (f->c.machine) machine_use_measure(f->c.machine);
+    f->status = dispatch(&f->c);
 }
 
 static void on_files_read(uv_work_t *work, int status)
 {
     (void)status;
-    struct file_request *f = work->data;
-    LL_DELETE(f->c.w->file_requests, f);
-    if (f->original && is_for_statistics(&f->copy)) f->status = dispatch(&f->c);
-    if (f->original) respond(f->original, f->status, &f->c);
-    buf_release(&f->c.out);
-    free(f->c.census.processes);
-    arena_release(&f->arena);
-    free(f);
+    finish(work->data);
+}
+
+static void measure(uv_work_t *work)
+{
+    struct file_request *first = work->data;
+    if (!first->c.w->runner) return; /* simulated tasks have no processes */
+    if (first->needs_census) memory_census_take(&first->c.census);
+    memory_census_apportion(&first->c.census);
+    for (const struct file_request *f = first; f; f = f->next_in_batch)
+        if (f->c.machine) machine_use_measure(f->c.machine);
+}
+
+static void start_measuring(struct wire *w);
+
+static void on_measured(uv_work_t *work, int status)
+{
+    (void)status;
+    struct file_request *first = work->data;
+    struct wire *w = first->c.w;
+    struct memory_census census = first->c.census;
+    for (struct file_request *f = first, *next; f; f = next) {
+        next = f->next_in_batch;
+        f->c.census = census;
+        if (f->original) f->status = dispatch(&f->c);
+        finish(f);
+    }
+    free(census.processes);
+    w->is_measuring = false;
+    start_measuring(w);
+}
+
+/* On a busy machine, a search of /proc takes seconds. One runs at a time, for all requests that have waited for it, so
+ * that the pool keeps threads for output and volumes. */
+static void start_measuring(struct wire *w)
+{
+    if (w->is_measuring) return;
+    struct file_request *first = NULL;
+    for (struct file_request *f = w->file_requests, *next; f; f = next) {
+        next = f->next;
+        if (!is_for_statistics(&f->copy)) continue;
+        if (!f->original) {
+            finish(f);
+            continue;
+        }
+        if (is_for_machine(&f->copy) && w->runner) f->c.machine = machine_use_begin(w->runner, &f->arena);
+        f->next_in_batch = first;
+        first = f;
+    }
+    if (!first) return;
+    first->needs_census = w->runner && runner_needs_census(w->runner);
+    w->is_measuring = true;
+    uv_queue_work(w->loop, &first->work, measure, on_measured);
 }
 
 static void queue_file_request(const struct control *c)
@@ -336,10 +384,11 @@ static void queue_file_request(const struct control *c)
     f->copy.path = arena_str(&f->arena, c->r->path);
     f->copy.query = arena_str(&f->arena, c->r->query);
     f->c.r = &f->copy;
-    if (is_for_machine(c->r) && c->w->runner) f->c.machine = machine_use_begin(c->w->runner, &f->arena);
-    f->needs_census = c->w->runner && runner_needs_census(c->w->runner);
     LL_PREPEND(c->w->file_requests, f);
-    uv_queue_work(c->w->loop, &f->work, read_files, on_files_read);
+    if (is_for_statistics(c->r))
+        start_measuring(c->w);
+    else
+        uv_queue_work(c->w->loop, &f->work, read_files, on_files_read);
 }
 
 void endpoints_abandoned(const struct http_request *r, struct wire *w)
@@ -347,7 +396,7 @@ void endpoints_abandoned(const struct http_request *r, struct wire *w)
     for (struct file_request *f = w->file_requests; f; f = f->next) {
         if (f->original != r) continue;
         f->original = NULL;
-        (void)uv_cancel((uv_req_t *)&f->work);
+        if (!is_for_statistics(&f->copy)) (void)uv_cancel((uv_req_t *)&f->work);
     }
 }
 

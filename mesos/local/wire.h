@@ -23,7 +23,8 @@ struct wire {
     struct master *m;
     struct runner *runner;
     struct volume_store *volumes;
-    struct file_request *file_requests; /* those of endpoints.c that are in the thread pool */
+    struct file_request *file_requests; /* those of endpoints.c that are in the thread pool, or wait for it */
+    bool is_measuring;                  /* some of them search /proc */
     struct agent_api *api;
     struct advisor *advisor; /* NULL without --private, and while closing */
     struct guard *guard;

@@ -1,5 +1,6 @@
 """mesos-local as a process. Commands really run, their output can be read, and nothing is left behind; authentication, faults and fail-over
 over the network."""
+import http.client
 import json
 import os
 import pwd
@@ -394,6 +395,31 @@ class Files(Local):
         for _ in range(64):
             self.control("/faults", action="drop", direction="in", message="Never")
         self.assertEqual(self.status("/control/faults", {"action": "drop", "direction": "in", "message": "Never"}), 409)
+
+
+class BusyMachine(Local):
+    def test_files_do_not_wait_for_statistics(self):
+        self.start("--verbose")
+        peer = self.peer()
+        peer.register()
+        self.run_task(peer, "for i in $(seq 400); do sleep 999 & done; echo started; wait")
+        until(self.output)
+        paths = ["/monitor/statistics", "/monitor/machine"] * 12 + ["/sandbox/t/stderr"]
+        connections = [http.client.HTTPConnection(self.master, timeout=SECONDS) for _ in paths]
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            for connection, path in zip(connections, paths):
+                self.addCleanup(connection.close)
+                connection.request("GET", path)
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+        responses = [connection.getresponse() for connection in connections]
+        self.assertEqual({response.status for response in responses}, {200})
+        for response in responses[:-1:2]:
+            self.assertGreater(json.load(response)[0]["statistics"]["mem_rss_bytes"], 0)
+        with open(f"{self.dir}/mesos-local.log") as log:
+            before_the_file = log.read().partition(paths[-1])[0]
+        self.assertLess(before_the_file.count("/monitor/"), len(paths) // 2)
 
 
 class Network(Local):
