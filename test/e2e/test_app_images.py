@@ -341,9 +341,14 @@ class Pruning(ImageCase):
         kept = Path(self.enterContext(tempfile.TemporaryDirectory()), ".kept")
         kept.mkdir()
         (kept / "old@job").touch()
-        script = """engine() { sleep 0.1; touch .kept/new@job; sleep 0.1; echo container; }
+        # The clock of files is coarse, so the engine responds only when that clock has passed the new image's start.
+        script = """engine() {
+                touch -d "@$(date +%s.%N)" .kept/new@job
+                until touch now && [ now -nt .kept/new@job ]; do :; done
+                echo container
+            }
             program=engine; . "$0/mesos/local/agent/container/pulled_images.sh"; review_kept_images 600"""
-        subprocess.run(["sh", "-c", script, ROOT], cwd=kept.parent, check=True)
+        subprocess.run(["sh", "-c", script, ROOT], cwd=kept.parent, check=True, timeout=DEADLINE_S)
         self.assertLess((kept / "old@job").stat().st_mtime_ns, (kept / "new@job").stat().st_mtime_ns)
 
 
