@@ -285,6 +285,7 @@ def leader(build, scenario):
             script = BEHAVIOURS["fail"].replace("lifetime=200", "lifetime=50")
             c.master.post("/control/tasks/script", {"label": BEHAVIOUR_LABEL, "value": "fail", "script": script})
         c.scheduler.start()
+        c.wait_ready()
         wait_until(lambda: c.scheduler.var("outstanding_offers") == len(RACKS), START_S, what="the offers of all agents")
         yield c, c.scheduler
 
