@@ -82,6 +82,27 @@ class Redundancy(CheckTest):
         self.aurora("agent", "drain", "--yes", HOSTS[1])
         self.check("--may-stop", HOSTS[1])
 
+    @in_ci
+    def test_a_database_holds_its_server_although_the_leader_has_no_list_of_agents(self) -> None:
+        c = self.group(agents=1, flags=["-mesos_role=aurora"], master_flags=[f"--agent-hostname={HOSTS[1]}"])
+        c.master.start()
+        c.master.post("/control/responses", {"path": "/master/slaves", "body": "not a list"})
+        c.zk.start()
+        for s in c.schedulers:
+            s.start(active=False)
+        c.wait_ready()
+
+        job = {"command": "sleep 9999", "data": {"size": 10}, "update": {"watch": "0s"}}
+        self.aurora("job", "run", "www-data/prod/db", "-", stdin=json.dumps(job).encode())
+        self.assert_finding(self.check("--may-stop", HOSTS[1], status=1), "WARNING", "www-data/prod/db has its only")
+
+    def test_the_check_knows_an_agent_that_has_just_joined(self) -> None:
+        c = self.group(agents=1)
+        c.start()
+        for host in HOSTS[1:]:
+            c.master.post("/control/agents/add", {"hostname": host})
+            self.assert_finding(self.check("--may-stop", host), "NOTE", f"It is also the agent {host}")
+
     def test_a_zookeeper_that_is_frozen_dead_or_alone(self) -> None:
         c = self.group(zk=3)
         for config in Path(c.dir).glob("zookeeper*.cfg"):

@@ -95,7 +95,7 @@ bool check_read(struct check *c, const struct hosts *only);
 void check_read_problems(struct check *c, const struct hosts *only);
 /* Only waits for the leader's report, and takes the schedulers and agents. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
-/* The report after a new count of the servers. Takes its agents. NULL after a finding. */
+/* The report after a new survey and a new count of the servers. Takes its agents. NULL after a finding. */
 const struct node *check_read_servers(struct check *c);
 void check_zookeeper_repair(struct check *c, const struct node *report);
 

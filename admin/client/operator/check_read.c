@@ -325,6 +325,9 @@ bool check_finds_leader(struct check *c)
 
 const struct node *check_read_servers(struct check *c)
 {
+    /* A new leader has no list of agents yet, and an earlier list may lack one. */
+    if (!fetch_report(c, "survey")) return NULL;
+
     const struct node *report = fetch_report(c, "census");
     if (report) read_agents(c, report, &(struct hosts){ 0 });
     return report;

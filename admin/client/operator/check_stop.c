@@ -114,10 +114,15 @@ static void judge_edges(struct check *c, struct server *s)
         check_add_finding(c, LEVEL_NOTE, NULL, "edges: %u would be left.", n_left);
 }
 
-static bool runs_elsewhere(const struct api_volumes_result *all, const struct api_job_key *job, const char *host)
+static bool is_used_on(const struct api_persistent_volume *v, const struct server *s)
+{
+    return v->task_id.p && v->host.p && has_name(s, v->host.p);
+}
+
+static bool runs_elsewhere(const struct api_volumes_result *all, const struct api_job_key *job, const struct server *s)
 {
     for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++)
-        if (v->task_id.p && !str_eq(v->host, str_c(host)) && job_key_eq(v->job, job)) return true;
+        if (v->task_id.p && job_key_eq(v->job, job) && !is_used_on(v, s)) return true;
     return false;
 }
 
@@ -143,7 +148,11 @@ static void judge_agent(struct check *c, const char *host)
 {
     check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", host);
     judge_pinned_instances(c, host);
+}
 
+/* Each volume names its host, so this holds even if the master does not list its agents. */
+static void judge_volumes(struct check *c, const struct server *s)
+{
     struct api_response *r;
     struct api_list_volumes_args everything = { 0 };
     if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &everything, RPC_REPEAT, &client.arena, &r) || !r->result ||
@@ -154,7 +163,7 @@ static void judge_agent(struct check *c, const char *host)
 
     const struct api_volumes_result *all = r->result->volumes_result;
     for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++) {
-        if (!v->task_id.p || !str_eq(v->host, str_c(host)) || runs_elsewhere(all, v->job, host)) continue;
+        if (!is_used_on(v, s) || runs_elsewhere(all, v->job, s)) continue;
         check_add_finding(c, LEVEL_WARNING, NULL,
                           "volumes: %s has its only instance there. Move it with 'aurora volume move', or drain the "
                           "agent to accept the outage.",
@@ -187,6 +196,7 @@ static void judge_server(struct check *c, const struct node *report, const char 
 
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
         if (has_name(&s, a->host)) judge_agent(c, a->host);
+    judge_volumes(c, &s);
     check_zookeeper_repair(c, report);
 }
 
