@@ -84,6 +84,10 @@ class EnsembleTest(unittest.TestCase):
         self.mark = len(self.leader.log)
         self.k = client(self, self.c.zk.address)
 
+        # A leader is active before ZooKeeper has stored its advertisement.
+        wait_until(lambda: only_member(self.k)["serviceEndpoint"]["port"] == self.leader.http_port, DEADLINE_S,
+                   what="the leader is advertised")
+
     ends = Cleaned.ends
 
     def test_what_clients_see(self):
@@ -295,6 +299,7 @@ class PermissionTest(Cleaned):
         self.c = self.cluster(zk=True, simulate=True, flags=["-zk_chroot_path=/base", "-zk_digest_credentials=aurora:secret"])
         self.c.start()
         self.k = client(self, self.c.zk.address)
+        only_member(self.k, "/base" + PATH)
 
     def test_what_others_may(self):
         member = f"/base{PATH}/{children(self.k, '/base' + PATH, 'member_')[0]}"
