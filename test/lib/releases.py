@@ -11,9 +11,9 @@ from pathlib import Path
 
 from tree import ROOT, make
 
-# 0.0.1, and 0.1.0 to 0.9.0
+# 0.0.1, and 0.1.0 to 0.10.0
 RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a", "a42172af", "4f9a4cfc", "0a334dae", "394f7f58",
-            "2a6c8ca1"]
+            "2a6c8ca1", "3b76c107"]
 
 
 def build_release(commit, optimized=False, targets=("all",), replaced=()):
