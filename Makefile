@@ -69,7 +69,7 @@ PROTOS := $(wildcard mesos/*.proto log/*.proto)
 PROTO_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 PROTO_H := $(PROTO_C:.c=.h)
 IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
-GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(GEN)/released_options.gen.h $(PROTO_H)
+GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
 # An unpacked archive may be inside another project's repository.
 GIT := $(if $(wildcard .git),git,false)
 # What /vars says about the build. The date is that of the commit, so that two builds of a commit are equal.
@@ -143,12 +143,6 @@ $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scrip
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
 	    printf '#define SHORT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; \
 	    sed -f $(<D)/shorten.sed -f $< $$script; echo; done > $@
-
-# Each option of the clients, with the number of releases whose recorded interface has it.
-$(GEN)/released_options.gen.h: $(sort $(wildcard test/data/releases/*.txt))
-	@mkdir -p $(@D)
-	@{ echo '#define RELEASED_OPTIONS \'; grep -hE '^option aurora(_admin)? .* --' test/data/releases/*.txt | LC_ALL=C sort | uniq -c | \
-	    sed -E 's/ *([0-9]+) option (.*) --(.*)/{ "\2", "\3", \1 }, \\/'; echo; } > $@
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)

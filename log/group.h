@@ -39,8 +39,6 @@ void log_join_group(struct log *l, uint32_t changes);
 bool log_may_join(const struct log *l, const struct membership *m);
 /* m is a later membership of this log, one that log_may_join(), or one that quorum_prefers(). */
 void log_adopt(struct log *l, const struct membership *m);
-/* A registered scheduler that knows nothing of memberships takes part: opens the membership. */
-void log_hear_older(struct log *l);
 
 /* As log_append(): writes the membership, then repeats phase 1 with its voters. The caller must hold the lease, and
  * `next` must come from log/paxos/reconfigure.h. */

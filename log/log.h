@@ -140,7 +140,7 @@ bool log_is_uninitialized(const struct log *l);
 /* While set, an empty replica does not begin a new log, since there is one that other replicas hold. */
 void log_exists_elsewhere(struct log *l, bool exists);
 
-/* This replica's id and its membership, in the form that releases up to 0.2.0 store and announce. */
+/* This replica's id and its membership, in the form that the metadata and the group's record have. */
 const struct quorum_record *log_quorum_record(const struct log *l);
 
 #endif

@@ -48,7 +48,6 @@ void log_group_distrust_id(struct log *l)
     log_group_update(l);
 }
 
-/* The quorum record is what a release up to 0.2.0 finds after a rollback. */
 void log_group_update(struct log *l)
 {
     struct log_group *g = &l->group;
@@ -139,9 +138,7 @@ void log_adopt(struct log *l, const struct membership *m)
 {
     assert(membership_supersedes(m, &l->group.membership) || log_may_join(l, m) ||
            membership_find(m, l->record.replica));
-    struct membership whole = *m;
-    log_writer_restore_origin(l, &whole);
-    adopt(l, &whole, NULL);
+    adopt(l, m, NULL);
     log_run(l);
 }
 
@@ -175,12 +172,6 @@ static void open_membership(struct log *l)
     if (m.open) return;
     m.open = true;
     adopt(l, &m, NULL);
-}
-
-void log_hear_older(struct log *l)
-{
-    open_membership(l);
-    log_run(l);
 }
 
 bool log_is_import(const struct log *l)

@@ -181,9 +181,6 @@ uint64_t log_writer_deadline(const struct log *l);
 void log_writer_answer(struct log *l, uint64_t request, unsigned member, const struct message *m);
 /* This replica votes now: an election that waited for that begins. */
 void log_writer_may_begin(struct log *l);
-/* Releases up to 0.5.0 drop all or a part of the origin. If *reported is the change that this writer has just
- * decided, it gets the origin of that change. */
-void log_writer_restore_origin(const struct log *l, struct membership *reported);
 /* The epoch has changed, by this entry or, if it is NULL, by a peer's report. */
 void log_writer_reconfigure(struct log *l, const struct action *entry);
 /* The storage has failed. */

@@ -194,15 +194,6 @@ void log_reconfigure(struct log *l, struct log_req *r, const struct membership *
     log_run(l);
 }
 
-void log_writer_restore_origin(const struct log *l, struct membership *reported)
-{
-    const struct log_writer *w = &l->writer;
-    struct membership decided;
-    if (w->coordinator.state != COORDINATOR_WRITE_LEARN) return;
-    if (membership_entry_decode(w->change.data, w->change.len, &decided) != 0) return;
-    if (reported->log == decided.log && reported->epoch == decided.epoch) reported->origin = decided.origin;
-}
-
 static bool has_adopted_own_change(const struct log *l)
 {
     struct buf adopted = { 0 };

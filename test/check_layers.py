@@ -5,7 +5,7 @@ import re
 import sys
 
 C11 = set("assert ctype errno float inttypes limits math stdalign stdarg stdbool stddef stdint stdio stdlib stdnoreturn "
-          "string".split())
+          "string".split()) | {"iconv"}  # the C library's converter of text
 # Functions of those headers that reach the outside world have no place in pure modules either.
 IMPURE = re.compile(r"\b(fopen|fread|fwrite|printf|fprintf|puts|getenv|system|rand|srand|time|clock|exit|gettimeofday|"
                     r"clock_gettime|socket|open|read|write)\s*\(")

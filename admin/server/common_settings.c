@@ -39,7 +39,6 @@ static const struct common_flag {
     /* Data and secrets */
     { FLAG_mesos_role, BY_TEXT },
     { FLAG_shared_storage, BY_TEXT },
-    { FLAG_await_shared_directories, BY_TRUTH },
     { FLAG_secrets_key_file, BY_PRESENCE },
     { FLAG_secrets_dir, BY_PRESENCE },
 

@@ -8,7 +8,7 @@
 #include "admin/tools/passwordtool.h"
 #include "admin/server/process/procstats.h"
 #include "admin/server/process/memory.h"
-#include "admin/tools/quorumtool.h"
+#include "admin/tools/grouptool.h"
 #include "admin/tools/recoverytool.h"
 #include "admin/tools/restictool.h"
 #include "build_info.h"
@@ -117,8 +117,8 @@ int main(int argc, char **argv)
     if (asks_for_version(argc, argv)) return print_version();
     if (recoverytool_wants(argc, (const char *const *)argv))
         return recoverytool(argc, (const char *const *)argv, stdout, stderr);
-    if (quorumtool_wants(argc, (const char *const *)argv))
-        return quorumtool(argc, (const char *const *)argv, stdout, stderr);
+    if (grouptool_wants(argc, (const char *const *)argv))
+        return grouptool(argc, (const char *const *)argv, stdout, stderr);
     if (argc > 1 && strcmp(argv[1], "log") == 0)
         return (int)logtool(argc - 2, (const char *const *)argv + 2, stdout, stderr);
     if (argc > 1 && strcmp(argv[1], "restic") == 0) return restictool(argv + 2);

@@ -304,7 +304,6 @@ static void open_site(struct app *a)
                                .server = { .cluster_name = a->settings->sched.cluster_name,
                                            .stats_url_prefix = a->settings->sched.stats_url_prefix },
                                .cors_origin = origin,
-                               .errors_as_200 = flag_bool(a->flags, FLAG_api_v1_errors_as_200),
                                .run = run_call,
                                .arg = a };
     a->calls = calls_new(&cc);

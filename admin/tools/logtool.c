@@ -285,7 +285,6 @@ static const char USAGE[] =
     "       aurora-scheduler log initialize --path=DIR --quorum=SIZE\n"
     "       aurora-scheduler log import     --path=DIR --quorum=SIZE --backup=FILE\n"
     "       aurora-scheduler log verify-backup --backup=FILE\n"
-    "       aurora-scheduler log set-quorum | new-replica FLAGS  (see docs/log.md)\n"
     "       aurora-scheduler log new-group [--dry-run] [--force] FLAGS  (see docs/log.md)\n"
     "\n"
     "Works on the log directory (-native_log_file_path) of a stopped scheduler, and prints JSON lines.\n"

@@ -54,10 +54,6 @@ struct addresses {
     struct sched_timer work, upkeep;
     bool is_ready; /* a new leader has reviewed all jobs */
 
-    bool lacks_instances;              /* jobs have been reviewed while the group had a scheduler of 0.8.0 */
-    struct api_job_key *last_extended; /* of the pass that makes up for that; NULL: it begins */
-    struct arena extension_arena;
-
     struct feed feed;   /* of subjects */
     uint32_t n_doubted; /* tasks that the brake held at the last upkeep */
 

@@ -16,7 +16,6 @@ enum {
     KEPT_IF_FULL_MS = 3600 * 1000,  /* the same while other jobs wait for one */
     REVIEW_LOOKS = 50,
     SURVEY_LOOKS = 5,
-    JOBS_PER_UPKEEP = 500,
     PROBES_PER_LOOK = 16, /* for step.sla_looks */
 };
 
@@ -51,8 +50,7 @@ uint32_t instance_address(const struct sched *s, const struct job *j, int32_t in
 
 bool addresses_cover_instances(const struct sched *s)
 {
-    if (!s->addresses || !range_covers_instances(s->addresses->range)) return false;
-    return sched_group_supports(s, GROUP_FEATURES_0_9);
+    return s->addresses && range_covers_instances(s->addresses->range);
 }
 
 static bool config_has_ports(const struct api_task_config *task)
@@ -302,10 +300,10 @@ static void review_job(struct sched *s, struct addressed_job *job)
     }
 }
 
-/* An older leader would drop the records, and its DNS would give the agents' addresses. */
+/* Java Aurora would drop the records. */
 static bool has_work(const struct sched *s)
 {
-    return s->addresses->queue.first && s->leading && sched_group_supports(s, GROUP_FEATURES_0_8);
+    return s->addresses->queue.first && s->leading && !sched_group_is_mixed(s);
 }
 
 static void work(struct sched *s, struct sched_timer *t)
@@ -339,28 +337,11 @@ static void reuse_freed_addresses(struct sched *s)
     }
 }
 
-/* Reviews the jobs again once the last scheduler of the group has been upgraded, a batch at a time. */
-static void extend_to_instances(struct sched *s)
-{
-    struct addresses *all = s->addresses;
-    if (!all->lacks_instances || !addresses_cover_instances(s)) return;
-
-    const struct job *j = store_next_job(s->store, all->last_extended);
-    for (int n = 1; j; j = store_next_job(s->store, &j->key), n++) {
-        if (job_needs_address(s, j)) queue_review(s, &j->key, WHOLE_JOB)->is_surveyed = false;
-        if (n == JOBS_PER_UPKEEP) break;
-    }
-    arena_release(&all->extension_arena);
-    all->last_extended = j ? thrift_clone(&api_job_key_desc, &j->key, &all->extension_arena) : NULL;
-    all->lacks_instances = j != NULL;
-}
-
 /* Unset if every job with ports has an address. */
 static struct str why_addresses_are_missing(struct sched *s)
 {
     const struct addresses *all = s->addresses;
-    if (!sched_group_supports(s, GROUP_FEATURES_0_8))
-        return STR("Jobs get no addresses until all schedulers of the group run release 0.8 or later.");
+    if (sched_group_is_mixed(s)) return STR("Jobs get no addresses while a scheduler may run Java Aurora.");
     if (!next_waiting(all)) return (struct str){ 0 };
     return arena_strf(&s->step.scratch,
                       "The range of -job_addresses is full, so %s has no address, and tasks cannot call it by name. "
@@ -370,8 +351,7 @@ static struct str why_addresses_are_missing(struct sched *s)
 
 static void upkeep(struct sched *s, struct sched_timer *t)
 {
-    if (sched_group_supports(s, GROUP_FEATURES_0_8) && !s->addresses->queue.first) reuse_freed_addresses(s);
-    extend_to_instances(s);
+    if (!sched_group_is_mixed(s) && !s->addresses->queue.first) reuse_freed_addresses(s);
     addresses_follow_brake(s);
     problem_set(s, PROBLEM_ADDRESSES_MISSING, STR(""), s->wall_ms, why_addresses_are_missing(s));
     sched_timer_set(s, t, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
@@ -383,7 +363,6 @@ static void upkeep(struct sched *s, struct sched_timer *t)
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     if (!s->addresses) return;
-    s->addresses->lacks_instances |= !addresses_cover_instances(s);
     if (!find_job(s, key, WHOLE_JOB) && !job_needs_address(s, store_job(s->store, key))) return;
     struct addressed_job *job = queue_review(s, key, WHOLE_JOB);
 
@@ -447,7 +426,6 @@ static void release(struct sched *s)
     }
     sched_timer_cancel(s, &all->work);
     sched_timer_cancel(s, &all->upkeep);
-    arena_release(&all->extension_arena);
     free(all);
     s->addresses = NULL;
 }

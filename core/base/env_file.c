@@ -221,15 +221,6 @@ static void take_lines(struct parser *p, struct env_file *file)
     }
 }
 
-static void decode(struct buf *content, struct env_file *file)
-{
-    file->problem = textfile_decode(content, &file->line);
-    if (file->problem) return;
-
-    file->line = textfile_invalid_line(str_c(buf_cstr(content)));
-    if (file->line) file->problem = "the text is not UTF-8";
-}
-
 struct env_file env_file_parse(struct str bytes, const struct variable_source *outside, struct arena *a)
 {
     if (bytes.n > LIMIT_ENV_FILE_BYTES) return (struct env_file){ .problem = "the file is too large", .line = 1 };
@@ -237,7 +228,7 @@ struct env_file env_file_parse(struct str bytes, const struct variable_source *o
     struct env_file file = { 0 };
     struct buf content = { 0 };
     buf_add_str(&content, bytes);
-    decode(&content, &file);
+    file.problem = textfile_decode(&content, &file.line);
 
     struct parser p = { .rest = str_c(buf_cstr(&content)), .outside = outside, .arena = a };
     if (!file.problem) take_lines(&p, &file);

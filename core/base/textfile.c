@@ -2,56 +2,65 @@
 
 #include "core/base/text.h"
 
+#include <iconv.h>
+
+#define UTF8_MARK "\xef\xbb\xbf"
+
 struct encoding {
-    unsigned width; /* bytes per code unit */
-    bool big_endian;
+    struct str mark;
+    const char *name;    /* for iconv */
+    const char *problem; /* if the bytes are not of it */
 };
 
-static uint32_t code_unit(const uint8_t *p, struct encoding e)
+static const struct encoding UTF8 = { { UTF8_MARK, 3 }, "UTF-8", "the text is not UTF-8" };
+static const struct encoding LATIN1 = { { 0 }, "ISO-8859-1", "the text is not Latin-1" };
+
+/* The first mark that matches counts: that of UTF-32LE begins with that of UTF-16LE. */
+static const struct encoding WIDE[] = {
+    { { "\xff\xfe\0\0", 4 }, "UTF-32LE", "the file is not valid UTF-32" },
+    { { "\0\0\xfe\xff", 4 }, "UTF-32BE", "the file is not valid UTF-32" },
+    { { "\xff\xfe", 2 }, "UTF-16LE", "the file is not valid UTF-16" },
+    { { "\xfe\xff", 2 }, "UTF-16BE", "the file is not valid UTF-16" },
+};
+
+static bool has_mark(struct str bytes, const struct encoding *e)
 {
-    uint32_t v = 0;
-    for (unsigned i = 0; i < e.width; i++) v = v << 8 | p[e.big_endian ? i : e.width - 1 - i];
-    return v;
+    return bytes.n >= e->mark.n && memcmp(bytes.p, e->mark.p, e->mark.n) == 0;
 }
 
-/* A wide encoding starts with a byte order mark, or with two ASCII characters (as in RFC 4627, section 3). */
-static struct encoding detect_encoding(const struct buf *in)
+static const struct encoding *encoding_of(struct str bytes)
 {
-    static const struct encoding wide[] = { { 4, false }, { 4, true }, { 2, false }, { 2, true } };
-    for (size_t i = 0; i < sizeof(wide) / sizeof(*wide); i++) {
-        size_t width = wide[i].width;
-        uint32_t first = in->len >= width ? code_unit(in->data, wide[i]) : 0;
-        uint32_t second = in->len >= 2 * width ? code_unit(in->data + width, wide[i]) : 0;
-        if (first == 0xfeff || (first && first < 0x80 && second && second < 0x80)) return wide[i];
-    }
-    return (struct encoding){ 1, false };
+    for (size_t i = 0; i < sizeof(WIDE) / sizeof(*WIDE); i++)
+        if (has_mark(bytes, &WIDE[i])) return &WIDE[i];
+    return &UTF8;
+}
+
+bool textfile_is_wide(struct str bytes)
+{
+    return encoding_of(bytes) != &UTF8;
+}
+
+struct str textfile_without_mark(struct str bytes)
+{
+    if (!has_mark(bytes, &UTF8)) return bytes;
+    return (struct str){ bytes.p + UTF8.mark.n, bytes.n - UTF8.mark.n };
 }
 
 /* Appends `in` as UTF-8, up to the first error. */
-static const char *convert_to_utf8(const struct buf *in, struct buf *out)
+static const char *convert_to_utf8(const struct buf *in, const struct encoding *e, struct buf *out)
 {
-    struct encoding e = detect_encoding(in);
-    const char *invalid = e.width == 2 ? "the file is not valid UTF-16" : "the file is not valid UTF-32";
-    for (size_t at = 0; at < in->len;) {
-        if (in->len - at < e.width) return invalid;
-        uint32_t code = code_unit(in->data + at, e);
-        at += e.width;
-        if (!code) return "the file contains a NUL byte, so it is not text";
-        if (e.width == 1) {
-            buf_addc(out, (char)code);
-            continue;
-        }
+    iconv_t converter = iconv_open("UTF-8", e->name);
+    if ((intptr_t)converter == -1) return "this machine's iconv lacks the file's encoding; save it as UTF-8";
 
-        if (e.width == 2 && (code & 0xfc00) == 0xd800 && in->len - at >= 2) {
-            uint32_t low = code_unit(in->data + at, e);
-            if ((low & 0xfc00) != 0xdc00) return invalid;
-            code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
-            at += 2;
-        }
-        if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return invalid;
-        utf8_add(out, code);
-    }
-    return NULL;
+    /* No encoding grows by more than Latin-1 does. */
+    size_t capacity = 2 * in->len + 1, unread = in->len, unused = capacity;
+    char *from = (char *)in->data, *to = (char *)buf_reserve(out, capacity);
+    size_t result = iconv(converter, &from, &unread, &to, &unused);
+    iconv_close(converter);
+    buf_commit(out, capacity - unused);
+
+    if (memchr(out->data, 0, out->len)) return "the file contains a NUL byte, so it is not text";
+    return result == (size_t)-1 ? e->problem : NULL;
 }
 
 /* Normalizes line endings in place and returns the number of the last line. A byte order mark is dropped at the start
@@ -63,7 +72,7 @@ static uint32_t normalize_lines(struct buf *b)
     uint32_t line = 1;
     size_t n = 0;
     for (const char *p = text; *p; p++) {
-        if ((!n || text[n - 1] == '\n') && strncmp(p, "\xef\xbb\xbf", 3) == 0) {
+        if ((!n || text[n - 1] == '\n') && strncmp(p, UTF8_MARK, 3) == 0) {
             p += 2;
             continue;
         }
@@ -76,20 +85,10 @@ static uint32_t normalize_lines(struct buf *b)
     return line;
 }
 
-/* Most files need no change, and the C library finds that out much faster than the loops above. */
-static bool is_decoded(struct buf *content)
+static const char *decode(struct buf *content, const struct encoding *e, uint32_t *ret_line)
 {
-    const char *text = buf_cstr(content);
-    if (detect_encoding(content).width != 1 || strlen(text) != content->len) return false;
-    return !strchr(text, '\r') && !strstr(text, "\xef\xbb\xbf");
-}
-
-const char *textfile_decode(struct buf *content, uint32_t *ret_line)
-{
-    if (is_decoded(content)) return NULL;
-
     struct buf out = { 0 };
-    const char *problem = convert_to_utf8(content, &out);
+    const char *problem = convert_to_utf8(content, e, &out);
     uint32_t last_line = normalize_lines(&out);
     if (problem) {
         *ret_line = last_line;
@@ -102,6 +101,19 @@ const char *textfile_decode(struct buf *content, uint32_t *ret_line)
     return NULL;
 }
 
+const char *textfile_decode(struct buf *content, uint32_t *ret_line)
+{
+    return decode(content, encoding_of((struct str){ buf_cstr(content), (uint32_t)content->len }), ret_line);
+}
+
+const char *textfile_decode_properties(struct buf *content, uint32_t *ret_line)
+{
+    struct str bytes = { buf_cstr(content), (uint32_t)content->len };
+    const struct encoding *e = encoding_of(bytes);
+    if (!has_mark(bytes, e) && textfile_invalid_line(bytes)) e = &LATIN1;
+    return decode(content, e, ret_line);
+}
+
 uint32_t textfile_invalid_line(struct str text)
 {
     uint32_t line = 1;
@@ -112,16 +124,4 @@ uint32_t textfile_invalid_line(struct str text)
         at += n;
     }
     return 0;
-}
-
-uint32_t textfile_assume_latin1(struct buf *content)
-{
-    uint32_t line = textfile_invalid_line((struct str){ buf_cstr(content), (uint32_t)content->len });
-    if (!line) return 0;
-
-    struct buf out = { 0 };
-    for (size_t i = 0; i < content->len; i++) utf8_add(&out, content->data[i]);
-    buf_release(content);
-    *content = out;
-    return line;
 }

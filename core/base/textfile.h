@@ -5,14 +5,19 @@
 #include "core/base/buf.h"
 
 /* Rewrites `content` as UTF-8 with LF line endings and no byte order mark, followed by a NUL that is not counted.
- * Accepts UTF-8, UTF-16 and UTF-32 in either byte order, and CRLF or CR line endings. Bytes that are not valid UTF-8
- * are kept, because their meaning depends on the format.
+ * A byte order mark decides between UTF-8, UTF-16 and UTF-32; a file without one is UTF-8. Lines may end in CRLF or CR.
  *
  * Returns NULL, or the reason why this is not text, with its line (from 1) in *ret_line and `content` unchanged. */
 const char *textfile_decode(struct buf *content, uint32_t *ret_line);
+/* The same for a properties file, which Java writes in Latin-1. */
+const char *textfile_decode_properties(struct buf *content, uint32_t *ret_line);
+
+/* For files whose bytes are kept. */
+/* Whether they begin with the byte order mark of UTF-16 or UTF-32. */
+bool textfile_is_wide(struct str bytes);
+/* What follows the byte order mark of UTF-8, or all of them. */
+struct str textfile_without_mark(struct str bytes);
 /* The first line that is not valid UTF-8, or 0. */
 uint32_t textfile_invalid_line(struct str text);
-/* Converts `content` from Latin-1 unless it is valid UTF-8. Returns the first invalid line, or 0. */
-uint32_t textfile_assume_latin1(struct buf *content);
 
 #endif

@@ -121,7 +121,7 @@ static void choose_stored_form(struct command *c, struct api_task_config *task)
     }
 
     bool is_admitted = plain->check_is_root ? c->s->config.allow_root_jobs : !c->s->config.require_docker_use_executor;
-    if (is_admitted && (has_plain_form || !sched_group_supports(c->s, GROUP_FEATURES_0_3))) return;
+    if (is_admitted && (has_plain_form || sched_group_is_mixed(c->s))) return;
     *task = extended;
 }
 

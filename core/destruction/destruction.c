@@ -12,7 +12,6 @@
 #include "core/record/record.h"
 #include "core/release/release_impl.h"
 #include "core/routes/routes.h"
-#include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
 #include "core/secrets/commands.h"
 #include "core/secrets/deleted.h"
@@ -351,11 +350,6 @@ void cmd_destroy_application(struct command *c)
     if (!command_ready(c)) return;
     bool may_be_unknown = args->if_exists && job_key_valid(args->application);
     if (!may_be_unknown && !application_of_call(c, args->application)) return;
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_8)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     "Destroying an application needs version 0.8 or later on all schedulers.");
-        return;
-    }
 
     const struct api_stored_application *app = application_load(c->s, args->application);
     if (app->destruction) {

@@ -6,7 +6,6 @@
 #include "core/jobs/volume_commands.h"
 #include "core/placement/volumes/directory_upkeep.h"
 #include "core/placement/volumes/storage_checks.h"
-#include "core/sched/group_support.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
 
@@ -14,8 +13,6 @@
 
 static bool retire_directory(struct command *c, const struct api_job_key *key, const struct api_shared_directory *d)
 {
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_9))
-        return REJECT(c, "Keeping the files as a spare needs version 0.9 or later on all schedulers.");
     if (d->n_copies >= LIMIT_DIRECTORY_COPIES)
         return REJECT(c, "A directory may have %d spares. Delete one with --id.", LIMIT_DIRECTORY_COPIES);
     if (command_is_dry(c, "delete the directory, and keep its files as a spare for a week.")) return true;
@@ -45,8 +42,6 @@ static bool delete_directory(struct command *c, const struct api_job_key *key, c
                       user.p);
     if (!c->s->config.shared_storage.n) return REJECT(c, "The scheduler runs without -shared_storage.");
     if (!with_data) return retire_directory(c, key, d);
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_8))
-        return REJECT(c, "Deleting a shared directory needs version 0.8 or later on all schedulers.");
 
     if (d->n_copies) command_warn(c, STR("the directory's spares stay until you delete them with --id"));
     if (!command_is_dry(c, "delete the directory, with its files.")) directory_delete(c->s, key);

@@ -66,7 +66,7 @@ static struct api_edge *edge_of(const struct contact *e, struct arena *a)
 
 static void store_edge(struct sched *s, const struct contact *e)
 {
-    if (!sched_group_supports(s, GROUP_FEATURES_0_7)) return;
+    if (sched_group_is_mixed(s)) return;
     struct api_feature_record record = { .key = e->by_name.key, .edge = edge_of(e, &s->step.scratch) };
     THRIFT_SET(&record, kind, API_RECORD_KIND_EDGE);
 

@@ -125,16 +125,15 @@ bool surge_request_ok(struct command *c, const struct api_task_config *task, con
                             STR_ARG(value));
 
     const char *obstacle = find_obstacle(task);
-    if (!obstacle && !sched_group_supports(c->s, GROUP_FEATURES_0_3))
-        obstacle = "needs release 0.3 or later on every scheduler: an older leader would ignore it";
-    return !obstacle || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "update.surge %s.", obstacle);
+    if (obstacle) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "update.surge %s.", obstacle);
+    return command_group_ok(c, "Field \"update.surge\"");
 }
 
 struct str surge_to_inherit(struct command *c, const struct api_task_config *task)
 {
     const struct job *j = store_job(c->s->store, task->job);
     int32_t surge = j && surge_applies(task) ? surge_given_to_job(c->s, j) : 0;
-    if (!surge || !sched_group_supports(c->s, GROUP_FEATURES_0_3)) return (struct str){ 0 };
+    if (!surge || sched_group_is_mixed(c->s)) return (struct str){ 0 };
     return arena_strf(c->a, "%d", surge);
 }
 

@@ -21,12 +21,7 @@ static struct validation validation_for(const struct command *c)
 {
     return (struct validation){ .config = &c->s->config,
                                 .arena = c->a,
-                                .lenient_isset = c->ev && c->ev->command.lenient_isset,
-                                .has_older_members = !sched_group_supports(c->s, GROUP_FEATURES_0_3),
-                                .has_members_before_0_4 = !sched_group_supports(c->s, GROUP_FEATURES_0_4),
-                                .has_members_before_0_6 = !sched_group_supports(c->s, GROUP_FEATURES_0_6),
-                                .has_members_before_0_7 = !sched_group_supports(c->s, GROUP_FEATURES_0_7),
-                                .has_members_before_0_10 = !sched_group_supports(c->s, GROUP_FEATURES_0_10) };
+                                .lenient_isset = c->ev && c->ev->command.lenient_isset };
 }
 
 static void add_warnings(struct command *c, const struct validation *v)
@@ -43,8 +38,18 @@ static void warn_if_confined(struct command *c, const struct api_task_config *ta
                         "nothing in other environments"));
 }
 
+static bool group_accepts(struct command *c, const struct api_task_config *task)
+{
+    if (!sched_group_is_mixed(c->s)) return true;
+
+    const char *field = jobspec_field_beyond_aurora(task, c->a);
+    return !field || command_group_ok(c, field);
+}
+
 static bool features_accept(struct command *c, const struct api_task_config *task)
 {
+    if (!group_accepts(c, task)) return false;
+
     warn_if_confined(c, task);
     if (!storage_accept(c, task) || !data_accept(c, task)) return false;
     for (const struct sched_feature *const *f = sched_features; *f; f++)

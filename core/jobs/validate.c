@@ -248,43 +248,12 @@ static bool check_sla(struct validation *v, const struct api_task_config *t, int
     return true;
 }
 
-static bool needs_release(struct validation *v, const char *field, const char *release)
-{
-    return FAIL(v,
-                "%s requires release %s or later on every scheduler, because an older leader could not run the job. "
-                "Complete the upgrade first.",
-                field, release);
-}
-
-/* Without -allow_root_jobs, a leader of 0.3.0 would let every such check pass. It is no row of fields.def, because that
- * would change the executor name of the jobs that the flag has admitted. */
-static bool docker_check_needs_0_4(const struct validation *v, const struct api_task_config *t)
-{
-    if (!v->has_members_before_0_4 || v->config->allow_root_jobs) return false;
-    const struct launch_plan *plan = launch_plan_make(t, v->arena);
-    const struct api_health_check *check = launch_command(plan)->health_check;
-    return plan->in_docker && check && check->command.p;
-}
-
 /* The name that the client sent does not count, so no request gets past this check. */
-static bool check_older_leaders(struct validation *v, struct api_task_config *t)
+static bool choose_executor_name(struct validation *v, struct api_task_config *t)
 {
     const char *field = jobspec_name_executor(t, v->arena);
-    const char *field_of_0_10 = v->has_members_before_0_10 ? jobspec_field_of_0_10(t, v->arena) : NULL;
-    if (field_of_0_10) return needs_release(v, field_of_0_10, "0.10");
-    const char *field_of_0_6 = v->has_members_before_0_6 ? jobspec_field_of_0_6(t, v->arena) : NULL;
-    if (field_of_0_6) return needs_release(v, field_of_0_6, "0.6");
-    const char *field_of_0_7 = v->has_members_before_0_7 ? jobspec_field_of_0_7(t, v->arena) : NULL;
-    if (field_of_0_7) return needs_release(v, field_of_0_7, "0.7");
-    if (docker_check_needs_0_4(v, t)) return needs_release(v, "Field \"health.command\" with \"docker\"", "0.4");
-    if (!field) return true;
-    if (!task_is_extended(t))
-        return FAIL(v, "%s requires \"command\", \"image\" or \"docker\", not \"executor\".", field);
-
-    const char *field_of_0_4 = v->has_members_before_0_4 ? jobspec_field_of_0_4(t, v->arena) : NULL;
-    if (field_of_0_4) return needs_release(v, field_of_0_4, "0.4");
-    if (v->has_older_members) return needs_release(v, field, "0.3");
-    return true;
+    if (!field || task_is_extended(t)) return true;
+    return FAIL(v, "%s requires \"command\", \"image\" or \"docker\", not \"executor\".", field);
 }
 
 bool validate_task(struct validation *v, struct api_task_config *t, int32_t instance_count)
@@ -294,7 +263,7 @@ bool validate_task(struct validation *v, struct api_task_config *t, int32_t inst
             return FAIL(v, "instanceCount must be 1 for a job with one instance per agent (got %d).", instance_count);
         instance_count = INT32_MAX; /* for its SLA policy: any number of agents may come */
     }
-    if (!check_tier(v, t) || !check_key(v, t->job) || !check_older_leaders(v, t) || !check_executor(v, t) ||
+    if (!check_tier(v, t) || !check_key(v, t->job) || !choose_executor_name(v, t) || !check_executor(v, t) ||
         !check_constraints(v, t) || !check_docker(v, t) || !check_container_type(v, t) || !check_resources(v, t) ||
         !check_features(v, t) || !check_sla(v, t, instance_count))
         return false;

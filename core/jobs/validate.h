@@ -10,11 +10,6 @@ struct validation {
     const struct sched_config *config;
     struct arena *arena;          /* for defaults and messages */
     bool lenient_isset;           /* an unset number looks like 0: do not check the limits of SLA policies */
-    bool has_older_members;       /* a scheduler of the group lacks GROUP_FEATURES_0_3 */
-    bool has_members_before_0_4;  /* the same for GROUP_FEATURES_0_4 */
-    bool has_members_before_0_6;  /* and for GROUP_FEATURES_0_6 */
-    bool has_members_before_0_7;  /* and for GROUP_FEATURES_0_7 */
-    bool has_members_before_0_10; /* and for GROUP_FEATURES_0_10 */
     struct str message;           /* of the first check that failed */
     struct jobspec_report report; /* has the warnings about a valid task */
 };

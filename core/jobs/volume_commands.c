@@ -5,7 +5,6 @@
 #include "core/jobs/data_warnings.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
-#include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/feature_records.h"
 #include "core/tasks/unreachable.h"
@@ -17,23 +16,6 @@
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
 /* ---------------- jobs with `data` ---------------- */
-
-/* Adopted volumes may differ in size, so one of the wanted size is enough. */
-static bool size_is_unchanged(struct command *c, const struct api_task_config *task)
-{
-    const struct store *store = c->s->store;
-    const struct api_persistent_volume *other = NULL;
-    for (const struct api_persistent_volume *v = store_first_job_volume(store, task->job); v;
-         v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
-        if (store_instance_volume(store, v->job, v->instance) != v) continue;
-        if (v->size_mb == task_data_mb(task)) return true;
-        if (!other) other = v;
-    }
-    return !other || REJECT(c,
-                            "Field \"data.size\" must stay %lld MB, the size of the job's volumes (got %d MB). Volumes "
-                            "can grow once all schedulers run release 0.6.0 or later.",
-                            (long long)other->size_mb, task_data_mb(task));
-}
 
 bool data_accept(struct command *c, const struct api_task_config *task)
 {
@@ -54,7 +36,6 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     if (problem)
         return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_6) && !size_is_unchanged(c, task)) return false;
 
     /* An import changes no job, and is the cure that these warnings name. */
     if (!c->is_import) data_warn_of_changes(c, plan);

@@ -70,25 +70,14 @@ struct field {
     void (*finish)(struct draft *d, const struct node *group); /* checks a group after its fields were read */
     /* Replaces .initial in the file of a job with routes. It is stored, and so exported. */
     const char *with_routes;
-    /* Whether the job uses this field in a way that an older leader would run wrongly; usually field_is_set. Only the
+    bool excludes_java; /* Java Aurora would ignore its .metadata, and so run the job wrongly */
+    /* Whether the job uses this field in a way that calls for COMMAND_EXECUTOR_V2; usually field_is_set. Only the
      * draft's task and command are set. See jobspec_newer_field(). */
     bool (*needs_0_3)(const struct draft *d, const struct field *f);
-    /* Instead of needs_0_3, if a leader of 0.3.0 would too. See jobspec_field_of_0_4(). */
+    /* Instead of needs_0_3, for a field whose default is not stored, and which `executor` always excludes. */
     bool (*needs_0_4)(const struct draft *d, const struct field *f);
-    /* For a leader of 0.4.0 or 0.5.0. It does not change the executor name. See jobspec_field_of_0_6(). */
-    bool (*needs_0_6)(const struct draft *d, const struct field *f);
-    /* The same for a leader of 0.6.0. */
-    bool (*needs_0_7)(const struct draft *d, const struct field *f);
-    /* And for one of 0.9.0. */
-    bool (*needs_0_10)(const struct draft *d, const struct field *f);
-    const char *partly; /* what makes either true, if not every value does; completes "if it has ..." */
-    /* For the manual only: */
-    const char *implied;    /* what applies without the field, if there is no .initial */
-    const char *older;      /* how a leader of 0.1.0 differs */
-    const char *before_0_3; /* instead of .older, if one of 0.2.0 differs too */
-    const char *before_0_4; /* and if one of 0.3.0 does */
-    const char *before_0_6; /* instead of "Rejected." for needs_0_6 */
-    const char *before_0_7; /* and for needs_0_7 */
+    const char *partly;  /* what makes either true, if not every value does; completes "if it has ..." */
+    const char *implied; /* for the manual: what applies without the field, if there is no .initial */
 };
 
 #define SECTION(title)
@@ -232,7 +221,7 @@ bool metadata_is_secret(const struct api_metadata *m);
 bool check_secrets(const struct api_task_config *task, struct jobspec_report *r);
 bool report_invalid_secret(struct jobspec_report *r, const char *where, struct str variable);
 
-/* older_leaders.c: values of field.needs_0_3. Those about checks also look at the sidecars. */
+/* executor_name.c: values of field.needs_0_3. Those about checks also look at the sidecars. */
 bool has_check_arguments(const struct draft *d, const struct field *f);
 bool has_unavailable_after(const struct draft *d, const struct field *f);
 bool has_docker_secrets(const struct draft *d, const struct field *f);

@@ -86,18 +86,12 @@ void jobspec_default_links(struct api_task_config *task, struct arena *a);
  * core/jobs/validate.h. */
 bool jobspec_check_task(const struct api_task_config *task, struct jobspec_report *report);
 
-/* ---- older leaders ---- */
+/* ---- the executor name ---- */
 
-/* The name of a field with which an older leader would run the task wrongly, or NULL. */
+/* The name of a field that calls for COMMAND_EXECUTOR_V2, or NULL. */
 const char *jobspec_newer_field(const struct api_task_config *task, struct arena *a);
-/* The same for a leader of 0.3.0. */
-const char *jobspec_field_of_0_4(const struct api_task_config *task, struct arena *a);
-/* The same for a leader of 0.4.0 or 0.5.0. */
-const char *jobspec_field_of_0_6(const struct api_task_config *task, struct arena *a);
-/* The same for a leader of 0.6.0. */
-const char *jobspec_field_of_0_7(const struct api_task_config *task, struct arena *a);
-/* And for a leader of 0.9.0. */
-const char *jobspec_field_of_0_10(const struct api_task_config *task, struct arena *a);
+/* The name of such a field, or of another with which Java Aurora would run the task wrongly; or NULL. */
+const char *jobspec_field_beyond_aurora(const struct api_task_config *task, struct arena *a);
 /* Gives a task of CommandExecutor the executor name that its fields call for (core/thrift/command_task.h), whichever
  * of the two it had. A Docker task without an executor gets one if it needs it. Returns jobspec_newer_field(). */
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a);
@@ -109,8 +103,7 @@ void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a);
  * have the Host of `routes`. */
 void jobspec_extend_image_check(struct api_task_config *task, struct arena *a);
 
-/* Removes the owner -executor_user from a task that is exported. `job run` chooses it again, and a client of 0.3.0
- * does not know the field. */
+/* Removes the owner -executor_user from a task that is exported. `job run` chooses it again. */
 void jobspec_omit_chosen_owner(struct api_task_config *task, struct arena *a);
 
 /* ---- writing and comparing ---- */

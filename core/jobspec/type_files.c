@@ -23,7 +23,7 @@ static struct str read_from(struct draft *d, const struct node *from, struct str
     else if (memchr(text.p, 0, text.n) || textfile_invalid_line(text))
         report_error(d->report, from, "file %s is not UTF-8 text; save it as UTF-8, or use \"fetch\" for a binary file",
                      name);
-    else if (text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0)
+    else if (textfile_without_mark(text).n != text.n)
         report_warning(d->report, from, "file %s starts with a byte order mark, which is kept", name);
     else if (memmem(text.p, text.n, "\r\n", 2))
         report_warning(d->report, from, "file %s has CRLF line endings, which are kept", name);

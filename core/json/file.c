@@ -52,14 +52,10 @@ static bool decode_text(struct json_file *f)
     uint32_t line;
     buf_add_str(&content, f->text);
     const char *problem = textfile_decode(&content, &line);
-    if (problem) {
+    if (problem)
         buf_addf(f->error, "%s:%u: %s", f->path, line, problem);
-    } else {
-        line = textfile_assume_latin1(&content);
-        if (line)
-            emit_warning(f, arena_strf(f->arena, "%s:%u: this is not UTF-8; it is read as Latin-1", f->path, line).p);
+    else
         f->text = json_strip_comments(str_c(buf_cstr(&content)), f->arena);
-    }
     buf_release(&content);
     return !problem;
 }

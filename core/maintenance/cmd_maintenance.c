@@ -214,13 +214,8 @@ static bool drain_is_complete(struct command *c, const struct api_sla_drain_host
 /* Whether the drain stops an instance that fits nowhere else. */
 static bool drain_goes_ahead(const struct command *c, const struct api_sla_drain_hosts_args *args)
 {
-    const struct call_options *call = &c->ev->command.options;
     if (args->has_even_if_blocked) return args->even_if_blocked;
-
-    /* An older client has no option for going ahead, and no release has made it wait. */
-    if (call->is_older_client) return true;
-
-    return call->expects_aurora_drain && !c->s->config.sla_drain_waits_if_blocked;
+    return c->ev->command.options.expects_aurora_drain;
 }
 
 void cmd_sla_drain_hosts(struct command *c)
@@ -238,6 +233,6 @@ void cmd_sla_drain_hosts(struct command *c)
     if (args->hosts && !drain_is_complete(c, args)) return;
 
     /* A drain that waits says why in its status. One that goes ahead by Aurora's default gets Aurora's response. */
-    bool warns = request.has_when_blocked && (args->even_if_blocked || c->ev->command.options.is_older_client);
+    bool warns = request.has_when_blocked && (args->even_if_blocked || c->ev->command.options.is_by_aurora_admin);
     run(c, warns ? &warning : &plain, args->hosts, &request);
 }

@@ -6,7 +6,6 @@
 #include "core/operation/lock.h"
 #include "core/operation/migrations.h"
 #include "core/record/record.h"
-#include "core/sched/group_support.h"
 #include "core/store/volume_records.h"
 #include "core/volumes/directories.h"
 
@@ -24,8 +23,7 @@ bool offsite_mode_ok(struct command *c, enum offsite_mode needed)
     if (offsite_mode(c->s) == OFFSITE_OFF) return REJECT(c, "The leading scheduler has no -offsite_file.");
     if (offsite_mode(c->s) < needed)
         return REJECT(c, "This cluster only reads off-site copies: it has -offsite_read_only, or is a rehearsal.");
-    return sched_group_supports(c->s, GROUP_FEATURES_0_7) ||
-           REJECT(c, "Off-site backups need release 0.7.0 or later on all schedulers.");
+    return true;
 }
 
 static bool target_ok(struct command *c, const struct api_job_key *job, int32_t instance, bool shared)
@@ -38,11 +36,6 @@ bool offsite_accepts_config(struct command *c, const struct api_task_config *tas
 {
     const struct api_backup_policy *p = task_backup_policy(task, c->a);
     if (!p) return true;
-    if (p->dump && !sched_group_supports(c->s, GROUP_FEATURES_0_8))
-        return REJECT(c, "Field \"data.backup.dump\" needs version 0.8.0 or later on all schedulers.");
-
-    if (p->has_rehearse && !sched_group_supports(c->s, GROUP_FEATURES_0_9))
-        return REJECT(c, "Field \"data.backup.rehearse\" needs version 0.9.0 or later on all schedulers.");
 
     struct schedule schedule;
     struct api_job_configuration job = job_of_tasks(task, 1);

@@ -264,9 +264,8 @@ static void end_stage(struct sched *s)
         offsite_save_repository(s, r);
     }
 
-    /* Start no work while a scheduler of 0.6.0 could lead: it would drop the record that says that the repository
-     * exists. */
-    if (offsite_mode(s) == OFFSITE_ON && sched_group_supports(s, GROUP_FEATURES_0_7)) start_work(s);
+    /* Start no work while Java Aurora could lead: it would drop the record that says that the repository exists. */
+    if (offsite_mode(s) == OFFSITE_ON && !sched_group_is_mixed(s)) start_work(s);
     all->stage = SWEEP_RESTS;
 }
 

@@ -30,8 +30,8 @@ struct operation_kind {
     void (*report)(struct sched *s, struct operation *op);
     /* The state has just become SUCCEEDED or FAILED. */
     void (*on_end)(struct sched *s, struct operation *op);
-    /* A task has terminated, or is unreachable, although the operation is active and has not killed it. A kind
-     * without tasks and hosts needs neither this function nor the next. */
+    /* A task has terminated, or is unreachable, although the operation is active and has not killed it.
+     * Optional. */
     void (*on_exit)(struct sched *s, struct operation *op, const struct status_update *u);
     /* One of its tasks has left the host, for whatever reason. Optional. */
     void (*on_room)(struct sched *s, struct str host);

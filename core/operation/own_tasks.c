@@ -133,7 +133,7 @@ void operations_on_status(struct sched *s, const struct status_update *u)
         {
             if (!str_eq(t->id, u->task_id)) continue;
             remove_task(s, op, t);
-            if (operation_is_active(op) && !op->killed_ms) op->kind->on_exit(s, op, u);
+            if (op->kind->on_exit && operation_is_active(op) && !op->killed_ms) op->kind->on_exit(s, op, u);
             return;
         }
     }

@@ -224,33 +224,8 @@ struct launch_image image_locate(struct str name, const struct api_resolved_imag
     return (struct launch_image){ 0 };
 }
 
-/* What a version without a resolved image has run, as one that release 0.9 has stored; unset: unknown. */
-static struct str last_known_id(const struct sched *s, const struct api_stored_job_version *v, struct arena *a)
-{
-    const struct api_job_key *key = v->job->key;
-    if (v->job->task_config->is_service) {
-        const struct task *t = find_task_with_image(s, key);
-        return t && version_has_config(v, t->config->api) ? arena_str(a, task_image_id(t)) : (struct str){ 0 };
-    }
-
-    /* A cron job may not have run since its release, but that has recorded the id. A later run knows better. */
-    const struct api_feature_record *r = v->job->cron_schedule.n ? current_release_of(s, key, a) : NULL;
-    const struct api_release_job *j = r ? release_job_of(r, key) : NULL;
-    if (!j || j->version != v->info->number) return (struct str){ 0 };
-
-    const struct task *t = find_task_with_image(s, key);
-    bool is_later = t && t->n_events && t->events[0].timestamp_ms > r->release->info->finished_ms;
-    return arena_str(a, is_later && version_has_config(v, t->config->api) ? task_image_id(t) : j->image_id);
-}
-
 struct str job_running_image_id(const struct sched *s, const struct api_job_key *key, struct arena *a)
 {
-    /* The last run of a cron job may be older than its release. */
-    const struct api_stored_job_version *v = present_version(s, key);
-    bool has_own_id = v && v->job->cron_schedule.n && !launch_plan_make(v->job->task_config, a)->always_pulls;
-    struct str id = has_own_id ? last_known_id(s, v, a) : (struct str){ 0 };
-    if (id.n) return id;
-
     const struct task *t = find_task_with_image(s, key);
     const struct api_task_config *present = t ? record_job(s, record_load(s, key, a)).task_config : NULL;
     if (!present || !str_eq(image_name(present), image_name(t->config->api))) return (struct str){ 0 };
@@ -262,9 +237,7 @@ struct launch_image image_of_launch(const struct sched *s, const struct config *
 {
     const struct api_stored_job_version *v = version_of(s, config);
     if (!v) return (struct launch_image){ 0 };
-    if (v->image) return image_locate(image_name(config->api), v->image, is_one_server, a);
-    if (config_plan(config)->always_pulls) return (struct launch_image){ 0 };
-    return (struct launch_image){ .id = last_known_id(s, v, a) };
+    return image_locate(image_name(config->api), v->image, is_one_server, a);
 }
 
 bool image_note_gone(struct sched *s, const struct config *config)

@@ -92,7 +92,7 @@ static void append_record(struct sched *s, const struct api_job_record *r, struc
 {
     /* Events are numbered within their log entry. A scheduler that skips this one would misnumber the others. */
     struct api_save_job_record save = { .record = (struct api_job_record *)r };
-    if (sched_group_supports(s, GROUP_FEATURES_0_3)) save.announcement = announcement;
+    if (!sched_group_is_mixed(s)) save.announcement = announcement;
     THRIFT_SET(&save, timestamp_ms, s->wall_ms);
     if (r->stopped || r->before_update || r->n_instance_ids || r->n_instance_ids_before_kills || r->n_restarts)
         s->step.bytes += tbinary_size(&api_job_record_desc, r); /* the rest is small */

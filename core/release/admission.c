@@ -7,7 +7,6 @@
 #include "core/jobspec/jobspec.h"
 #include "core/operation/migrations.h"
 #include "core/routes/routes.h"
-#include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
 #include "core/thrift/job_options.h"
@@ -479,10 +478,6 @@ static void admit(struct command *c, const struct api_release_request *given, bo
     if (!application_is_settled(c, request->application)) return;
     if (!is_plan && execution_find(c->s, request->application) && migration_awaits_itself(c, request->application))
         return;
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_7)) {
-        REJECT(c, "Field \"application\" needs release 0.7 or later on all schedulers.");
-        return;
-    }
 
     struct admission *m = xcalloc(1, sizeof(*m));
     struct arena *a = &m->read.arena;

@@ -592,13 +592,6 @@ static void on_end(struct sched *s, struct operation *op)
     execution_begin_next(s, op->record.application);
 }
 
-/* It has a task only if release 0.9 has begun it: the probe of an image. */
-static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
-{
-    (void)u;
-    operation_wake(s, op);
-}
-
 static bool pulls_for(struct sched *s, const struct operation *op, const struct task *t)
 {
     return images_pull_for(s, (const struct execution *)op, t);
@@ -617,7 +610,6 @@ static void free_execution(struct operation *op)
 static const struct operation_kind release_kind = { .check = give_way_to_repair,
                                                     .report = report,
                                                     .on_end = on_end,
-                                                    .on_exit = on_task_exit,
                                                     .on_room = copy_on_task_gone,
                                                     .pulls_for = pulls_for,
                                                     .describe = describe,

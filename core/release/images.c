@@ -299,23 +299,6 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
 
 /* ---------------- the step ---------------- */
 
-/* The release may have moved the tag of a version that release 0.9 has stored. That one gets the image which it runs,
- * with its digest if the agent has told that before the pull. */
-static void secure_present_image(struct sched *s, const struct execution *x, const struct api_job_key *key)
-{
-    const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
-    if (!task || task_always_pulls(s, task) || job_image(s, key, &s->step.scratch)) return;
-
-    struct api_resolved_image image = image_at_present(s, key);
-    bool was_asked = false;
-    for (const struct image_answer *known = x->images.answers; known; known = known->next) {
-        if (!str_eq(known->image, image_name(task))) continue;
-        was_asked = true;
-        if (str_eq(known->result.image.id, image.id)) image.digest = known->result.image.digest;
-    }
-    if (was_asked && image.id.n) job_set_image(s, key, &image);
-}
-
 /* The change of another job has given a batch job the tag's image, while a service goes on running its own. */
 static void note_split(struct sched *s, struct execution *x, struct api_release_job *run)
 {
@@ -354,7 +337,5 @@ bool images_check(struct sched *s, struct execution *x)
             return false;
         note_split(s, x, j);
     }
-
-    for (uint32_t i = 0; i < r->n_jobs && x->images.answers; i++) secure_present_image(s, x, r->jobs[i].key);
     return true;
 }

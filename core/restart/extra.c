@@ -24,10 +24,6 @@ void restart_choose_surge(struct command *c, const struct job *j, struct api_job
         r->without_surge = STR("the restart has a batch size");
         return;
     }
-    if (c->ev && c->ev->command.options.may_hide_timeout) {
-        r->without_surge = STR("a client before release 0.6 does not tell its timeout");
-        return;
-    }
 
     THRIFT_SET(r, uses_surge, true);
     if (r->settings->timeout_ms && r->settings->timeout_ms < LIMIT_TIMER_DELAY_MS)

@@ -1,7 +1,6 @@
 /* Whether a job may have the routes that it asks for. */
 #include "core/routes/routes_impl.h"
 
-#include "core/sched/group_support.h"
 #include "core/store/secret_records.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -103,8 +102,6 @@ bool routes_admit(struct command *c, const struct api_task_config *task, enum ro
     struct route_list present = present_routes(c->s, task->job);
     struct route_list added = { ARENA_ARRAY(c->a, struct api_route, routes.n), 0 };
     for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
-        if (route_has_guard(r) && !sched_group_supports(c->s, GROUP_FEATURES_0_9))
-            return REJECT(c, "The \"password\" and \"rate\" of a route need release 0.9 or later on every scheduler.");
         if (!environment_allows(c, r, task->job, claim)) return false;
         bool is_allowed =
             claim == ROUTES_RESUME ? wildcard_allows(c, r, task->job) : owner_allows(c, r, task->job, claim);

@@ -3,6 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/jobspec/jobspec.h"
+#include "core/sched/group_support.h"
 #include "core/sched/repeat.h"
 #include "core/thrift/job_key.h"
 #include "core/base/stats.h"
@@ -224,6 +225,14 @@ static void show_lag(struct command *c, const struct api_lag *lag)
     c->response->lag = thrift_clone(&api_lag_desc, lag, c->a);
 }
 
+static bool method_suits_group(struct command *c)
+{
+    if (!c->method->excludes_java || !sched_group_is_mixed(c->s)) return true;
+
+    /* Only a leader knows the level of all voters. */
+    return command_ready(c) && command_group_ok(c, arena_strf(c->a, "The method %s", c->method->idl->name).p);
+}
+
 void command_run(struct sched *s, const struct sched_event *ev)
 {
     struct command c;
@@ -238,7 +247,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
     if (ev->command.options.wants_revision) c.revised = ev->command.options.job;
     if (ev->command.options.lag) show_lag(&c, ev->command.options.lag);
     uint32_t ops = s->step.update->n_ops;
-    if (!repeat_begin(&c) || !revision_ok(&c)) {
+    if (!repeat_begin(&c) || !revision_ok(&c) || !method_suits_group(&c)) {
         command_answer(&c);
         return;
     }

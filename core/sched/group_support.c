@@ -1,13 +1,24 @@
 #include "core/sched/group_support.h"
 
+#include "core/sched/command.h"
 #include "core/sched/sched_impl.h"
 
 void sched_set_group_features(struct sched *s, unsigned level)
 {
-    s->group_lag = level < GROUP_FEATURES_OWN ? GROUP_FEATURES_OWN - level : 0;
+    s->group_is_mixed = level < GROUP_FEATURES_PREVIOUS;
 }
 
-bool sched_group_supports(const struct sched *s, enum group_features needed)
+bool sched_group_is_mixed(const struct sched *s)
 {
-    return needed + s->group_lag <= GROUP_FEATURES_OWN;
+    return s->group_is_mixed;
+}
+
+bool command_group_ok(struct command *c, const char *what)
+{
+    if (!c->s->group_is_mixed) return true;
+    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                        "%s needs release " PREVIOUS_RELEASE " or later on every scheduler, and one may run Java "
+                        "Aurora; see 'aurora_admin replica list'. If the schedulers have just been started, retry in a "
+                        "moment.",
+                        what);
 }

@@ -1,4 +1,4 @@
-/* Whether every scheduler that could lead next supports a feature. */
+/* Whether Java Aurora could lead next. It would drop the records that it lacks, and run some jobs wrongly. */
 #ifndef AURORA_CORE_SCHED_GROUP_SUPPORT_H
 #define AURORA_CORE_SCHED_GROUP_SUPPORT_H
 
@@ -6,10 +6,13 @@
 
 #include <stdbool.h>
 
+struct command;
 struct sched;
 
-/* Until the first call the level is GROUP_FEATURES_OWN, as for a single scheduler. */
+/* level: an enum group_features. Until the first call it is GROUP_FEATURES_OWN, as for a single scheduler. */
 void sched_set_group_features(struct sched *s, unsigned level);
-bool sched_group_supports(const struct sched *s, enum group_features needed);
+bool sched_group_is_mixed(const struct sched *s);
+/* Rejects the command in a mixed group. what: the method or the field that Aurora lacks, to begin a sentence. */
+bool command_group_ok(struct command *c, const char *what);
 
 #endif

@@ -21,6 +21,7 @@ struct method {
     bool needs_leader;         /* a read of more than the store, or in several steps */
     bool urgent;               /* stops something, so it goes before other calls */
     bool removes;              /* kills tasks or deletes records, so damaged arguments must not select more of them */
+    bool excludes_java;        /* stores what Java Aurora would drop, so a mixed group rejects it */
     /* With -private_reads, a method of ReadOnlyScheduler needs the permission to read its job, unless this is set. Set
      * it only if the response has no private data outside a TaskConfig, and does not confirm a guess of that data. */
     bool for_all_users;

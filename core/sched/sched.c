@@ -228,7 +228,7 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
     s->mono_ms = ev->mono_ms;
     s->wall_ms = ev->wall_ms;
     step_begin(&s->step, s->store, update);
-    s->step.refers_to_configs = s->config.dlog_config_references && sched_group_supports(s, GROUP_FEATURES_0_7);
+    s->step.refers_to_configs = s->config.dlog_config_references && !sched_group_is_mixed(s);
     handle(s, ev);
     for (const struct sched_feature *const *m = sched_features; *m && ev->type != EV_TIMER; m++)
         if ((*m)->on_event) (*m)->on_event(s, ev);

@@ -124,9 +124,8 @@ struct call_options {
     struct str caller;             /* role/environment/name of a job that makes the call, and waits for the outcome */
     bool explains_arguments;       /* an invalid one gets INVALID_REQUEST and a reason, not Aurora's ERROR */
     bool wants_revision;           /* in the answer */
-    bool is_older_client;          /* a Thrift call of `aurora` up to 0.4.0, or one of Aurora's `aurora_admin` */
-    bool expects_aurora_drain;     /* on one of Aurora's routes, and not by a client of 0.5.0 */
-    bool may_hide_timeout;         /* by `aurora` up to 0.5.0, which does not send its --timeout */
+    bool is_by_aurora_admin;       /* Aurora's own program, which cannot ask for evenIfBlocked */
+    bool expects_aurora_drain;     /* on one of Aurora's routes */
     bool deploys_whole_role;       /* of a call that admits routes: the user may make it for every job of the role */
     const struct api_job_key *job; /* that the call is about; NULL: not a single one */
     /* Answer although this process does not lead, and say that it lags so much. Only for methods that may be stale

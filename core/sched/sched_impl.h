@@ -124,7 +124,7 @@ struct sched {
     struct table_gauge table_gauges[STORE_TABLES];
     struct store *store;
     struct rng rng;
-    unsigned group_lag;       /* levels of features that another scheduler lacks: core/sched/group_support.h */
+    bool group_is_mixed;      /* see core/sched/group_support.h */
     bool leading;             /* EV_LEADING has come */
     int64_t leading_ms;       /* when, on the monotonic clock */
     bool registered;          /* EV_REGISTERED has come at least once since */

@@ -3,7 +3,6 @@
 #include "core/base/limits.h"
 #include "core/placement/queue/secret_warnings.h"
 #include "core/release/release.h"
-#include "core/sched/group_support.h"
 #include "core/secrets/deleted.h"
 #include "core/secrets/users.h"
 #include "core/store/secret_records.h"
@@ -81,10 +80,7 @@ static bool environment_ok(struct command *c, struct str environment)
     if (!config->environment_ok(environment, config->environment_arg))
         return REJECT(c, "No job can have the environment %s: it must match %.*s", environment.p,
                       STR_ARG(config->allowed_job_environments));
-    if (sched_group_supports(c->s, GROUP_FEATURES_0_7)) return true;
-    return REJECT(
-        c,
-        "The secret of an environment needs release 0.7 or later on every scheduler: an older leader would lose it.");
+    return true;
 }
 
 static void warn_of_hiding_environments(struct command *c, struct str role, struct str name)
@@ -114,11 +110,6 @@ void cmd_set_secret(struct command *c)
     const struct api_set_secret_args *args = c->args;
     const struct secret_input *in = c->ev->command.secrets;
     if (!names_ok(c, args->role, args->environment, args->name) || !command_ready(c) || !keys_ok(c)) return;
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_4)) {
-        REJECT(c, "Stored secrets need release 0.4 or later on every scheduler: an older leader would lose them. "
-                  "If the schedulers have just been started or upgraded, retry in a moment.");
-        return;
-    }
     if (args->environment.p && !environment_ok(c, args->environment)) return;
     if (in->problem) {
         REJECT(c, "The value %s.", in->problem);

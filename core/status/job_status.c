@@ -44,7 +44,6 @@ struct inquiry {
     struct batched_read read; /* has an image if the job is large */
     uint32_t at;              /* in the image */
     const struct api_get_job_status_args *args;
-    bool is_older_client;
     /* Of the active tasks so far: those with the lowest instances, the first of the worst, the first pending one. */
     const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
     uint32_t n_shown, n_serving_extras;
@@ -314,9 +313,6 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
         if (r->n_instances == LIMIT_STATUS_ROWS && v.failing[i] > r->instances[r->n_instances - 1].instance_id)
             describe_instance(q, store_job_instance(j, v.failing[i]), &r->more_failing[r->n_more_failing++]);
 
-    /* `job run` of these clients takes FAILING for the end of a run. */
-    if (q->is_older_client && v.final_failure && record->kind == API_JOB_KIND_BATCH) v.state = API_JOB_STATE_RUNNING;
-
     THRIFT_SET(r, state, v.state);
     THRIFT_SET(r, reason_code, v.reason);
     if (v.reason == API_JOB_REASON_UNHEALTHY && q->n_recovering == r->failing) THRIFT_SET(r, may_recover, true);
@@ -452,7 +448,6 @@ void job_status_respond(struct command *c, struct str refused_call)
 
     struct inquiry *q = xcalloc(1, sizeof(*q));
     q->s = c->s;
-    q->is_older_client = c->ev->command.options.is_older_client;
     q->a = &q->read.arena;
     q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
     q->quiet_ms = INT64_MAX;

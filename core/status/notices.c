@@ -117,10 +117,10 @@ static uint32_t find_notices(const struct sched *s, const char *ret[NOTICES_MAX]
 {
     uint32_t n = 0;
     if (s->notices->lost_secrets.len) ret[n++] = (const char *)s->notices->lost_secrets.data;
-    if (!sched_group_supports(s, GROUP_FEATURES_0_4) && has_stored_secrets(s))
-        ret[n++] = "A scheduler may run Java Aurora or a release before 0.4.0. If it leads, its first snapshot drops "
-                   "all stored secrets. Stop it, or keep a backup.";
-    if (!sched_group_supports(s, GROUP_FEATURES_0_3) && has_volume_in_own_role(s))
+    if (sched_group_is_mixed(s) && has_stored_secrets(s))
+        ret[n++] = "A scheduler may run Java Aurora. If it leads, its first snapshot drops all stored secrets. Stop "
+                   "it, or keep a backup.";
+    if (sched_group_is_mixed(s) && has_volume_in_own_role(s))
         ret[n++] = "A scheduler may run Java Aurora. If it leads, it gives idle volumes to any job. Stop it, and "
                    "change -mesos_role first (docs/migrating.md).";
     return n;

@@ -90,8 +90,8 @@ bool download_is_chosen(const struct sched *s, const struct task *t, struct str 
     /* A check that runs as root gets its secrets in no other way. */
     if (plan->check_is_root && s->config.allow_root_jobs) return false;
 
-    /* The URL needs a stored key, which releases before 0.3 do not know. */
-    if (!s->config.new_files_key.p || !sched_group_supports(s, GROUP_FEATURES_0_3)) return false;
+    /* The URL needs a stored key, which Java Aurora would drop. */
+    if (!s->config.new_files_key.p || sched_group_is_mixed(s)) return false;
 
     if (is_cut_off(s, host)) return false;
 

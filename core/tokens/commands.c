@@ -1,7 +1,6 @@
 #include "core/tokens/commands.h"
 
 #include "core/base/limits.h"
-#include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/tokens/token_text.h"
 #include "core/tokens/tokens.h"
@@ -48,13 +47,7 @@ static bool request_ok(struct command *c, const struct api_create_token_args *ar
     if (args->lifetime_secs < 0 || args->lifetime_secs > LONGEST_DAYS * DAY_SECS)
         return REJECT(c, "The lifetime must be from 0 to %d days (got %" PRId64 " seconds).", LONGEST_DAYS,
                       args->lifetime_secs);
-    if (!command_ready(c)) return false;
-    for (uint32_t i = 0; i < args->n_grants; i++)
-        if (args->grants[i].kind == API_GRANT_KIND_DESTROY && !sched_group_supports(c->s, GROUP_FEATURES_0_8))
-            return REJECT(c, "The grant --destroy needs version 0.8 or later on all schedulers.");
-    if (sched_group_supports(c->s, GROUP_FEATURES_0_7)) return true;
-    return REJECT(c, "Tokens need release 0.7 or later on every scheduler: an older leader would lose them. "
-                     "If the schedulers have just been started or upgraded, retry in a moment.");
+    return command_ready(c);
 }
 
 /* NULL if all are valid. */

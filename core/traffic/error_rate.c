@@ -65,10 +65,7 @@ bool error_rate_request_ok(struct command *c, const struct api_job_update_reques
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                             "Metadata " OPTION_MAX_ERROR_RATE " must be an integer from 0 to %d (got \"%.*s\").",
                             MILLION, STR_ARG(value));
-    if (!sched_group_supports(c->s, GROUP_FEATURES_0_7))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "update.max_error_rate needs release 0.7 or later on every scheduler: an older leader "
-                            "would ignore it.");
+    if (!command_group_ok(c, "Field \"update.max_error_rate\"")) return false;
 
     if (!task_has_routes(request->task_config))
         command_warn(c,

@@ -3,7 +3,6 @@
 #include "core/gate/gate.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/fit/filter.h"
-#include "core/sched/group_support.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
@@ -33,12 +32,6 @@ static bool refuse(struct admission *q, enum refusal_kind kind, struct str why)
 static bool has_turn(struct admission *q)
 {
     const struct api_volume_transfer *api = &q->order->api;
-    if (api->shared && !sched_group_supports(q->s, GROUP_FEATURES_0_7))
-        return REJECT(q, "The %s of a shared directory needs release 0.7.0 or later on all schedulers.",
-                      transfer_noun(api));
-    if (!sched_group_supports(q->s, GROUP_FEATURES_0_6))
-        return REJECT(q, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(api));
-
     const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
     if (other && !api->rehearsal && !transfer_displaces(q->s, api, other))
         return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",

@@ -310,19 +310,12 @@ def stops() -> str:
             table(["check", "what must hold"], [check[1:] for check in checks]))
 
 
-def older_releases(fields):
-    """Only the last section is generated."""
-    written, heading, _ = source("docs/reference/older-releases.md").partition(job_fields.OLDER_LEADERS_HEADING)
-    return written + heading + "\n" + NOTE.format("core/jobspec/fields.def") + job_fields.older_leaders_section(fields)
-
-
 def main():
     fields = job_fields.parse_table(source("core/jobspec/fields.def"))
     for name, text in (("flags.md", flags()), ("statistics.md", statistics()), ("endpoints.md", endpoints()),
                        ("limits.md", limits()), ("stops.md", stops()),
                        ("commands.md", NOTE.format("the clients' --help") + commands.reference_page(sys.argv[2])),
                        ("job-file.md", NOTE.format("core/jobspec/fields.def") + job_fields.reference_page(fields)),
-                       ("older-releases.md", older_releases(fields)),
                        ("job-file.schema.json", job_fields.json_schema(fields))):
         with open(os.path.join(sys.argv[1], name), "w", encoding="utf-8") as f:
             f.write(text.rstrip("\n") + "\n")

@@ -45,7 +45,7 @@ it is an error with [`application`](releases.md#the-file), or if an unused `--bi
 An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.
 `a.b` below is the field `b` of the object `a`.
 
-During an upgrade, some fields [wait for the other schedulers](older-releases.md#job-fields-and-older-leaders).
+A [mixed group](replicas.md#mixed-groups) rejects the fields with which Java Aurora would run a job wrongly.
 
 Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or secret variables, and not
 `docker`, they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
@@ -72,19 +72,6 @@ stays as it is.
 | `%host_port:NAME%` | the port on the agent, which differs for a mapped port |
 | `%secret:NAME%` | a [secret](../secrets.md) of the role; only in templates |
 
-"""
-
-OLDER_LEADERS_HEADING = "## Job fields and older leaders\n"
-OLDER_LEADERS = """
-This matters while a group is [upgraded or rolled back](../upgrading.md). Every [field](job-file.md) is stored in a
-form that older releases and Java Aurora load, but a leader honors only the fields of its own release.
-
-A job with a field that is marked *Rejected* cannot be deployed until every scheduler has the release shown. After a
-rollback, its running tasks stay, but no new ones start. The same holds before 0.3 for a job that runs an image's own
-entrypoint. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
-
-| field | needs release | before that |
-| --- | --- | --- |
 """
 
 LONG_FORMAT = """## The long format
@@ -218,22 +205,6 @@ def table_row(field: Field) -> str:
         default += f"; with `routes`, `{options['with_routes']}`"
     mark = " [Changes in place](#changes-in-place)." if "in_place" in options else ""
     return f"| `{field.name}` | {kind} | {default} | {field.description}{mark} |\n"
-
-
-def older_leaders_section(fields: list[Field]) -> str:
-    text = OLDER_LEADERS
-    for field in fields:
-        for option, release in (("older", "0.2"), ("before_0_3", "0.3"), ("before_0_4", "0.4")):
-            if option in field.options:
-                text += f"| `{field.name}` | {release} | {field.options[option]} |\n"
-        outcome = field.options.get("before_0_6") or field.options.get("before_0_7", "Rejected.")
-        is_of_0_7 = "needs_0_7" in field.options or "before_0_7" in field.options
-        earlier = ("0.7",) if is_of_0_7 else ("0.3", "0.4", "0.6")
-        for release in ("0.10",) if "needs_0_10" in field.options else earlier:
-            part = f" with {field.options['partly']}" if "partly" in field.options else ""
-            if is_of_0_7 or "needs_" + release.replace(".", "_") in field.options:
-                text += f"| `{field.name}`{part} | {release} | {outcome} |\n"
-    return text
 
 
 def reference_page(fields: list[Field]) -> str:

@@ -9,11 +9,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Where a log comes from. Releases up to 0.4.0 neither write nor keep this. 0: unknown. */
+/* Where a log comes from. 0: unknown. */
 struct log_origin {
-    uint32_t founded; /* generation_at() its beginning, unless that was a restore; only release 0.5.0 reads it */
+    uint32_t founded; /* a part of the stored form that nothing reads */
     uint32_t cluster; /* hash of -cluster_name and -native_log_zk_group_path */
-    uint64_t parent;  /* the log from which `log new-group` has made it; release 0.5.0 drops it too */
+    uint64_t parent;  /* the log from which `log new-group` has made it */
 };
 
 /* ms: since the epoch. */

@@ -3,9 +3,8 @@
  * A group has `size` places, and its quorum is a majority of the places. A vacant place counts like a voter that is
  * down, so replacing a voter never changes the quorum.
  *
- * Java Aurora and releases up to 0.2.0 know nothing of this. While one of them takes part, the membership is *open*:
- * every replica that is registered in ZooKeeper counts, as it does for them. A log that has not adopted an identity yet
- * is open too. */
+ * Java Aurora knows nothing of this. While it takes part, the membership is *open*: every replica that is registered in
+ * ZooKeeper counts, as it does for Java Aurora. A log that has not adopted an identity yet is open too. */
 #ifndef AURORA_LOG_PAXOS_MEMBERSHIP_H
 #define AURORA_LOG_PAXOS_MEMBERSHIP_H
 
@@ -53,14 +52,13 @@ struct replica_report {
     bool spare;        /* it has seen all voters alive, so it was not started to replace one */
     bool asks;         /* the receiver should respond with its own report */
 
-    /* Release 0.3.0 leaves these zero. */
     bool probes_disk;     /* the receiver should write to its disk, so that its next report shows whether that works */
     uint64_t disk_age_ms; /* since its disk last completed a write */
     uint32_t rank;        /* the sequence number of the process's first znode, plus one */
     uint64_t outranked;   /* the receiver's process, if a later process has its id; else 0 */
     uint32_t quorum_flag; /* -native_log_quorum_size */
 
-    int64_t registered_ms; /* when that znode was created, by ZooKeeper's clock; 0 up to release 0.4.0 */
+    int64_t registered_ms; /* when that znode was created, by ZooKeeper's clock */
 };
 
 /* What a directory stores about its own replica, along with the membership. */

@@ -83,12 +83,12 @@ static void explain_change(const struct quorum_view *v, struct buf *why)
     if (!quorum_is_related(&v->own, z))
         standing_explain_unordered(THE_RECORD, why);
     else if (z->size == 1 && v->own.size > 1 && !z->replica && z->n_seen && z->seen[0] == v->own.replica)
-        buf_adds(why, "`aurora-scheduler log new-group` or `log set-quorum` was interrupted on this directory; run it "
+        buf_adds(why, "`aurora-scheduler log new-group` was interrupted on this directory; run it "
                       "again, unless this is a copy from before it, and set -native_log_quorum_size=1");
     else if (v->znode.changes - v->own.changes == 1 && v->znode.size > v->own.size)
         buf_addf(why,
-                 "the quorum size was changed to %u, and this directory has %u; set -native_log_quorum_size=%u and run "
-                 "`aurora-scheduler log set-quorum` with it",
+                 "the quorum size was changed to %u, and this directory has %u; set -native_log_quorum_size=%u, and "
+                 "finish the change with `aurora-scheduler log set-quorum` of release 0.10.0",
                  v->znode.size, v->own.size, v->znode.size);
     else
         buf_addf(why,
@@ -191,11 +191,9 @@ static bool is_unique(const struct quorum_view *v, struct buf *why)
     for (unsigned i = 0; i < v->n; i++) {
         const struct quorum_member *m = &v->members[i];
         if (!m->heard || m->record.replica != v->own.replica) continue;
-        buf_addf(
-            why,
-            "%s is the same replica as this: one of the directories is a copy of the other; move this one away, or, "
-            "if it was copied on purpose, run `aurora-scheduler log new-replica` on it",
-            m->name);
+        buf_addf(why,
+                 "%s is the same replica as this: one of the directories is a copy of the other; move this one away",
+                 m->name);
         return false;
     }
     return true;
@@ -230,7 +228,7 @@ void quorum_explain_directory(const char *path, unsigned stored, unsigned flag, 
     buf_addf(why,
              "log directory %s belongs to a log with quorum size %u, but -native_log_quorum_size is %u: all schedulers "
              "must use the same size, or acknowledged changes can be lost; set it to %u, or change the size on purpose "
-             "with `aurora_admin replica add` or `aurora-scheduler log set-quorum` (docs/log.md)",
+             "with `aurora_admin replica add` or `remove` (docs/log.md)",
              path, stored, flag, stored);
 }
 

@@ -94,7 +94,7 @@ bool quorum_can_fetch(const struct quorum_view *v, struct buf *why);
 /* Says that they are not. */
 void quorum_explain_fetch(unsigned quorum, unsigned holders, struct buf *why);
 /* As quorum_see(), for the group's record: voters[0] claims a place. After a change of the size the first place stays
- * as it is, since it names the replica that has everything (log/paxos/quorum_change.h). */
+ * as it is, since it names the replica that has everything. */
 bool quorum_claim(struct quorum_record *z, const uint64_t *voters, unsigned n);
 
 /* The members that have not announced a record. */
@@ -104,10 +104,7 @@ bool quorum_has_seen(const struct quorum_record *r, uint64_t replica);
 bool quorum_is_related(const struct quorum_record *own, const struct quorum_record *other);
 bool quorum_record_eq(const struct quorum_record *a, const struct quorum_record *b);
 
-/* A replica announces its record with the first message. With the second it also asks for that of the receiver. Both
- * have the same body, which is also the znode's data. ERR_MALFORMED. */
-#define QUORUM_MESSAGE "aurora.internal.log.QuorumRecord"
-#define QUORUM_QUESTION_MESSAGE "aurora.internal.log.QuorumQuestion"
+/* The data of the group's znode. ERR_MALFORMED. */
 void quorum_encode(const struct quorum_record *r, struct buf *out);
 int quorum_decode(const void *data, size_t n, struct quorum_record *ret);
 

@@ -94,9 +94,6 @@ static void begin_successor(const struct roll_call *r, struct membership *ret)
 {
     *ret = *r->membership;
     ret->origin.cluster = r->cluster;
-
-    /* Founders write no entry for the first epoch, so the second one may be the first that can have a date. */
-    if (ret->epoch <= 1 && !ret->origin.founded && !is_generation(ret->changes)) ret->origin.founded = r->now;
     membership_begin_epoch(ret);
 }
 
@@ -274,7 +271,6 @@ static enum reconfigure_verdict drop_vacancies(const struct roll_call *r, struct
 static enum reconfigure_verdict begin_generation(const struct roll_call *r, struct membership *next, struct buf *why)
 {
     next->changes = generation_after(next->changes, r->now);
-    next->origin.founded = 0;
     return propose(r, next, why);
 }
 
@@ -301,7 +297,7 @@ enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const str
     /* Older schedulers cannot follow a change of the count, and must not prevent a restore. */
     if (r->older && g->restores) return RECONFIGURE_DONE;
     if (r->older) {
-        buf_addf(why, "%u of the schedulers run Java Aurora or a release up to 0.2.0; upgrade them first", r->older);
+        buf_addf(why, "%u of the schedulers run Java Aurora; replace them first", r->older);
         return RECONFIGURE_REJECTED;
     }
     if (m->open) {

@@ -1,12 +1,11 @@
 """Wrong quorum sizes, with real schedulers and a real ZooKeeper. A scheduler that is refused says what to set, no two schedulers write at
-the same time, and nothing acknowledged is lost. Unit tests cover every combination of sizes: test/unit/log/quorum.c,
-test/unit/log/quorum_change.c and test/unit/admin/peers_quorum.c.
+the same time, and nothing acknowledged is lost. Unit tests cover every combination of sizes: test/unit/log/quorum.c
+and test/unit/admin/peers_quorum.c.
 
 SEED replays the random choices of the load.
 """
 import os
 import shutil
-import subprocess
 import tempfile
 import unittest
 
@@ -73,35 +72,11 @@ class Group:
         for i in members:
             self.all[i].stop()
 
-    def stop_leaders(self, *members, quorum):
-        """Stops the leader, then the next one, as long as somebody can lead; then the rest. Returns the number of the last leader."""
-        left = list(members)
-        while len(left) >= quorum:
-            last = self.number(self.leader(*left))
-            self.all[last].stop()
-            left.remove(last)
-        self.all[left[0]].popen.allow_exit()
-        self.stop(*left)
-        return last
-
-    def leave_follower(self, *members):
-        """Stops all but one, and returns its number, then the others'. It is a follower: without a quorum a leader ends at its
-        next write."""
-        leader = self.number(self.leader(*members))
-        left, *others = [i for i in members if i != leader]
-        self.stop(*others, leader)
-        return left, *others, leader
-
     def folder(self, i):
         return f"{self.dir}/log{i}"
 
     def number(self, scheduler):
         return next(i for i, s in self.all.items() if s is scheduler)
-
-    def tool(self, command, i, quorum, flags=()):
-        s = self.at(i, quorum, flags)
-        p = subprocess.run([s.argv[0], "log", command, *s.argv[1:]], capture_output=True, timeout=60, check=False)
-        return p.returncode, (p.stdout + p.stderr).decode()
 
     def rpc(self, method, **args):
         return self.scheduler.rpc(method, **args)
@@ -175,7 +150,7 @@ class QuorumTest(unittest.TestCase):
         g.started(0, quorum=1)
         self.create(g, "kept")
         g.stop(0)
-        self.refused(g.start(0, 2), "quorum size 1, but -native_log_quorum_size is 2", "set it to 1", "log set-quorum")
+        self.refused(g.start(0, 2), "quorum size 1, but -native_log_quorum_size is 2", "set it to 1", "replica add")
         g.started(0, quorum=1)
         self.assertEqual(self.jobs(g), ["kept"])
 
@@ -261,75 +236,6 @@ class QuorumTest(unittest.TestCase):
         replaced = g.start(2, 2)
         self.refused(replaced, "replaced while it was down", "move its directory away")
 
-    # ---- changing it ----
-
-    def test_one_three_five_and_back(self):
-        g = self.group()
-        g.started(0, quorum=1)
-        self.create(g, "one")
-        g.stop(0)
-        self.grow_to_three(g)
-        self.grow_to_five(g)
-        self.shrink_to_three(g)
-
-    def grow_to_three(self, g):
-        status, text = g.tool("new-replica", 0, 1)
-        self.assertEqual(status, 3, text)
-        status, text = g.tool("set-quorum", 0, 2)
-        self.assertEqual(status, 0, text)
-        self.assertIn("changed from 1 to 2", text)
-        self.assertEqual(g.tool("set-quorum", 0, 2)[0], 0)  # nothing to do
-        self.refused(g.start(0, 1), "quorum size 2, but -native_log_quorum_size is 1")
-        shutil.copytree(g.folder(0), g.folder(1))
-        g.start(0, 2)
-        wait_until(lambda: "candidate" in said(g.all[0]), 60, what="the first one takes part")
-        self.refused(g.start(1, 2), "is the same replica as this", "log new-replica")
-        status, text = g.tool("new-replica", 1, 2)
-        self.assertEqual(status, 0, text)
-        g.start(1, 2)
-        g.start(2, 2)
-        g.leader(0, 1, 2)
-        wait_until(lambda: g.all[2].replica()["votes"], 60, what="the empty one votes")
-        self.assertEqual(self.jobs(g), ["one"])
-        self.create(g, "three")
-        self.assertEqual(g.tool("set-quorum", 9, 3)[0], 3)  # no folder
-        self.assertFalse(os.path.exists(g.folder(9)))
-
-    def grow_to_five(self, g):
-        left, first, second = g.leave_follower(0, 1, 2)
-        status, text = g.tool("set-quorum", first, 3)
-        self.assertEqual(status, 3, text)
-        self.assertIn("1 schedulers are registered: stop all of them first", text)
-        g.stop(left)
-        self.assertEqual(g.tool("set-quorum", first, 3)[0], 0)
-        self.refused(g.start(first, 2), "quorum size 3, but -native_log_quorum_size is 2")
-        self.refused(g.start(second, 2), "the quorum size was changed to 3, and this directory has 2",
-                     "run `aurora-scheduler log set-quorum`")
-        for i in (left, second):
-            status, text = g.tool("set-quorum", i, 3)
-            self.assertEqual(status, 0, text)
-        g.started(0, 1, 2, 3, 4, quorum=3)
-        self.assertEqual(self.jobs(g), ["one", "three"])
-        self.create(g, "five")
-
-    def shrink_to_three(self, g):
-        last = g.stop_leaders(*range(5), quorum=3)
-        others = [i for i in range(5) if i != last]
-        status, text = g.tool("set-quorum", others[0], 2)
-        self.assertEqual(status, 3, text)
-        self.assertIn("led last and has all entries", text)
-        status, text = g.tool("set-quorum", last, 2)
-        self.assertEqual(status, 0, text)
-        self.refused(g.start(others[0], 3), "this directory is from before the quorum size was changed", "move it away")
-        self.assertIn("move the directory away", g.tool("set-quorum", others[0], 2)[1])
-        for i in others:
-            shutil.rmtree(g.folder(i))
-        shutil.copytree(g.folder(last), g.folder(others[0]))
-        self.assertEqual(g.tool("new-replica", others[0], 2)[0], 0)
-        g.started(last, others[0], others[1], quorum=2)
-        self.assertEqual(self.jobs(g), ["five", "one", "three"])
-        self.assertEqual(g.tool("new-replica", others[2], 2)[0], 3)
-
     # ---- ZooKeeper's data ----
 
     def test_a_registration_left_behind_goes_by_itself(self):
@@ -369,13 +275,7 @@ class QuorumTest(unittest.TestCase):
         with self.assertRaises(NoAuthError):
             stranger.set(path, b"quorum=2 changes=0 replica=0000000000000001 seen=0000000000000001")
         s.stop()
-        status, text = g.tool("set-quorum", 0, 2)
-        self.assertEqual(status, 3, text)
-        self.assertIn("could not be written: refused", text)
-        status, text = g.tool("set-quorum", 0, 2, flags=["-zk_digest_credentials=aurora:secret"])
-        self.assertEqual(status, 0, text)
-        self.assertIn(b"quorum=2 changes=1 replica=0000000000000000 ", stranger.get(path)[0])
-        self.refused(g.start(1, 2), "no permission")
+        self.refused(g.start(0, 1), "no permission")
 
 
 if __name__ == "__main__":

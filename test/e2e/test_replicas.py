@@ -374,17 +374,7 @@ class NewGroupTest(GroupTest):
         self.assertEqual(run("verify")[1][0]["finding"], "membership")
         path.write_bytes(intact)
 
-        self.tool("set-quorum", first, 1)
-        self.assertTrue(log_tool(first, "verify")["membership"]["outdated"])
-        g.wait_voters([g.start(first, 1)])
-        first.stop()
-        self.tool("set-quorum", first, 2)
-        shutil.rmtree(directory(second))
-        shutil.copytree(directory(first), directory(second))
-        self.tool("new-replica", second, 2)
-        self.assertEqual(g.wait_voters([g.start(first, 2), g.start(second, 2)])["vacancies"], 1)
-        self.assertRegex(g.admin("list"), r"- +- +vacant")
-        g.wait_voters([first, second, g.new(2)])
+        g.wait_voters([g.start(first, 2), g.start(second, 2)])
         self.assert_kept(roles)
 
 

@@ -221,7 +221,7 @@ class EmptyDirectoryTest(DirectoryCase):
         self.wait_text("c/seen", "")
 
     def test_a_job_waits_for_a_removed_directory(self):
-        self.start("-await_shared_directories=true")
+        self.start()
         job = sharing(command=f"cat up/file >up/seen; {IDLE}") | {"storage": {"first": "first", "up": "up"}}
         self.aurora("job run @web", job)
         self.wait_text("up/seen", "")
@@ -250,8 +250,8 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("volume delete --shared @up")
         self.wait_text("up/seen", "")
 
-    def test_a_new_path_starts_empty_only_without_the_flag(self):
-        self.start("-await_shared_directories=true")
+    def test_a_new_path_starts_empty_only_after_a_deletion(self):
+        self.start()
         self.aurora("job run @web", sharing(command=f"touch up/seen; {IDLE}"))
         self.aurora("job stop @web")
         s = self.c.scheduler
@@ -261,9 +261,7 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("job start -d @web")
         self.wait_reason("web", "a shared directory has vanished")
 
-        s.stop()
-        s.argv.remove("-await_shared_directories=true")
-        s.start()
+        self.aurora("volume delete --shared @up")
         self.wait(Path(self.c.dir, "other/aurora-storage/www-data/prod/up/seen").exists, "the job starts empty")
 
     def test_files_that_an_agent_cannot_see_are_explained(self):

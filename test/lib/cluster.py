@@ -384,7 +384,7 @@ class Cluster:
             for s in self.schedulers:
                 wait_until(lambda s=s: s.replica()["leader"], what=f"{s.name} knows who leads")
 
-        # The feature level stays 0 while a voter is missing or older. Releases before 0.3.0 have none.
+        # The feature level stays 0 while a voter is missing, or runs Java Aurora.
         if self.zk and self.is_whole_group and len({s.argv[0] for s in self.schedulers}) == 1:
             for s in self.schedulers:
                 wait_until(lambda s=s: s.replica().get("features") != 0, what=f"{s.name} knows the feature level")

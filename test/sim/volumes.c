@@ -814,15 +814,6 @@ static void an_instance_runs_if_mesos_refuses_the_growth(void **state)
     assert_false(has_problem(m, PROBLEM_VOLUME_NOT_GROWN));
 }
 
-static void a_growth_waits_for_all_schedulers(void **state)
-{
-    struct model *m = *state;
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_4);
-    assert_false(resize(m, 900));
-    assert_says(rig_answer(&m->rig, m->rig.reply), "once all schedulers run");
-    assert_true(resize(m, DATA_MB));
-}
-
 /* Returns whether the volume is nearly full afterwards. */
 static bool report_use(struct model *m, const char *use)
 {
@@ -875,7 +866,6 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(the_disk_for_a_growth_is_held_through_a_failover, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_quota_counts_the_larger_size, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_instance_runs_if_mesos_refuses_the_growth, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_growth_waits_for_all_schedulers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_volume_is_a_problem_from_80_percent, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,16 +210,10 @@ static void note_answer(const struct rpc_call *call, const struct api_response *
     if (m->writes) record(call, str_c(code), detail);
 }
 
-static void apply_errors_as_200(struct rpc_call *call, const struct api_response *response)
-{
-    if (call->calls->c.errors_as_200 && response->response_code != API_RESPONSE_CODE_OK) call->x.answer.status = 200;
-}
-
 static void write_response(struct rpc_call *call, const struct api_response *response)
 {
     response = read_filter_apply(call->filter, &api_response_desc, response, &call->filtered);
     rpc_write(&call->request, response, &call->x.answer);
-    apply_errors_as_200(call, response);
 }
 
 static void send_response(struct rpc_call *call, const struct api_response *response)
@@ -287,7 +281,6 @@ static void stream_response(struct rpc_call *call)
     const struct api_response *response = call->result.response;
     note_answer(call, response);
     rpc_write_head(&call->request, response, &call->x.answer);
-    apply_errors_as_200(call, response);
 
     call->encoder = ARENA_NEW(&call->request.arena, struct tencoder);
     call->encoder->lazy = answer_tasks_lazy(&call->result.tasks);
@@ -389,19 +382,6 @@ bool calls_accept_stale(const struct http_request *r, struct str path)
            accepts_stale(r, method_find((struct str){ path.p + n, path.n - n }));
 }
 
-/* Behavior follows from the route and the arguments of a call. These clients are the exceptions, because they were
- * released without an argument for what they expect. A new client must send one. */
-static void recognize_released_client(struct rpc_call *call, struct str user_agent)
-{
-    enum rpc_form form = call->request.form;
-    bool is_before_0_5 = str_eq(user_agent, STR("aurora")) || str_eq(user_agent, STR("aurora_admin"));
-    bool is_0_5 = str_eq(user_agent, STR("aurora/0.5.0")) || str_eq(user_agent, STR("aurora_admin/0.5.0"));
-
-    call->options.is_older_client = (form == RPC_TJSON && is_before_0_5) || str_has_prefix(user_agent, "Aurora Admin");
-    call->options.expects_aurora_drain = form != RPC_V1 && !is_0_5;
-    call->options.may_hide_timeout = is_before_0_5 || is_0_5;
-}
-
 /* The request may be gone before the call runs, so everything is copied. */
 static void read_options(struct rpc_call *call, struct http_request *r)
 {
@@ -413,7 +393,8 @@ static void read_options(struct rpc_call *call, struct http_request *r)
                                            .explains_arguments = call->request.form == RPC_V1,
                                            .wants_revision = call->request.form == RPC_V1 };
     call->accepts_stale = call->request.form == RPC_V1 && accepts_stale(r, call->request.method);
-    recognize_released_client(call, http_request_header(r, "User-Agent"));
+    call->options.expects_aurora_drain = call->request.form != RPC_V1;
+    call->options.is_by_aurora_admin = str_has_prefix(http_request_header(r, "User-Agent"), "Aurora Admin");
 }
 
 static void set_state(struct rpc_call *call, enum call_state state)

@@ -28,7 +28,6 @@ struct calls_config {
     struct auth *auth;
     struct api_server_info server; /* of every answer */
     struct str cors_origin;        /* -enable_cors_for: the origin whose pages may use the RPC, or "*"; may be unset */
-    bool errors_as_200;            /* -api_v1_errors_as_200 */
     /* Carries out a decoded call, which leads to one answer below, at once or later. */
     void (*run)(struct rpc_call *call, void *arg);
     void *arg;

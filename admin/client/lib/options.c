@@ -1,9 +1,9 @@
 #include "admin/client/lib/options.h"
 
+#include "admin/client/lib/aurora_options.h"
 #include "admin/client/lib/output.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
-#include "released_options.gen.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -96,32 +96,13 @@ static void collect_argument(const struct option *o, void *arg)
     l->v[l->n++] = o;
 }
 
-/* The number of releases in which the current command has had this option. */
-static unsigned count_releases(const char *name)
-{
-    static const struct {
-        const char *command, *name;
-        unsigned releases;
-    } released[] = { RELEASED_OPTIONS };
-
-    for (size_t i = 0; i < sizeof(released) / sizeof(*released); i++)
-        if (strcmp(released[i].name, name) == 0 && strcmp(released[i].command, client.command) == 0)
-            return released[i].releases;
-    return 0;
-}
-
-/* Releases record only what --help lists. The hidden options are Aurora's, so they are as old as their command. */
-static unsigned age_of(const struct option *o)
-{
-    return count_releases(o->help ? o->name : "help");
-}
-
-/* Options by name. A prefix means the oldest option that has it, so a new option breaks no abbreviation. */
+/* Options by name. A prefix means the only option that has it, as in argparse. Aurora's options are tried first, so that
+ * ours break no abbreviation in its users' scripts. */
 struct search {
     struct str name;
     char letter;
     const struct option *exact, *similar;
-    unsigned age;          /* of the oldest options with the prefix */
+    bool are_auroras;      /* the options with the prefix */
     unsigned n_similar;    /* their number */
     struct buf candidates; /* their names */
 };
@@ -137,10 +118,10 @@ static void match(const struct option *o, void *arg)
     if (strncmp(o->name, s->name.p, s->name.n) != 0) return;
     if (strlen(o->name) == s->name.n) s->exact = o;
 
-    unsigned age = age_of(o);
-    if (age < s->age) return;
-    if (age > s->age) {
-        s->age = age;
+    bool is_auroras = aurora_has_option(client.command, o->name);
+    if (s->are_auroras && !is_auroras) return;
+    if (is_auroras && !s->are_auroras) {
+        s->are_auroras = true;
         s->similar = NULL;
         s->n_similar = 0;
         buf_release(&s->candidates);

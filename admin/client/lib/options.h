@@ -11,8 +11,8 @@
  *     };
  *
  * As with Python's argparse, which Aurora's client uses, options may be shortened, may follow the arguments, and take
- * their value as `--name value` or `--name=value`. If several options of client.command begin alike, the abbreviation
- * means the one that was released first. The build takes their ages from test/data/releases. */
+ * their value as `--name value` or `--name=value`. An abbreviation must fit only one option of client.command, or
+ * only one of those that Aurora has too (aurora_options.h). */
 #ifndef AURORA_ADMIN_CLIENT_LIB_OPTIONS_H
 #define AURORA_ADMIN_CLIENT_LIB_OPTIONS_H
 

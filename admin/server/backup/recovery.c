@@ -333,10 +333,10 @@ static const char *relocation_obstacle(const struct recovery *r, enum api_respon
 {
     if (r->head->kind != KIND_COMMIT || !r->staged.is_relocated) return NULL;
 
-    /* An older leader would start the tasks without their data. A member may only be restarting, so retry. */
-    if (!sched_group_supports(r->c.sched, GROUP_FEATURES_0_7)) {
+    /* Java Aurora would start the tasks without their data. A member may only be restarting, so retry. */
+    if (sched_group_is_mixed(r->c.sched)) {
         *ret_code = API_RESPONSE_CODE_ERROR_TRANSIENT;
-        return "A restore onto new machines needs release 0.7.0 or later on all schedulers.";
+        return "A restore onto new machines waits until all schedulers have reported, and none runs Java Aurora.";
     }
     return restore_obstacle(sched_store(r->c.sched), &r->head->arena).p;
 }

@@ -157,9 +157,8 @@ bool member_outranks(const struct replica_report *a, const struct replica_report
     if (a->self.id != b->self.id || !a->participates || !b->participates) return false;
     if (a->stamp.log && b->stamp.log && a->stamp.log != b->stamp.log) return false;
 
-    /* Ranks start again when ZooKeeper loses its data. They only break ties, and serve for release 0.4.0. */
-    if (a->registered_ms && b->registered_ms && a->registered_ms != b->registered_ms)
-        return a->registered_ms > b->registered_ms;
+    /* Ranks start again when ZooKeeper loses its data. They only break ties. */
+    if (a->registered_ms != b->registered_ms) return a->registered_ms > b->registered_ms;
     if (a->rank != b->rank) return a->rank > b->rank;
     return a->stamp.process > b->stamp.process;
 }

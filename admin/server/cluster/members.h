@@ -2,8 +2,7 @@
  * separate question: log/paxos/membership.h.
  *
  * A member is an address that is registered in the group's znode, or from which a replica of this log reports. The name
- * of a znode has its process's random id as a label. A znode without one is of Java Aurora or a release up to 0.2.0:
- * an *older* member. */
+ * of a znode has its process's random id as a label. A znode without one is of Java Aurora: an *older* member. */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_MEMBERS_H
 #define AURORA_ADMIN_SERVER_CLUSTER_MEMBERS_H
 
@@ -35,7 +34,7 @@ struct member {
     struct log_origin origin;     /* of its log */
     bool has_grown;               /* see membership_has_grown() */
     struct replica_report report; /* its latest; stamp.process 0: none */
-    struct quorum_record record;  /* as announced, or derived from its report; size 0: nothing yet */
+    struct quorum_record record;  /* derived from its report; size 0: nothing yet */
 };
 
 /* Zero-initialised is empty. Pointers to members are valid until members_update(). */

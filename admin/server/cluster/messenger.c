@@ -153,30 +153,12 @@ static void send_message(uint64_t request, const char *to, const char *name, con
     if (lp_send(from, &receiver, name, body, n)) count(m->dropped);
 }
 
-static void send_record(struct messenger *m, const struct upid *to, const char *name)
-{
-    struct buf body = { 0 };
-    quorum_encode(log_quorum_record(m->c.log), &body);
-    if (lp_send(m->replica, to, name, body.data, body.len)) count(m->dropped);
-    buf_release(&body);
-}
-
 void messenger_report(struct messenger *m, const struct upid *to, const struct replica_report *r)
 {
     struct buf body = { 0 };
     report_encode(r, log_membership(m->c.log), &body);
     if (lp_send(m->replica, to, REPORT_MESSAGE, body.data, body.len)) count(m->dropped);
     buf_release(&body);
-}
-
-void messenger_announce(struct messenger *m, const struct upid *to)
-{
-    send_record(m, to, QUORUM_MESSAGE);
-}
-
-void messenger_ask(struct messenger *m, const struct upid *to)
-{
-    send_record(m, to, QUORUM_QUESTION_MESSAGE);
 }
 
 void messenger_connect(struct messenger *m, const struct upid *peer, bool anew)
@@ -201,17 +183,9 @@ static int take_report(struct messenger *m, const struct upid *from, const void 
 static int take_message(struct messenger *m, const struct upid *from, struct str name, const void *body, size_t n)
 {
     char text[UPID_TEXT_MAX];
-    struct quorum_record record;
     if (!upid_valid(from)) return ERR_MALFORMED;
     if (str_eq(name, str_c(REPORT_MESSAGE))) return take_report(m, from, body, n);
-    bool asks = str_eq(name, str_c(QUORUM_QUESTION_MESSAGE));
-    if (!asks && !str_eq(name, str_c(QUORUM_MESSAGE)))
-        return m->accepting ? log_request(m->c.log, upid_text(from, text), name, body, n) : ERR_CLOSED;
-    int err = quorum_decode(body, n, &record);
-    if (err) return err;
-    if (asks) messenger_announce(m, from);
-    m->c.on_announced(from, &record, m->c.arg);
-    return 0;
+    return m->accepting ? log_request(m->c.log, upid_text(from, text), name, body, n) : ERR_CLOSED;
 }
 
 static void on_message(struct lp_process *process, const struct upid *from, struct str name, const void *body, size_t n,

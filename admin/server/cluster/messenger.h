@@ -4,8 +4,8 @@
  * comes from a process of its own, "__req_res__(N)". It ends with the answer, after MESSENGER_TIMEOUT_MS, or when
  * MESSENGER_REQUESTS_MAX younger requests are waiting: by then nobody needs the answer.
  *
- * A release up to 0.2.0 cannot read stamps, and would store the entries of any log that reach its address. So messages
- * for a peer that reads them go to "log-stamped(1)", a process that such a release does not have. */
+ * Java Aurora cannot read stamps, and would store the entries of any log that reach its address. So messages for a peer
+ * that reads them go to "log-stamped(1)", a process that Java Aurora does not have. */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_MESSENGER_H
 #define AURORA_ADMIN_SERVER_CLUSTER_MESSENGER_H
 
@@ -25,8 +25,6 @@ struct messenger_config {
     struct stats *stats;   /* may be NULL */
     /* A peer, listed or not, has sent its report. */
     void (*on_report)(const struct upid *from, const struct replica_report *r, const struct membership *m, void *arg);
-    /* A peer, listed or not, has announced its quorum record, as releases up to 0.2.0 do. */
-    void (*on_announced)(const struct upid *from, const struct quorum_record *r, void *arg);
     /* Whether the member at this address is known to read stamps. NULL: none is. */
     bool (*reads_stamps)(const struct upid *to, void *arg);
     /* A peer has responded to a request. May be NULL. */
@@ -47,9 +45,5 @@ void messenger_accept_requests(struct messenger *m);
 void messenger_connect(struct messenger *m, const struct upid *peer, bool anew);
 /* Sends a report with this replica's membership. */
 void messenger_report(struct messenger *m, const struct upid *to, const struct replica_report *r);
-/* For releases up to 0.2.0: sends this replica's quorum record. */
-void messenger_announce(struct messenger *m, const struct upid *to);
-/* The same, and asks for the record of the receiver. Questions of others are answered at once. */
-void messenger_ask(struct messenger *m, const struct upid *to);
 
 #endif

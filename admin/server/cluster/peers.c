@@ -3,6 +3,7 @@
 #include "admin/server/cluster/highwater.h"
 #include "admin/server/cluster/peers_internal.h"
 #include "core/base/err.h"
+#include "core/base/group_features.h"
 #include "core/base/logline.h"
 #include "log/integrity.h"
 
@@ -60,8 +61,26 @@ struct quorum_view peers_view(const struct peers *p, struct quorum_member member
                                  .holder_ran_lately = uv_now(p->c.loop) < p->holder_grace_ms };
 }
 
+/* Whether a registered scheduler runs one of our releases before the previous one. If so, why gets a sentence. */
+static bool has_outdated_member(const struct peers *p, struct buf *why)
+{
+    for (const struct member *m = p->members.v; m < p->members.v + p->members.n; m++) {
+        if (!m->registered || !member_has_reported(m)) continue;
+        if (m->report.self.features >= GROUP_FEATURES_PREVIOUS) continue;
+        buf_addf(why,
+                 "%s runs a release before " PREVIOUS_RELEASE "; upgrade all schedulers to " PREVIOUS_RELEASE
+                 " first, or stop them all before you start this version",
+                 m->report.self.name[0] ? m->report.self.name : m->text);
+        return true;
+    }
+    return false;
+}
+
 static enum quorum_verdict judge(const struct peers *p, struct buf *why)
 {
+    /* Only a scheduler that is starting stays out, so that an outdated one cannot stop a healthy group. */
+    if (p->role == OBSERVER && has_outdated_member(p, why)) return QUORUM_REFUSED;
+
     struct quorum_member members[MEMBERS_MAX];
     struct quorum_view view = peers_view(p, members);
     return quorum_judge(&view, why);

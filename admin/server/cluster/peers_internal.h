@@ -19,7 +19,7 @@ enum registration {
     ENDED, /* failed or closing */
 };
 
-enum role {
+enum peer_role {
     OBSERVER,
     PARTICIPANT,
     RECORDING, /* the writer, which the group's record does not name yet */
@@ -32,7 +32,7 @@ enum { UNREAD_RECORD = 1, UNREAD_MEMBERS = 2, UNREAD_SUCCESSION = 4 };
 struct peers {
     struct peers_config c;
     enum registration registration;
-    enum role role;
+    enum peer_role role;
     unsigned unread;
     struct quorum_record group; /* the group's, from its znode; size 0: none */
     struct members members;

@@ -44,12 +44,8 @@ static void send_report(struct peers *p, const struct upid *to, enum request req
 /* A member may list us before we list it. What it said until then has been ignored, so we ask for it. */
 static void greet(struct peers *p, const struct member *m)
 {
-    if (!member_is_older(m))
-        send_report(p, &m->pid, member_has_reported(m) ? REQUEST_NONE : REQUEST_REPORT);
-    else if (member_has_announced(m))
-        messenger_announce(p->messenger, &m->pid);
-    else
-        messenger_ask(p->messenger, &m->pid);
+    if (member_is_older(m)) return;
+    send_report(p, &m->pid, member_has_reported(m) ? REQUEST_NONE : REQUEST_REPORT);
 }
 
 void peers_announce(struct peers *p)
@@ -160,10 +156,7 @@ void peers_report_if_due(struct peers *p)
     if (uv_now(p->c.loop) < p->report_ms) return;
     p->report_ms = uv_now(p->c.loop) + MEMBERS_REPORT_MS;
     if (update_list(p)) peers_resend(p);
-
-    /* An older member restarts its Paxos rounds whenever it gets a record, so it gets none without a reason. */
-    for (const struct member *m = p->members.v; m < p->members.v + p->members.n; m++)
-        if (!member_is_older(m) || !member_has_announced(m)) greet(p, m);
+    peers_announce(p);
 }
 
 /* ---- what the others say ---- */
@@ -242,18 +235,10 @@ static void leave_to_duplicate(struct peers *p, const char *name)
 static void leave_if_outranked(struct peers *p, const struct upid *from, const struct replica_report *r)
 {
     char name[UPID_TEXT_MAX];
-    struct replica_report own = own_report(p), other = *r;
-
-    /* A process without a rank is of release 0.3.0, and would never stop. */
-    if (!other.rank) other.rank = UINT32_MAX;
-
-    /* Release 0.4.0 may take this process's predecessor for a copy, as long as that counts as present. */
-    bool is_credible =
-        r->registered_ms || uv_now(p->c.loop) > p->participates_ms + MEMBERS_PRESENT_MS + MEMBERS_REPORT_MS;
-
-    if (member_outranks(&other, &own))
+    struct replica_report own = own_report(p);
+    if (member_outranks(r, &own))
         leave_to_duplicate(p, upid_text(from, name));
-    else if (r->outranked == own.stamp.process && is_credible)
+    else if (r->outranked == own.stamp.process)
         leave_to_duplicate(p, "a scheduler that has started later");
 }
 
@@ -285,23 +270,6 @@ static void on_report(const struct upid *from, const struct replica_report *r, c
         peers_resend(p); /* it may have dropped the request that the writer waits for */
         news = true;
     }
-    if (news) peers_reconsider(p);
-}
-
-static void on_announced(const struct upid *from, const struct quorum_record *r, void *arg)
-{
-    struct peers *p = arg;
-    struct member *m = members_find(&p->members, from);
-    if (p->registration == ENDED || !member_is_registered_as(m, 0)) return;
-    if (p->role != OBSERVER && r->replica == log_quorum_record(p->c.log)->replica) {
-        leave_to_duplicate(p, m->text); /* an older release would not stop */
-        return;
-    }
-
-    bool news = !quorum_record_eq(&m->record, r);
-    m->record = *r;
-    if (p->role != OBSERVER) log_hear_older(p->c.log);
-    peers_resend(p); /* it may take part only now, and have dropped the request that the writer waits for */
     if (news) peers_reconsider(p);
 }
 
@@ -396,7 +364,6 @@ int peers_open_reports(struct peers *p)
                                   .log = p->c.log,
                                   .stats = p->c.stats,
                                   .on_report = on_report,
-                                  .on_announced = on_announced,
                                   .reads_stamps = reads_stamps,
                                   .on_response = on_response,
                                   .arg = p };

@@ -115,8 +115,7 @@ int credential_file_read(struct settings *s, const char *path, struct str bytes,
     struct properties r = { .path = path, .line = 1, .arena = &s->arena };
     struct buf text = { 0 };
     buf_add_str(&text, bytes);
-    r.problem = textfile_decode(&text, &r.line);
-    textfile_assume_latin1(&text);
+    r.problem = textfile_decode_properties(&text, &r.line);
 
     for (r.p = buf_cstr(&text); !r.problem && *r.p;) {
         if (strchr(SPACES "\n", *r.p))

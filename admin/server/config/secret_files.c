@@ -31,16 +31,13 @@ static int open_secret(struct secret_files *f, const struct secret *secret)
  * UTF-16, which is converted. All other bytes are kept. */
 static struct str bare_value(struct str file, struct arena *a)
 {
-    bool is_wide = file.n >= 2 && (memcmp(file.p, "\xff\xfe", 2) == 0 || memcmp(file.p, "\xfe\xff", 2) == 0) &&
-                   memchr(file.p, 0, file.n);
-    if (is_wide) {
+    file = textfile_without_mark(file);
+    if (textfile_is_wide(file)) {
         struct buf text = { 0 };
         uint32_t line;
         buf_add_str(&text, file);
         if (!textfile_decode(&text, &line)) file = arena_str(a, str_c(buf_cstr(&text)));
         buf_release(&text);
-    } else if (file.n >= 3 && memcmp(file.p, "\xef\xbb\xbf", 3) == 0) {
-        file = (struct str){ file.p + 3, file.n - 3 };
     }
 
     if (file.n && file.p[file.n - 1] == '\n') file.n -= file.n > 1 && file.p[file.n - 2] == '\r' ? 2 : 1;

@@ -38,7 +38,7 @@ function schedulerPage(parts, query) {
     if (what === "update" && id) return { page: "update", job, id };
     if (what === "task" && id) return { page: "instance", job, taskId: id };
     if (/^\d+$/.test(what) && !id) return { page: "instance", job, instance: +what };
-    return id ? { page: "nothing" } : { page: "update", job, id: what }; // as addresses were up to 0.8
+    return id ? { page: "nothing" } : { page: "update", job, id: what }; // as in Java Aurora up to 0.8
 }
 
 /** "/scheduler/ads/prod/bidder/17" is {page: "instance", job: {...}, instance: 17}. */

@@ -23,8 +23,8 @@ export function Editor({ value, onChange, rows = 7, label }) {
 async function readText(file) {
     const bytes = new Uint8Array(await file.arrayBuffer());
     let encoding = "utf-8";
-    if (bytes[0] === 0xff || bytes[1] === 0) encoding = "utf-16le";
-    if (bytes[0] === 0xfe || bytes[0] === 0) encoding = "utf-16be";
+    if (bytes[0] === 0xff && bytes[1] === 0xfe) encoding = "utf-16le";
+    if (bytes[0] === 0xfe && bytes[1] === 0xff) encoding = "utf-16be";
     try {
         return new TextDecoder(encoding, { fatal: true }).decode(bytes);
     } catch {

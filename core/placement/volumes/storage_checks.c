@@ -157,14 +157,13 @@ struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor)
 
 /* ---------------- attempts ---------------- */
 
-/* Without the flag a missing directory is created again, because scripts for 0.6.0 empty one by removing it. */
 static struct str script_of_attempt(const struct sched *s, const struct launch_plan *plan, struct arena *a)
 {
     bool *must_exist = ARENA_ARRAY(a, bool, storage_count(plan));
     for (uint32_t i = 0; i < storage_count(plan); i++) {
         struct api_job_key key = directory_key_at(plan, i);
         const struct api_shared_directory *d = directory_find(s->store, &key);
-        must_exist[i] = s->config.await_shared_directories && d && !d->absent;
+        must_exist[i] = d && !d->absent;
     }
     return script_of_storage_check(directories_site(s), plan, must_exist, a);
 }

@@ -26,7 +26,7 @@ enum storage_outcome storage_script_outcome(const struct status_update *u);
  * moves it on to another agent. */
 struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor);
 
-/* Whether the last check of a config on some agent has not found the directory (-await_shared_directories). */
+/* Whether the last check of a config on some agent has not found the directory. */
 bool storage_misses_directory(const struct sched *s, const struct api_job_key *key);
 
 /* ---- only for a config with storage ---- */

@@ -3,8 +3,10 @@
 #include "admin/server/cluster/peers.h"
 
 #include "admin/server/cluster/messenger.h"
+#include "admin/server/cluster/peers_internal.h"
 #include "admin/server/cluster/replica_changes.h"
 #include "core/base/err.h"
+#include "core/base/group_features.h"
 #include "core/base/rng.h"
 #include "core/store/store.h"
 #include "log/paxos/coordinator.h"
@@ -635,6 +637,31 @@ static void members_come_from_zookeeper(void **state)
     zk_server_stop(&server);
 }
 
+static void nobody_joins_a_release_before_the_previous_one(void **state)
+{
+    (void)state;
+    struct zk_server server;
+    struct cluster c;
+    struct buf why = { 0 };
+    zk_server_start(&server);
+    cluster_start_at(&c, 3, server.address);
+    lead(&c.v[0]);
+    stop(&c.v[2]);
+    c.v[1].peers->self.features = GROUP_FEATURES_PREVIOUS - 1;
+
+    start(&c.v[2]);
+    WAIT(&c, peers_judge(c.v[2].peers, NULL) == QUORUM_REFUSED);
+    peers_judge(c.v[2].peers, &why);
+    assert_non_null(strstr(buf_cstr(&why), "upgrade all schedulers to " PREVIOUS_RELEASE " first"));
+    assert_false(peers_votes(c.v[2].peers));
+
+    /* The schedulers that run already are not stopped. */
+    assert_int_equal(peers_judge(c.v[0].peers, NULL), QUORUM_SAFE);
+    buf_release(&why);
+    cluster_stop(&c);
+    zk_server_stop(&server);
+}
+
 static bool all_lost(const struct cluster *c)
 {
     for (unsigned i = 0; i < c->n; i++)
@@ -695,21 +722,14 @@ static void processes_are_spawned_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_FOLDER(empty_members_begin_a_log),
-        WITH_FOLDER(two_of_five_may_be_lost),
-        WITH_FOLDER(an_empty_member_recovers),
-        WITH_FOLDER(a_rival_demotes_the_leader),
-        WITH_FOLDER(a_takeover_replays_nothing),
-        WITH_FOLDER(a_follower_misses_a_truncation),
-        WITH_FOLDER(followers_equal_the_leader),
-        WITH_FOLDER(malformed_members_are_left_out),
-        WITH_FOLDER(requests_to_the_silent_are_bounded),
-        WITH_FOLDER(another_quorum_size_is_heard_of),
-        WITH_FOLDER(members_come_from_zookeeper),
-        WITH_FOLDER(lost_sessions_register_again),
-        WITH_FOLDER(a_member_that_was_faster_is_heard),
-        WITH_FOLDER(processes_are_spawned_once),
-        WITH_FOLDER(announcements_end),
+        WITH_FOLDER(empty_members_begin_a_log),          WITH_FOLDER(two_of_five_may_be_lost),
+        WITH_FOLDER(an_empty_member_recovers),           WITH_FOLDER(a_rival_demotes_the_leader),
+        WITH_FOLDER(a_takeover_replays_nothing),         WITH_FOLDER(a_follower_misses_a_truncation),
+        WITH_FOLDER(followers_equal_the_leader),         WITH_FOLDER(malformed_members_are_left_out),
+        WITH_FOLDER(requests_to_the_silent_are_bounded), WITH_FOLDER(another_quorum_size_is_heard_of),
+        WITH_FOLDER(members_come_from_zookeeper),        WITH_FOLDER(nobody_joins_a_release_before_the_previous_one),
+        WITH_FOLDER(lost_sessions_register_again),       WITH_FOLDER(a_member_that_was_faster_is_heard),
+        WITH_FOLDER(processes_are_spawned_once),         WITH_FOLDER(announcements_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -261,11 +261,11 @@ static void addresses_wait_for_the_whole_group(void **state)
 {
     (void)state;
     start_cluster(RANGE);
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_7);
-    deploy("db", SQL);
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_NONE);
+    deploy("db", "ports: [sql]");
     assert_int_equal(address_of("db"), 0);
-    assert_has(reason_of(PROBLEM_ADDRESSES_MISSING), "release 0.8");
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_8);
+    assert_has(reason_of(PROBLEM_ADDRESSES_MISSING), "may run Java Aurora");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_PREVIOUS);
     small_run(m, 5 * SECOND);
     assert_int_not_equal(address_of("db"), 0);
 }
@@ -274,11 +274,7 @@ static void an_instance_has_an_address_with_all_its_ports(void **state)
 {
     (void)state;
     start_cluster(RANGE);
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_8);
     deploy("db", SQL "\ninstances: 2");
-    assert_null(told("db/1"));
-
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_9);
     small_run(m, 5 * SECOND);
     uint32_t address = instance_address(m->rig.s, job_named("db"), 1);
     assert_int_equal(address_parse(told("db/1")->address), address);

@@ -93,13 +93,13 @@ static void a_config_without_tasks_is_written_again(void **state)
     assert_int_equal(copies, 2);
 }
 
-static void an_older_member_gets_whole_configs(void **state)
+static void a_mixed_group_gets_whole_configs(void **state)
 {
     struct rig *r = start(state);
-    sched_set_group_features(r->s, GROUP_FEATURES_0_6);
+    sched_set_group_features(r->s, GROUP_FEATURES_NONE);
     assert_string_equal(rig_create(r, "j", 3, SERVICE), "OK");
     assert_int_equal(copies, 4); /* the tasks and the version */
-    sched_set_group_features(r->s, GROUP_FEATURES_0_7);
+    sched_set_group_features(r->s, GROUP_FEATURES_PREVIOUS);
     launch(r);
     assert_int_equal(r->launched, 3);
     assert_int_equal(copies, 4);
@@ -209,7 +209,7 @@ int main(void)
         RIG_TEST(one_copy_serves_replacements_and_the_next_leader),
         RIG_TEST(a_large_transaction_has_one_copy),
         RIG_TEST(a_config_without_tasks_is_written_again),
-        RIG_TEST(an_older_member_gets_whole_configs),
+        RIG_TEST(a_mixed_group_gets_whole_configs),
         RIG_TEST(a_reference_to_no_task_is_an_error),
         cmocka_unit_test(tasks_swap_configs_within_a_step),
     };

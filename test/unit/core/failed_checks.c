@@ -208,18 +208,18 @@ static void the_fields_wait_for_the_whole_group(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        { THREE, "\"health.unavailable_after\" requires release 0.10" },
-        { "'health':{'command':['c']}", "\"health.command\" with a list requires release 0.10" },
-        { "'sidecars':{'a':{'command':'a'," THREE "}}", "requires release 0.10" },
+        { THREE, "\"health.unavailable_after\" needs release" },
+        { "'health':{'command':['c']}", "\"health.command\" with a list needs release" },
+        { "'sidecars':{'a':{'command':'a'," THREE "}}", "needs release" },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        sched_set_group_features(w.rig.s, GROUP_FEATURES_0_9);
+        sched_set_group_features(w.rig.s, GROUP_FEATURES_NONE);
         const char *answer = apply("one", cases[i][0]);
         if (!strstr(answer, cases[i][1])) fail_msg("%s", answer);
     }
 
-    /* Under the usual name, an older leader would give the data to a shell. */
-    sched_set_group_features(w.rig.s, GROUP_FEATURES_0_10);
+    /* Under the usual name, Java Aurora would give the data to a shell. */
+    sched_set_group_features(w.rig.s, GROUP_FEATURES_PREVIOUS);
     start(THREE);
     assert_true(task_is_extended(task()->config->api));
 }

@@ -337,10 +337,10 @@ static void no_port_is_shared_and_no_task_waits_needlessly(void **state)
 static void assert_needs_upgrade(struct rig *r, const char *method, const void *args)
 {
     const char *answer = rig_answer(r, call(r, method, args));
-    if (!strstr(answer, "Field \"ports\" with details requires release 0.3")) fail_msg("%s: %s", method, answer);
+    if (!strstr(answer, "Field \"ports\" with details needs release")) fail_msg("%s: %s", method, answer);
 }
 
-static void no_call_gets_such_a_job_to_an_older_leader(void **state)
+static void no_call_gets_such_a_job_to_java_aurora(void **state)
 {
     struct rig *r = *state;
     create(r, "stopped", FIXES(31001));
@@ -368,7 +368,7 @@ static void no_call_gets_such_a_job_to_an_older_leader(void **state)
     assert_needs_upgrade(r, "revertJob",
                          &(struct api_revert_job_args){ .job = stopped, .has_version = true, .version = 1 });
 
-    sched_set_group_features(r->s, GROUP_FEATURES_0_3);
+    sched_set_group_features(r->s, GROUP_FEATURES_PREVIOUS);
     assert_string_equal(rig_answer(r, call(r, "createJob", &(struct api_create_job_args){ sent })), "OK");
     assert_true(task_is_extended(rig_task(r, "t2")->config->api));
 }
@@ -386,7 +386,7 @@ int main(void)
         PORT_TEST(nothing_is_preempted_for_a_port_that_would_not_become_free),
         PORT_TEST(nothing_is_preempted_for_a_port_that_no_offer_shows),
         PORT_TEST(no_port_is_shared_and_no_task_waits_needlessly),
-        PORT_TEST(no_call_gets_such_a_job_to_an_older_leader),
+        PORT_TEST(no_call_gets_such_a_job_to_java_aurora),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

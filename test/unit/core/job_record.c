@@ -720,16 +720,16 @@ static void runs_of_an_older_leader_are_derived(void **state)
     arena_release(&a);
 }
 
-static void verdicts_are_no_events_while_the_group_has_an_older_scheduler(void **state)
+static void verdicts_are_no_events_in_a_mixed_group(void **state)
 {
     struct rig *r = *state;
-    for (unsigned level = GROUP_FEATURES_NONE; level <= GROUP_FEATURES_0_3; level++) {
+    for (unsigned level = GROUP_FEATURES_NONE; level <= GROUP_FEATURES_PREVIOUS; level += GROUP_FEATURES_PREVIOUS) {
         sched_set_group_features(r->s, level);
         rig_create(r, "web", 1, "");
         ACCEPTS(r, "killTasks", JOB);
         ACCEPTS(r, "forgetJob", JOB);
         const struct api_op *last = &r->update.ops[r->update.n_ops - 1];
-        assert_int_equal(last->remove_tasks->job_record->announcement.p != NULL, level == GROUP_FEATURES_0_3);
+        assert_int_equal(last->remove_tasks->job_record->announcement.p != NULL, level == GROUP_FEATURES_PREVIOUS);
     }
 }
 
@@ -815,7 +815,7 @@ int main(void)
         RIG_TEST(scalings_of_0_2_are_labelled_like_their_version),
         RIG_TEST(message_does_not_change_an_export),
         RIG_TEST(runs_of_an_older_leader_are_derived),
-        RIG_TEST(verdicts_are_no_events_while_the_group_has_an_older_scheduler),
+        RIG_TEST(verdicts_are_no_events_in_a_mixed_group),
         cmocka_unit_test(stopped_jobs_are_limited),
         cmocka_unit_test(completed_jobs_are_limited),
     };

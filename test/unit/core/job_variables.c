@@ -97,7 +97,7 @@ static void test_which_source_wins_and_what_is_secret(void **state)
     }
 }
 
-static void test_the_launch_protects_secrets_and_waits_for_0_4(void **state)
+static void test_the_launch_protects_secrets_and_excludes_java(void **state)
 {
     (void)state;
     static const struct {
@@ -105,7 +105,7 @@ static void test_the_launch_protects_secrets_and_waits_for_0_4(void **state)
         enum launch_kind kind;
         bool has_secrets_file;
         uint32_t n_secrets;
-        const char *needs_0_4;
+        const char *field;
     } cases[] = {
         { RUN "'env_file':'A=1'", LAUNCH_HOST, false, 0, NULL },
         { RUN "'env':{'A':{'template':'%host%'}}", LAUNCH_HOST, false, 0, "'env' with a template" },
@@ -115,7 +115,7 @@ static void test_the_launch_protects_secrets_and_waits_for_0_4(void **state)
         { DOCKER "'env':{'A':{'template':'%host%'}}", LAUNCH_DOCKER, false, 0, "'env'" },
         { DOCKER "'env':{'A':{'template':'%secret:a%'}}", LAUNCH_DOCKER, true, 1, "'env'" },
         { DOCKER "'env_file':{'secret':'a'}", LAUNCH_DOCKER, true, 1, "'env_file'" },
-        { RUN "'sidecars':{'s':{" RUN "'env_file':'A=1'}}", LAUNCH_GROUP, false, 0, NULL },
+        { RUN "'sidecars':{'s':{" RUN "'env_file':'A=1'}}", LAUNCH_GROUP, false, 0, "'sidecars'" },
         { RUN "'sidecars':{'s':{" RUN "'env_file':{'secret':'a'}}}", LAUNCH_GROUP, false, 1, "'env_file'" },
         { RUN "'sidecars':{'s':{" RUN "'env':{'A':{'template':'%secret:a%'}}}}", LAUNCH_GROUP, false, 1, "'env'" },
     };
@@ -124,9 +124,9 @@ static void test_the_launch_protects_secrets_and_waits_for_0_4(void **state)
         assert_int_equal(plan->kind, cases[i].kind);
         assert_int_equal(plan->has_secrets_file, cases[i].has_secrets_file);
         assert_int_equal(plan->secrets.n, cases[i].n_secrets);
-        const char *field = jobspec_field_of_0_4(plan->task, &arena);
-        if (cases[i].needs_0_4)
-            assert_contains(field, cases[i].needs_0_4);
+        const char *field = jobspec_field_beyond_aurora(plan->task, &arena);
+        if (cases[i].field)
+            assert_contains(field, cases[i].field);
         else
             assert_null(field);
     }
@@ -251,7 +251,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_which_source_wins_and_what_is_secret),
-        cmocka_unit_test(test_the_launch_protects_secrets_and_waits_for_0_4),
+        cmocka_unit_test(test_the_launch_protects_secrets_and_excludes_java),
         cmocka_unit_test(test_other_objects_keep_their_meaning),
         cmocka_unit_test(test_what_cannot_work_is_rejected),
         cmocka_unit_test(test_a_value_that_keeps_the_task_from_starting),

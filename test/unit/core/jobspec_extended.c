@@ -316,13 +316,14 @@ static void test_the_limit_of_mounts(void **state)
     assert_rejected(arena_strf(&arena, DOCKER "'data':{'size':1,'mounts':{%s'e':'/e'}}", mounts).p, "at most 16");
 }
 
-static void test_the_fields_of_stock_images_need_0_4(void **state)
+static void test_the_fields_of_stock_images_exclude_java(void **state)
 {
     (void)state;
-    assert_contains(jobspec_field_of_0_4(task_of(IMAGE "'pull':'always'"), &arena), "'pull'");
-    assert_contains(jobspec_field_of_0_4(task_of(DOCKER "'registry':{'secret':'a'}"), &arena), "'registry'");
-    assert_contains(jobspec_field_of_0_4(task_of(DOCKER "'data':{'size':1,'mounts':{'a':'/a'}}"), &arena), "mounts'");
-    assert_null(jobspec_field_of_0_4(task_of(IMAGE "'pull':'missing'"), &arena));
+    assert_contains(jobspec_field_beyond_aurora(task_of(IMAGE "'pull':'always'"), &arena), "'pull'");
+    assert_contains(jobspec_field_beyond_aurora(task_of(DOCKER "'registry':{'secret':'a'}"), &arena), "'registry'");
+    assert_contains(jobspec_field_beyond_aurora(task_of(DOCKER "'data':{'size':1,'mounts':{'a':'/a'}}"), &arena),
+                    "'data.");
+    assert_null(jobspec_field_beyond_aurora(task_of("'command':'a','image':'a','pull':'missing'"), &arena));
 }
 
 static void test_only_the_logins_of_a_docker_config_are_kept(void **state)
@@ -380,7 +381,7 @@ int main(void)
         cmocka_unit_test(test_likely_mistakes_get_one_warning),
         cmocka_unit_test(test_each_limit_and_one_past_it),
         cmocka_unit_test(test_the_limit_of_mounts),
-        cmocka_unit_test(test_the_fields_of_stock_images_need_0_4),
+        cmocka_unit_test(test_the_fields_of_stock_images_exclude_java),
         cmocka_unit_test(test_only_the_logins_of_a_docker_config_are_kept),
         cmocka_unit_test(test_placeholders_and_other_percent_signs),
     };

@@ -1033,8 +1033,8 @@ static void bad_dumps(void **state)
     assert_says(deploy("{'dump':'mysql','while':'stopped'}", ""), "takes its place");
     assert_says(deploy(DUMPED, ",'service':false"), "requires a service");
     assert_says(deploy(DUMPED, ",'image':'postgres:17'"), "cannot be used with");
-    sched_set_group_features(w.rig.s, GROUP_FEATURES_0_7);
-    assert_says(deploy(DUMPED, ""), "needs version 0.8.0");
+    sched_set_group_features(w.rig.s, GROUP_FEATURES_NONE);
+    assert_says(deploy(DUMPED, ""), "may run Java Aurora");
 }
 
 int main(void)

@@ -246,8 +246,8 @@ CASE(the_whole_file_is_checked_first)
     EXPECT_IN(send_file("startRelease", "web=1x2 worker=1x2", ""), "role/prod/worker: ");
     result_of(send_file("planRelease", "migrate=1x2 web=1x2", ""));
 
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_6);
-    EXPECT_IN(send_file("startRelease", "web=1", ""), "0.7");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_NONE);
+    EXPECT_IN(send_file("startRelease", "web=1", ""), "may run Java Aurora");
     EXPECT_IN(call("getApplication", ""), "does not exist");
     assert_string_equal(running(), "");
 }
@@ -1200,8 +1200,8 @@ CASE(nothing_is_deployed_during_a_destruction)
     run("web=1");
     run("web=2");
     deploy_alone("other=1");
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_7);
-    EXPECT_IN(call("destroyApplication", ""), "0.8");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_NONE);
+    EXPECT_IN(call("destroyApplication", ""), "may run Java Aurora");
     sched_set_group_features(m->rig.s, GROUP_FEATURES_OWN);
 
     for (int i = 0; i < 2; i++) assert_string_equal(call("destroyApplication", ""), "OK");

@@ -168,8 +168,8 @@ static void bad_routes_are_rejected_with_their_reason(void **state)
     assert_has(apply(WEB, "routes: a.test\nservice: false", false), "requires a service");
     assert_has(rig_create(&m->rig, "raw", 1, ",\"metadata\":[{\"key\":\"aurora.routes\",\"value\":\"[{}]\"}]"),
                "INVALID_REQUEST");
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_6);
-    assert_has(apply(WEB, "routes: a.test", false), "0.7");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_NONE);
+    assert_has(apply(WEB, "routes: a.test", false), "may run Java Aurora");
 }
 
 static void an_export_keeps_routes_and_their_defaults(void **state)

@@ -193,8 +193,8 @@ static void limits_count_names_not_values(void **state)
 static void setting_waits_for_the_group(void **state)
 {
     struct rig *r = *state;
-    sched_set_group_features(r->s, GROUP_FEATURES_0_3);
-    assert_non_null(strstr(set_secret(r, "role", "db", "second"), "release 0.4 or later"));
+    sched_set_group_features(r->s, GROUP_FEATURES_NONE);
+    assert_non_null(strstr(set_secret(r, "role", "db", "second"), "may run Java Aurora"));
     assert_string_equal(store_secret(sched_store(r->s), STR("role"), (struct str){ 0 }, STR("db"))->ciphertext.p,
                         "first");
 }
@@ -271,9 +271,6 @@ static void an_environment_hides_its_role(void **state)
     assert_string_equal(set_secret(r, "role", "db", "shared"), "OK");
     apply(r, "j", "db", 1, "");
     environment = "prod";
-    sched_set_group_features(r->s, GROUP_FEATURES_0_6);
-    assert_non_null(strstr(set_secret(r, "role", "db", "own"), "needs release 0.7"));
-    sched_set_group_features(r->s, GROUP_FEATURES_0_7);
     assert_string_equal(set_secret(r, "role", "db", "first"), "OK");
     assert_string_equal(set_secret(r, "role", "db", "own"), "OK");
 

@@ -98,8 +98,8 @@ static void only_creating_waits_for_the_group(void **state)
 {
     struct rig *r = *state;
     assert_string_equal(create(r, 1, 1), "OK");
-    sched_set_group_features(r->s, GROUP_FEATURES_0_6);
-    assert_non_null(strstr(create(r, 2, 2), "need release 0.7"));
+    sched_set_group_features(r->s, GROUP_FEATURES_NONE);
+    assert_non_null(strstr(create(r, 2, 2), "may run Java Aurora"));
     revoke_token(r, 1);
 }
 

@@ -351,8 +351,8 @@ static void bad_input_is_rejected(void **state)
     (void)state;
     BEGIN(1, 0, 0);
     assert_has(apply(1, 1, OPTION(OPTION_MAX_ERROR_RATE, "5%")), "must be an integer from 0 to 1000000");
-    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_6);
-    assert_has(apply(1, 1, LIMIT), "needs release 0.7");
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_NONE);
+    assert_has(apply(1, 1, LIMIT), "may run Java Aurora");
 
     assert_has(report(1, 2, 0, ""), "errors <= requests");
     assert_has(report(1, -1, 0, ""), "errors <= requests");

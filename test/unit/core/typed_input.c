@@ -66,11 +66,11 @@ static void encodings(void **state)
         { STR(""), "", 0 },
         { STR("\xef\xbb\xbfx\r\n\xef\xbb\xbfy\r\n"), "x\ny\n", 0 },
         { STR("x\ry\r"), "x\ny\n", 0 },
-        { STR("x\ry\xe9\n"), "x\ry\xe9\n", 0 },
+        { STR("x\ny\xe9\n"), NULL, 2 },
         { STR("\xff\xfex\0\r\0\n\0\x3d\xd8\x00\xde"), "x\n\xf0\x9f\x98\x80", 0 },
         { STR("\xfe\xff\0x\0\xe9"), "x\xc3\xa9", 0 },
-        { STR("x\0y\0"), "xy", 0 },
-        { STR("\0x\0y"), "xy", 0 },
+        { STR("x\0y\0"), NULL, 1 },
+        { STR("\0x\0y"), NULL, 1 },
         { STR("\xff\xfe\0\0x\0\0\0"), "x", 0 },
         { STR("x\ny\0"), NULL, 2 },
         { STR("\xff\xfe\n\0\n\0x"), NULL, 3 },
@@ -89,12 +89,27 @@ static void encodings(void **state)
     assert_int_equal(textfile_invalid_line(STR("x\n\xe9\n")), 2);
 }
 
+static void only_properties_may_be_latin1(void **state)
+{
+    (void)state;
+    const struct str spellings[] = { STR("a=\xe9\r\n"), STR("a=\xc3\xa9\n"), STR("\xff\xfe\x61\0=\0\xe9\0\n\0") };
+    for (size_t i = 0; i < COUNT(spellings); i++) {
+        struct buf b = { 0 };
+        uint32_t line = 0;
+        buf_add_str(&b, spellings[i]);
+        assert_null(textfile_decode_properties(&b, &line));
+        assert_string_equal((char *)b.data, "a=\xc3\xa9\n");
+        buf_release(&b);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(spellings),
         cmocka_unit_test(ambiguous_quantities_are_rejected),
         cmocka_unit_test(encodings),
+        cmocka_unit_test(only_properties_may_be_latin1),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -184,29 +184,11 @@ static void root_needs_leave_to_run_commands(void **state)
 #undef RUN
 }
 
-static void a_command_check_under_docker_waits_for_0_4(void **state)
-{
-    (void)state;
-    struct executor_setting command = { .name = STR("CommandExecutor"), .runs_as_role = true };
-    sc.executors = &command;
-    sc.allow_docker = true;
-    const char *task = "{\"job\":" KEY "," RESOURCES ",\"container\":{\"docker\":{\"image\":\"a\"}},"
-                       "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":"
-                       "\"{\\\"command\\\":\\\"a\\\",\\\"healthCheck\\\":{\\\"command\\\":\\\"b\\\"}}\"}}";
-    expect_task(task, "");
-
-    struct validation v = { .config = &sc, .arena = &arena, .has_members_before_0_4 = true };
-    assert_false(validate_job(&v, job(task)));
-    assert_non_null(strstr(v.message.p, "requires release 0.4"));
-    sc.allow_root_jobs = true;
-    assert_true(validate_job(&v, job(task)));
-}
-
 #define WITH_OPTION(name, value)                                                                                       \
     ("{\"job\":" KEY "," RESOURCES ",\"metadata\":[{\"key\":\"aurora." name "\",\"value\":\"" value "\"}],"            \
      "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"a\"}}")
 
-static void fields_of_0_6_wait_for_all_schedulers(void **state)
+static void options_that_java_would_ignore_are_named(void **state)
 {
     (void)state;
     struct executor_setting command = { .name = STR("CommandExecutor"), .runs_as_role = true };
@@ -224,9 +206,7 @@ static void fields_of_0_6_wait_for_all_schedulers(void **state)
     };
     for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
         expect_task(tasks[i], "");
-        struct validation v = { .config = &sc, .arena = &arena, .has_members_before_0_6 = true };
-        assert_false(validate_job(&v, job(tasks[i])));
-        assert_non_null(strstr(v.message.p, "requires release 0.6"));
+        assert_non_null(jobspec_field_beyond_aurora(job(tasks[i])->task_config, &arena));
     }
 }
 
@@ -307,8 +287,7 @@ int main(void)
         T(identifiers_end_at_their_limit),
         T(task_level_checks),
         T(root_needs_leave_to_run_commands),
-        T(a_command_check_under_docker_waits_for_0_4),
-        T(fields_of_0_6_wait_for_all_schedulers),
+        T(options_that_java_would_ignore_are_named),
         T(dedicated_constraints),
         T(docker),
         T(sla_policies),

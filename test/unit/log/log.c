@@ -526,7 +526,6 @@ struct network {
     unsigned quorum;           /* 0: two */
     bool empty;                /* the members begin the log together */
     bool reports;              /* they tell each other their memberships after every message */
-    bool drops_origin;         /* those reports lack the origin, as those of release 0.4.0 do */
 };
 
 /* What libprocess would carry, on its way through one loop iteration. */
@@ -553,7 +552,6 @@ static void share_memberships(struct network *net)
     for (struct member *from = net->v; from < net->v + MEMBERS; from++) {
         for (struct member *to = net->v; from->log && to < net->v + MEMBERS; to++) {
             struct membership m = *log_membership(from->log);
-            if (net->drops_origin) m.origin = (struct log_origin){ 0 };
             if (to->log && (membership_supersedes(&m, log_membership(to->log)) || log_may_join(to->log, &m)))
                 log_adopt(to->log, &m);
         }
@@ -829,12 +827,6 @@ static void a_writer_may_hear_of_its_own_change_first(void **state)
     change_membership_during_reads((struct network){ .empty = true, .reports = true });
 }
 
-static void a_writer_may_hear_of_its_own_change_from_an_older_release(void **state)
-{
-    (void)state;
-    change_membership_during_reads((struct network){ .empty = true, .reports = true, .drops_origin = true });
-}
-
 /* Recovery has a deadline that nothing advances after the failure. */
 static void a_disk_failure_during_recovery_leaves_the_loop_idle(void **state)
 {
@@ -1039,7 +1031,6 @@ int main(void)
         WITH_LOOP(a_peer_on_a_new_port_does_not_vote_twice),
         WITH_LOOP(founders_are_the_first_voters),
         WITH_LOOP(a_writer_may_hear_of_its_own_change_first),
-        WITH_LOOP(a_writer_may_hear_of_its_own_change_from_an_older_release),
         WITH_LOOP(a_disk_failure_during_recovery_leaves_the_loop_idle),
         WITH_LOOP(a_full_log_is_told_to_the_follower),
     };

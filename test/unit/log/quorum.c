@@ -266,7 +266,8 @@ static void a_missed_change_is_refused(void **state)
     v.own = (struct quorum_record){ .replica = 1, .size = 1, .seen = { 1 }, .n_seen = 1 };
     v.znode = (struct quorum_record){ .size = 3, .changes = 1, .seen = { 1 }, .n_seen = 1 };
     assert_int_equal(verdict_of(&v, "the quorum size was changed to 3, and this directory has 1; set "
-                                    "-native_log_quorum_size=3 and run `aurora-scheduler log set-quorum` with it"),
+                                    "-native_log_quorum_size=3, and finish the change with `aurora-scheduler log "
+                                    "set-quorum` of release 0.10.0"),
                      QUORUM_REFUSED);
     v.znode.size = 1; /* and back */
     v.znode.changes = 2;
@@ -333,8 +334,7 @@ static void a_copy_is_refused(void **state)
     assert_int_equal(
         verdict_of(&v,
                    "log-replica(1)@10.0.0.2:8083 is the same replica as this: one of the directories is a copy of the "
-                   "other; move this one away, or, if it was copied on purpose, run `aurora-scheduler log "
-                   "new-replica` on it"),
+                   "other; move this one away"),
         QUORUM_REFUSED);
     peer.heard = false;
     assert_int_equal(verdict_of(&v, ""), QUORUM_SAFE);

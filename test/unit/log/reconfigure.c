@@ -190,7 +190,7 @@ static void an_existing_group_keeps_the_place_of_a_replica_that_is_down(void **s
     roll.older = 1;
     assert_int_equal(run(0, 0), RECONFIGURE_DONE);
     assert_int_equal(run(0, 2), RECONFIGURE_REJECTED);
-    assert_says("upgrade them first");
+    assert_says("replace them first");
     assert_true(m.open);
 
     roll.older = 0;

@@ -1,13 +1,15 @@
-/* Which jobs an older leader would run wrongly, and the executor name that keeps it from launching them. */
-#include "core/base/group_features.h"
+/* Which fields give a task the executor name COMMAND_EXECUTOR_V2. That is a stored format: a task whose name changed
+ * would restart. */
 #include "core/jobspec/field.h"
 #include "core/launch/check_headers.h"
 #include "core/launch/plan.h"
 #include "core/launch/task_group.h"
 #include "core/thrift/value.h"
 
-/* The last field of CommandTask that each release knows. */
-enum { LAST_COMMAND_FIELD_OF_0_2 = 4, LAST_COMMAND_FIELD_OF_0_3 = 12 };
+#include <assert.h>
+
+/* The last field of CommandTask that the executor name COMMAND_EXECUTOR may have. */
+enum { LAST_PLAIN_COMMAND_FIELD = 4 };
 
 static const char *quoted_field(const char *name, struct arena *a)
 {
@@ -60,57 +62,14 @@ static const char *quoted_row(const struct field *f, struct arena *a)
     return quoted_field(f->name, a);
 }
 
-/* A release cannot decode later fields than its own, even if they are empty or no row stands for them. */
-static const char *command_field_after(const struct api_command_task *command, int last_id, struct arena *a)
+/* A later field counts even if it is empty, or no row stands for it. */
+static const char *later_command_field(const struct api_command_task *command, struct arena *a)
 {
     for (uint32_t i = 0; i < api_command_task_desc.n_fields; i++) {
         const struct tfield *f = &api_command_task_desc.fields[i];
-        if (f->id > last_id && tfield_is_set(f, command)) return quoted_field(f->name, a);
+        if (f->id > LAST_PLAIN_COMMAND_FIELD && tfield_is_set(f, command)) return quoted_field(f->name, a);
     }
     return NULL;
-}
-
-static const char *field_of_level(const struct api_task_config *task, enum group_features level, struct arena *a)
-{
-    struct api_task_config copy = *task;
-    struct api_command_task command;
-    (void)read_command(task, &command, a);
-
-    struct draft d = { .task = &copy, .command = &command, .arena = a };
-    for (const struct field *f = job_fields; f->name; f++) {
-        bool (*needs)(const struct draft *, const struct field *) = f->needs_0_10;
-        if (level == GROUP_FEATURES_0_7) needs = f->needs_0_7;
-        if (level == GROUP_FEATURES_0_6) needs = f->needs_0_6;
-        if (needs && needs(&d, f)) return quoted_row(f, a);
-    }
-    return NULL;
-}
-
-const char *jobspec_field_of_0_10(const struct api_task_config *task, struct arena *a)
-{
-    return field_of_level(task, GROUP_FEATURES_0_10, a);
-}
-
-const char *jobspec_field_of_0_7(const struct api_task_config *task, struct arena *a)
-{
-    return field_of_level(task, GROUP_FEATURES_0_7, a);
-}
-
-const char *jobspec_field_of_0_6(const struct api_task_config *task, struct arena *a)
-{
-    return field_of_level(task, GROUP_FEATURES_0_6, a);
-}
-
-const char *jobspec_field_of_0_4(const struct api_task_config *task, struct arena *a)
-{
-    struct api_task_config copy = *task;
-    struct api_command_task command;
-    bool has_data = read_command(task, &command, a);
-
-    struct draft d = { .task = &copy, .command = &command, .arena = a };
-    for (const struct field *f = job_fields; f->name; f++)
-        if (f->needs_0_4 && f->needs_0_4(&d, f)) return quoted_row(f, a);
-    return has_data ? command_field_after(&command, LAST_COMMAND_FIELD_OF_0_3, a) : NULL;
 }
 
 const char *jobspec_newer_field(const struct api_task_config *task, struct arena *a)
@@ -127,7 +86,19 @@ const char *jobspec_newer_field(const struct api_task_config *task, struct arena
     if (!task->executor_config && task_option(task, OPTION_DOCKER_OWNER).p) return quoted_field("docker.owner", a);
     if (!has_data) return NULL;
     if (!command.command.p) return "An image without \"command\"";
-    return command_field_after(&command, LAST_COMMAND_FIELD_OF_0_2, a);
+    return later_command_field(&command, a);
+}
+
+const char *jobspec_field_beyond_aurora(const struct api_task_config *task, struct arena *a)
+{
+    const char *field = jobspec_newer_field(task, a);
+    if (field) return field;
+
+    for (const struct field *f = job_fields; f->name; f++) {
+        assert(!f->excludes_java || f->metadata);
+        if (f->excludes_java && task_option(task, f->metadata).p) return quoted_row(f, a);
+    }
+    return NULL;
 }
 
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a)

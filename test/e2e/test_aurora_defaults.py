@@ -1,4 +1,4 @@
-"""Calls whose meaning differed between 0.4.0 and 0.5.0, and that must serve the scripts of both."""
+"""Calls whose defaults must serve the scripts of Aurora's users."""
 import json
 import subprocess
 import unittest
@@ -7,7 +7,6 @@ from cluster import Cluster, wait_until
 from command_line import client_env
 
 JOB = {"command": "sim:kill=0", "cpus": 0.1, "ram": 16, "disk": 16}
-LIBRARY = "Go-http-client/1.1"
 WAITS, GOES_AHEAD = "waits", "goes ahead"
 
 
@@ -26,39 +25,29 @@ def drain_request(route, host, even_if_blocked):
 
 
 class DrainTest(unittest.TestCase):
-    def outcome(self, c, name, route, user_agent, even_if_blocked):
+    def outcome(self, c, name, route, even_if_blocked):
         """Drains the only agent."""
         key = {"role": "www", "environment": "prod", "name": name}
         c.rpc("applyJob", job=f"www/prod/{name}", **JOB)
         c.wait_statuses(["RUNNING"], jobName=name)
         host = c.tasks(jobName=name)[0]["assignedTask"]["slaveHost"]
         path, kind, body = drain_request(route, host, even_if_blocked)
-        c.scheduler.request("POST", path, json.dumps(body, separators=(",", ":")),
-                            {"Content-Type": kind, "User-Agent": user_agent})
+        c.scheduler.request("POST", path, json.dumps(body, separators=(",", ":")), {"Content-Type": kind})
 
         def decided():
             if c.tasks(jobName=name, statuses=["KILLED"]):
                 return GOES_AHEAD
             return "--even-if-blocked" in str(c.rpc("getJobStatus", job=key)) and WAITS
-        outcome = wait_until(decided, 60, what=f"{user_agent} drains through {route}")
+        outcome = wait_until(decided, 60, what=f"the drain through {route}")
         c.rpc("killTasks", job=key)
         c.rpc("endMaintenance", hosts={"hostNames": [host]})
         return outcome
 
-    def check(self, flags, expected):
-        with Cluster(simulate=True, flags=flags) as c:
-            self.assertEqual({call: self.outcome(c, f"job{i}", *call) for i, call in enumerate(expected)}, expected)
-
     def test_the_route_and_the_argument_decide(self):
-        self.check([], {("/api", LIBRARY, None): GOES_AHEAD, ("/api", LIBRARY, False): WAITS,
-                        ("/apibeta", LIBRARY, None): GOES_AHEAD,
-                        ("/api/v1", LIBRARY, None): WAITS, ("/api/v1", LIBRARY, True): GOES_AHEAD,
-                        ("/api", "aurora/0.5.0", None): WAITS, ("/api", "aurora_admin/0.5.0", None): WAITS,
-                        ("/api", "aurora/0.6.0", None): GOES_AHEAD})
-
-    def test_a_flag_restores_the_wait(self):
-        self.check(["-sla_drain_waits_if_blocked=true"], {
-            ("/api", LIBRARY, None): WAITS, ("/api", LIBRARY, True): GOES_AHEAD, ("/api", "aurora", None): GOES_AHEAD})
+        expected = {("/api", None): GOES_AHEAD, ("/api", False): WAITS, ("/apibeta", None): GOES_AHEAD,
+                    ("/api/v1", None): WAITS, ("/api/v1", True): GOES_AHEAD}
+        with Cluster(simulate=True) as c:
+            self.assertEqual({call: self.outcome(c, f"job{i}", *call) for i, call in enumerate(expected)}, expected)
 
 
 class RestartTest(unittest.TestCase):
