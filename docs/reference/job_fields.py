@@ -29,7 +29,7 @@ For completion and checks in an editor, set `"$schema"` to the path of [job-file
 
 | subject | rule |
 | --- | --- |
-| encoding | UTF-8 or UTF-16, with any line endings. A byte order mark is allowed. |
+| encoding | UTF-8, or UTF-16 with a byte order mark. Any line endings are allowed. |
 | comments | `//`, `#` and `/* */`. Trailing commas are allowed. |
 | sizes | `"512 MB"`, `"512M"`, `"512MiB"`, `"1Gi"`, `"1.5g"`. All are powers of 1024. A plain number is in MB. |
 | durations | `"500ms"`, `"30s"`, `"30secs"`, `"1m30s"`, `"2 hours"`. A plain number is in seconds. |
