@@ -1,5 +1,4 @@
 """What a release offered still works, what it stored still opens, and a group can be upgraded and rolled back under load."""
-import functools
 import json
 import os
 import random
@@ -12,6 +11,7 @@ import unittest
 from pathlib import Path
 
 import stored_expiring
+import stored_peaks
 from checker import SEED, World, check, start_load
 from clock import shift_clock
 from cluster import Cluster, wait_until
@@ -112,24 +112,30 @@ class ReleasesTest(unittest.TestCase):
         print(f"{len(self.led)} leaders: " + " ".join("new" if p == self.new else "old" for p in self.led), flush=True)
 
 
-class InterfaceTest(unittest.TestCase):
-    # Where releases contradict each other: the flags that docs/upgrading.md names.
-    FLAGS = {"e575142": ["-api_v1_errors_as_200"]}
-    # Wrong results that a later release corrected: /state has Aurora's form of resources since d9c16ad, and a call
-    # with a missing or invalid argument fails with INVALID_REQUEST instead of ERROR (docs/upgrading.md).
-    NO_ARGUMENT = ("call getTasksStatus no-query ", "call killTasks no-key ")
-    NO_BACKUP = "call stageRecovery no-backup "
-    CORRECTED = {"e575142": ("field /state .taskConfigs.*.resources[].", *NO_ARGUMENT, NO_BACKUP),
-                 "d9c16ad": (*NO_ARGUMENT, NO_BACKUP), "679e382": (NO_BACKUP,)}
+# What the last release had and this version lacks, with the name under which the changelog gives the upgrade step.
+REMOVED = {
+    "flag -api_v1_errors_as_200": "-api_v1_errors_as_200",
+    "default -api_v1_errors_as_200=false": "-api_v1_errors_as_200",
+    "flag -sla_drain_waits_if_blocked": "-sla_drain_waits_if_blocked",
+    "default -sla_drain_waits_if_blocked=false": "-sla_drain_waits_if_blocked",
+    "default -await_shared_directories=false": "-await_shared_directories",
+    "subcommand aurora-scheduler log set-quorum": "set-quorum",
+    "subcommand aurora-scheduler log new-replica": "new-replica",
+}
 
-    def test_the_interface_only_grows(self):
-        today = functools.cache(lambda *flags: observe(os.environ["BUILD"], flags))
-        for commit in RELEASES:
-            with self.subTest(commit), open(f"{ROOT}/test/data/releases/{commit}.txt", encoding="utf-8") as f:
-                recorded = {x for x in f.read().splitlines() if not x.startswith(self.CORRECTED.get(commit, ()))}
-                self.assertLessEqual({"flag", "route", "field", "metric", "subcommand", "exit"}, {x.split()[0] for x in recorded})
-                gone = recorded - today(*self.FLAGS.get(commit, []))
-                self.assertFalse(gone, "\n" + "\n".join(sorted(gone)))
+
+def recorded_interface():
+    return set(Path(ROOT, f"test/data/releases/{RELEASES[-1]}.txt").read_text(encoding="utf-8").splitlines())
+
+
+class InterfaceTest(unittest.TestCase):
+    def test_only_what_the_changelog_names_is_gone(self):
+        recorded = recorded_interface()
+        self.assertLessEqual({"flag", "route", "field", "metric", "subcommand", "exit"}, {x.split()[0] for x in recorded})
+        self.assertEqual(recorded - observe(os.environ["BUILD"]), set(REMOVED))
+
+        unreleased = Path(ROOT, "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1]
+        self.assertEqual([name for name in REMOVED.values() if name not in unreleased], [])
 
     def check_pairing(self, *programs):
         """These programs are the last release's, and the others today's. Its commands have their recorded results."""
@@ -137,8 +143,7 @@ class InterfaceTest(unittest.TestCase):
         for name in "aurora", "aurora_admin", "aurora-scheduler", "mesos-local":
             (build / name).symlink_to(Path(build_release(RELEASES[-1]) if name in programs else os.environ["BUILD"], name).resolve())
 
-        recorded = Path(ROOT, f"test/data/releases/{RELEASES[-1]}.txt").read_text(encoding="utf-8").splitlines()
-        of_clients = {fact for fact in recorded if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
+        of_clients = {fact for fact in recorded_interface() if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
         self.assertGreater(len(of_clients), 100)
         self.assertEqual(of_clients - observe(build), set())
 
@@ -185,16 +190,25 @@ class StoredDataTest(unittest.TestCase):
                     c.master.start()
                     self.check_files(c)
 
+    def check_usage(self, c, archive, key):
+        """Starts c on the archive's files, ten minutes after they were written."""
+        subprocess.run(["tar", "-xf", archive, "-C", c.dir, "--no-same-owner"], check=True)
+        expected = json.loads(Path(c.dir, "expected.json").read_text())
+        shift_clock(c.scheduler, expected["time"] + 600 - time.time())
+        c.start()
+        self.assertTrue(expected["rows"])
+        for row, stored in zip(stored_expiring.measured_rows(c, key), expected["rows"], strict=True):
+            self.assertEqual(row, row | stored)
+
+    def test_the_peaks_of_usage_open_until_they_expire(self):
+        for commit in RELEASES[RELEASES.index("3b76c107"):]:
+            with self.subTest(commit), Cluster(start=False) as c:
+                self.check_usage(c, stored_peaks.archive_of(commit), stored_peaks.BRIEF)
+
     def test_the_history_of_usage_and_a_deleted_secret_open_until_they_expire(self):
         for commit in RELEASES[RELEASES.index("2a6c8ca1"):]:
             with self.subTest(commit), stored_expiring.new_cluster() as c:
-                subprocess.run(["tar", "-xf", stored_expiring.archive_of(commit), "-C", c.dir, "--no-same-owner"], check=True)
-                expected = json.loads(Path(c.dir, "expected.json").read_text())
-                shift_clock(c.scheduler, expected["time"] + 600 - time.time())
-                c.start()
-
-                for row, stored in zip(stored_expiring.measured_rows(c), expected["rows"], strict=True):
-                    self.assertEqual(row, row | stored)
+                self.check_usage(c, stored_expiring.archive_of(commit), stored_expiring.MEASURED)
                 stored_expiring.aurora(c, f"secret restore {stored_expiring.SECRET}")
                 stored_expiring.aurora(c, "job run -", job={"job": "www/prod/reader", "service": False, "secrets": {"WORD": "word"},
                                                             "command": f'test "$WORD" = "{stored_expiring.VALUE}"'})

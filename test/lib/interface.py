@@ -235,13 +235,13 @@ def wait_for_samples(c):
 
 
 def reconcile(c):
-    """Whether a response has been timed. Up to 0.2.0, one is not if its timestamp is ahead of the cached clock."""
+    """Whether a response has been timed."""
     c.rpc("triggerImplicitTaskReconciliation")
     return c.scheduler.var("task_delivery_delay_SOURCE_MASTER_events")
 
 
-def observe(build, flags=()):
-    with Cluster(build, agents=3, simulate=True, flags=flags) as c:
+def observe(build):
+    with Cluster(build, agents=3, simulate=True) as c:
         facts = observe_help(c) | observe_calls(c, SETUP_CALLS)
         c.wait_statuses(["RUNNING"] * 2, jobName="web")
         wait_until(lambda: all(t["status"] == "RUNNING" for t in c.tasks(jobName="rolled")), 60, what="the update")
@@ -249,9 +249,7 @@ def observe(build, flags=()):
         facts |= observe_calls(c, CALLS)
         wait_until(lambda: reconcile(c), 60, pause=0.2, what="the reconciliation")
         facts |= observe_metrics(c) | observe_pages(c)
-        if os.path.exists(f"{build}/aurora"):
-            facts |= observe_clients(c)
-        return facts | observe_exits(c)
+        return facts | observe_clients(c) | observe_exits(c)
 
 
 if __name__ == "__main__":

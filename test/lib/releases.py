@@ -1,12 +1,13 @@
 """The released commits, and builds of them for tests and benchmarks.
 
-As a program, it builds the last release.
+As a program, it builds the last release, or the one that its argument names, such as HIDES_VOLUMES.
 """
 import fcntl
 import hashlib
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from tree import ROOT, make
@@ -14,6 +15,8 @@ from tree import ROOT, make
 # 0.0.1, and 0.1.0 to 0.10.0
 RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a", "a42172af", "4f9a4cfc", "0a334dae", "394f7f58",
             "2a6c8ca1", "3b76c107"]
+# 0.9.0, the last whose containers keep files in anonymous volumes. The rescue of those files is tested on real ones.
+HIDES_VOLUMES = "2a6c8ca1"
 
 
 def build_release(commit, optimized=False, targets=("all",), replaced=()):
@@ -36,7 +39,7 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(mark):
             # A build would starve the other tests, and has no network for pip.
-            assert "TEST_TIER" not in os.environ, f"`make last-release` builds only the last one (got {commit})"
+            assert "TEST_TIER" not in os.environ, f"the Makefile has not built the release {commit}"
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
             for path, content in contents.items():
@@ -49,4 +52,4 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
 
 
 if __name__ == "__main__":
-    build_release(RELEASES[-1])
+    build_release({"LAST": RELEASES[-1], "HIDES_VOLUMES": HIDES_VOLUMES}[sys.argv[1] if sys.argv[1:] else "LAST"])

@@ -39,8 +39,8 @@ def aurora(c: Cluster, line: str, **options: Any) -> str:
     return str(run_aurora(*line.split(), env=client_env(c.scheduler.http_port), build=c.build, **options).stdout)
 
 
-def measured_rows(c: Cluster) -> list[Any]:
-    return [row for row in json.loads(aurora(c, f"job usage --json {MEASURED}"))["rows"] if row.get("peakRamMb")]
+def measured_rows(c: Cluster, key: str = MEASURED) -> list[Any]:
+    return [row for row in json.loads(aurora(c, f"job usage --json {key}"))["rows"] if row.get("peakRamMb")]
 
 
 def record(commit: str) -> None:
