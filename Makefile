@@ -208,7 +208,7 @@ $(B)/aurora-volume: $(VOLUME_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_volume) -o $@
 # One executable zip file of the Python package.
 $(B)/aurora-edge: $(wildcard admin/edge/*.py)
-$(B)/aurora-setup: $(wildcard admin/setup/*.py)
+$(B)/aurora-setup: $(wildcard admin/setup/*.py) admin/edge/text.py
 $(B)/aurora-addresses: $(wildcard admin/addresses/*.py admin/edge/*.py)
 $(B)/aurora-edge $(B)/aurora-setup $(B)/aurora-addresses: $(B)/aurora-%:
 	@rm -rf $(OBJ)/$* && mkdir -p $(OBJ)/$* && tar -C admin -c $(^:admin/%=%) | tar -C $(OBJ)/$* -x
@@ -308,16 +308,17 @@ test-all: last-release build/syslog-ng/installed build/pg-cron/installed ## run 
 	+@$(if $(IS_ROOT),$(SUBMAKE) machine-image)
 	+@$(if $(TEST_OPTIONS),,$(SUBMAKE) slow-checks)
 	@$(PYTHON) test/run.py --build build --build build/asan $(if $(IS_ROOT),--listed-skips-only) $(TEST_OPTIONS)
-# The tests that start machines need root, and have no network with which to build their Debian.
+# The tests that start machines need root, and have no network with which to build their Debian, or a release.
 machine-image: all
 	@$(call install_missing,mmdebstrap)
 	@BUILD=$(abspath $(B)) $(PYTHON) -B test/lib/debian_image.py
+	@$(PYTHON) -B test/lib/releases.py HIDES_VOLUMES
 slow-checks:
 	+@$(SUBMAKE) check-layers tidy lint CHANGED=1
 	+@$(SUBMAKE) bench ONLY=work
 # The modules of a list in test/lib/tiers.py, with commas between.
 modules_of = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'import tiers; print(",".join(tiers.$(1)))')
-.PHONY: mesos-programs test-cluster
+.PHONY: mesos-programs
 mesos-programs: has-mesos last-release build/pg-cron/installed
 	@$(call install_missing,user-mode-linux kmod mmdebstrap)
 	+@$(SUBMAKE) all
@@ -329,34 +330,21 @@ ON_V2 = $(filter v2,$(CGROUPS))
 MESOS_TESTS = $(call modules_of,$(if $(ON_V2),ON_CGROUPS_V2,ON_MESOS + tiers.WITH_GUEST))
 test-mesos: mesos-programs ## run all modules that can use a real Mesos: make test-mesos MESOS_BIN=/usr/sbin [ONLY=test_routes] [CGROUPS=v2]
 	@$(call run_on_mesos,$(or $(ONLY),$(MESOS_TESTS)),$(ON_V2)) --jobs 1
-test-cluster: mesos-programs ## one cluster's life on a real Mesos, its launches, and cgroups v2: make test-cluster MESOS_BIN=/usr/sbin
-	@$(call run_on_mesos,$(call modules_of,IN_GATE)) --jobs 2
-	@$(call run_on_mesos,$(call modules_of,ON_CGROUPS_V2),v2) --jobs 1
 test-aurora: has-aurora deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
 	+@$(SUBMAKE) all
 	@AURORA_BIN="$(AURORA_BIN)" BUILD=build PYTHONPATH=test/lib $(PYTHON) -B test/java_aurora.py -v $(if $(ONLY),-k $(ONLY))
-.PHONY: has-mesos has-aurora release-check release-server release-cluster release-code
+.PHONY: has-mesos has-aurora has-mysql release-check
 has-mesos:
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
-# The caller's values of these variables would narrow a step.
-WHOLE_STEP := ONLY= TEST_OPTIONS= FILES= QUICK_LINT= MINUTES= PACKAGES= SUITES=
-# $(1): the targets, $(2): their variables, $(3): words before the command.
-run_steps = for step in $(1); do began=$$(date +%s); MAKEFLAGS= $(3) $(MAKE) --no-print-directory $$step $(WHOLE_STEP) $(2) || exit; \
-    echo "== make $$step has passed in $$(($$(date +%s) - began)) s"; done
-release-check: has-mesos ## what a release must pass, as root: make release-check MESOS_BIN=DIR
+has-mysql:
+	@test -x "$(MYSQL_BIN)/mysqld" || { echo 'MYSQL_BIN must be the directory of mysqld of MySQL (got "$(MYSQL_BIN)")' >&2; exit 2; }
+# The caller's variables, such as ONLY or SEED, would narrow a step, so the gate gets none of them.
+release-check: has-mesos has-aurora has-mysql ## what a release must pass, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR MYSQL_BIN=DIR
 	@test "$(IS_ROOT)" || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
-	+@$(call run_steps,test-all,TEST_OPTIONS=--tier=all)
-	+@$(MAKE) --no-print-directory -j1 mesos-programs deps-deb deps-bench deps-lint
-	+@$(MAKE) --no-print-directory -j3 release-server release-cluster release-code
-# The first two mostly wait, so all run side by side. What they need is installed before, since only one apt can run.
-release-server:
-	+@$(call run_steps,pairs test-package)
-release-cluster:
-	+@$(call run_steps,test-cluster)
-release-code:
-	+@$(call run_steps,slow-checks,,nice -n 19)
+	@env $(addprefix -u ,MAKEFLAGS MAKELEVEL ONLY SEED FIRST TEST_OPTIONS FILES OPERATIONS PACKAGES) MESOS_BIN="$(abspath $(MESOS_BIN))" \
+	    AURORA_BIN="$(abspath $(AURORA_BIN))" MYSQL_BIN="$(abspath $(MYSQL_BIN))" timeout --verbose 75m test/gate.sh
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local
@@ -521,7 +509,7 @@ test-package: deb ## install, run, upgrade and remove the packages in a new Debi
 	@$(call install_missing,$(PKGS_TEST))
 	@BUILD=$(abspath $(B)) $(PYTHON) test/server.py
 .PHONY: pairs
-pairs: deps-test $(if $(PACKAGES),all,deb) ## one server's life, in which operations overlap; needs root: make pairs [SEED=N] [MINUTES=30]
+pairs: deps-test $(if $(PACKAGES),all,deb) ## one server's life, in which operations overlap; needs root: make pairs [SEED=N] [MINUTES=20]
 	@$(call install_missing,mmdebstrap)
 	@BUILD=$(abspath $(B)) $(PYTHON) -B test/life/walk.py
 include admin/packaging/downloads.mk
