@@ -14,7 +14,10 @@ from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRI
 from .mesos_roster import Roster, present_port
 from .mesos_zookeeper import CLIENT_PORT, DEBIAN_PORT
 from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
-from .steps import Step, perform, say, wait_until
+from .steps import Step, holds_soon, perform, say, wait_until
+from .versions import numbers
+
+PREVIOUS_RELEASE = "0.10.0"  # the oldest whose programs work with ours
 
 # A file of each package. A service is outdated if that file was installed after its start.
 SCHEDULER_PROGRAM, EDGE_PROGRAM = f"{PREFIX}/sbin/aurora-scheduler", f"{PREFIX}/bin/aurora-edge"
@@ -33,6 +36,32 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def scheduler_version(machine: Machine) -> str:
     """Without the commit of a build between two versions, which the other packages do not name."""
     return re.sub(r"-\d+-g.*", "", machine.run("aurora-scheduler", "-version").split()[1])
+
+
+def running_version(machine: Machine) -> str:
+    """As its scheduler reports it. Empty if the scheduler does not respond."""
+    metrics = client.attempt(machine, "curl", "-sfn", "--max-time", "30", f"http://127.0.0.1:{HTTP_PORT}/vars")
+    found = re.search(r"(?m)^build\.version (\d+\.\d+\.\d+\S*)$", text_of(metrics.stdout))
+    return found[1] if found else ""
+
+
+def precedes_previous_release(version: str) -> bool:
+    number, _, suffix = version.partition("-")
+    if number == PREVIOUS_RELEASE:
+        return suffix.startswith("dev")
+    return numbers(number) < numbers(PREVIOUS_RELEASE)
+
+
+def age_problems(machine: Machine) -> Iterator[str]:
+    """A stopped scheduler has only its stored data, which opens whatever release has written it."""
+    if not services.is_active(machine, SCHEDULER):
+        return
+
+    if not holds_soon(lambda: running_version(machine)):
+        yield f"its scheduler does not report its version. See `journalctl -u {SCHEDULER}` there."
+    elif precedes_previous_release(version := running_version(machine)):
+        yield (f"it runs {version}, and only {PREVIOUS_RELEASE} or later can be upgraded to this version. Install the "
+               f"packages of {PREVIOUS_RELEASE} on all machines, and run its `aurora-setup upgrade` first.")
 
 
 def version_problems(machine: Machine, wanted: str, is_server: bool) -> Iterator[str]:
@@ -85,8 +114,7 @@ def save_state(servers: Sequence[Machine]) -> None:
 def verify_version(machine: Machine) -> None:
     """A unit that the operator has changed may start another program than the installed one."""
     installed = machine.run("aurora-scheduler", "-version").split()[1]
-    metrics = client.run(machine, "curl", "-sSfn", "--max-time", "30", f"http://127.0.0.1:{HTTP_PORT}/vars")
-    if f"build.version {installed}" not in metrics.splitlines():
+    if running_version(machine) != installed:
         raise Failure(f"the scheduler of {machine.name} does not run {installed}. See `systemctl cat {SCHEDULER}`.")
 
 
@@ -181,14 +209,17 @@ def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Mach
 def run(options: argparse.Namespace) -> None:
     here = Machine()
     checks.require({here: [own_problems(here)]})
-    if server.is_server(here):
+    is_one_server = server.is_server(here)
+    servers = [here] if is_one_server else Cluster().servers()
+    checks.require({machine: [mesos_checks.needed_server(machine), age_problems(machine)] for machine in servers})
+
+    if is_one_server:
         checks.require({here: [server.kernel(here), client.leader_problems(here)]})
         perform(one_server_steps(here), options.dry_run)
         hidden_data.warn([here])
     else:
         cluster = Cluster()
         checks.require({here: [client.leader_problems(here)]})
-        checks.require({machine: [mesos_checks.needed_server(machine)] for machine in cluster.servers()})
         agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster.servers(), edges, list(agents.values()))

@@ -188,6 +188,22 @@ class InitTest(ServerTest):
         self.assertEqual(self.type(f"cat .netrc; stat -c %a {PASSWORDS}"), f"{other}600\n")
         self.assertNotIn("netrc", self.type("aurora_admin check"))
 
+    def test_programs_before_the_last_release_are_not_upgraded(self) -> None:
+        self.init()
+
+        # Only the running scheduler is old: the installed packages are ours.
+        version = self.server.run("aurora-scheduler -version").stdout.split()[1]
+        program = Path(os.environ["BUILD"], "aurora-scheduler").read_bytes()
+        old = Path(self.enterContext(tempfile.TemporaryDirectory(dir=os.environ["BUILD"])), "aurora-scheduler")
+        old.write_bytes(program.replace(version.encode(), b"0.9.0-".ljust(len(version), b"x")))
+        self.server.run(f"install {old.resolve()} /usr/sbin/aurora-scheduler; systemctl restart aurora-scheduler")
+        install_build(self.server)
+
+        before = self.files(), self.pids()
+        refusal = self.type("sudo aurora-setup upgrade", status=1)
+        self.assertRegex(refusal, "nothing was changed.*\n.* it runs 0.9.0.* Install the packages of 0.10.0")
+        self.assertEqual((self.files(), self.pids()), before)
+
     def test_trusted_proxies_reach_a_running_edge(self) -> None:
         self.server.run("echo EDGE_FLAGS=--leave-seconds=0 >>/etc/default/aurora-edge")
         for value, believed in (("192.0.2.0/24,fd00::/8", "192.0.2.0/24 fd00::/8"), ("none", "")):
