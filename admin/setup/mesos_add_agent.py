@@ -4,7 +4,8 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, services, settings, versions
+from . import (addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, mesos_zookeeper, services,
+               settings, versions)
 from .machine import Machine, bash
 from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
 from .paths import BUNDLES, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
@@ -83,8 +84,7 @@ def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
     yield from mesos_checks.reaches(cluster.here, agent.ip, [AGENT_PORT])
 
     ports = [MASTER_PORT, LIBPROCESS_PORT, HTTPS_PORT, cluster.dns_port()]
-    if cluster.setting("ZK_ENDPOINTS"):
-        ports.append(mesos_roster.present_port(cluster))
+    ports += sorted(mesos_zookeeper.ports_in(cluster.setting("ZK_ENDPOINTS")))
     yield from mesos_checks.reaches(agent.machine, cluster.ip, ports)
 
     # The other servers are not contacted, so that an agent can be added while one is down.

@@ -9,7 +9,7 @@ from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, me
 from .machine import Failure, Home, Machine, text_of
 from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, in_bundle, urls_of
 from .mesos_growth import Growth
-from .mesos_zookeeper import ELECTION_PORT, QUORUM_PORT
+from .mesos_zookeeper import CLIENT_PORT, ELECTION_PORT, QUORUM_PORT
 from .steps import Step, perform, say
 
 GROUP_SIZES = 3, 5
@@ -98,9 +98,9 @@ def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str]
 
     ports = [paths.HTTPS_PORT]
     if is_agent:
-        ports = [*SERVER_PORTS, cluster.dns_port(), mesos_roster.present_port(cluster)]
+        ports = [*SERVER_PORTS, cluster.dns_port(), CLIENT_PORT]
     if is_server:
-        ports = sorted({*ports, *SERVER_PORTS, mesos_roster.present_port(cluster), QUORUM_PORT, ELECTION_PORT})
+        ports = sorted({*ports, *SERVER_PORTS, CLIENT_PORT, QUORUM_PORT, ELECTION_PORT})
 
     targets = [(name, ip, ports) for name, ip in servers.items()]
     if is_server and machine is not cluster.here:
@@ -225,7 +225,7 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
 
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
-    checks.require({cluster.here: [cluster.problems()]})
+    checks.require({cluster.here: [cluster.problems(), mesos_zookeeper.port_problems(cluster, cluster.here)]})
     try:
         growth = plan(cluster, options)
         check(cluster, growth)

@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from . import mesos_zookeeper, services, settings
 from .machine import Failure, Machine
 from .mesos_cluster import AGENT, MASTER, SCHEDULER, Cluster, has_log
-from .mesos_roster import Roster, present_port
+from .mesos_roster import Roster
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, file_step
 
@@ -27,7 +27,7 @@ class Growth:
     edges: list[str]
 
     def roster(self, cluster: Cluster) -> Roster:
-        return Roster(cluster, self.servers, present_port(cluster))
+        return Roster(cluster, self.servers)
 
 
 def recorded(machine: Machine) -> Growth | None:

@@ -55,6 +55,7 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
         yield f"its cluster knows it as {cluster.ip}, which cannot be changed. Leave out --ip."
 
     yield from mesos_growth.unfinished(here)
+    yield from mesos_zookeeper.port_problems(cluster, here)
     yield from mesos_checks.own_address(here, ip)
     yield from credentials.problems(here)
     yield from edge.problems(here)

@@ -194,7 +194,8 @@ def advise_on_agent(cluster: Cluster, old: Machine) -> None:
 
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
-    checks.require({cluster.here: [cluster.problems(), mesos_growth.unfinished(cluster.here)]})
+    checks.require({cluster.here: [cluster.problems(), mesos_growth.unfinished(cluster.here),
+                                   mesos_zookeeper.port_problems(cluster, cluster.here)]})
     new, old = cluster.machine(options.new or options.old), cluster.machine(options.old)
     checks.require({cluster.here: [name_problems(cluster, old, new)]})
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from . import mesos_checks, services, settings
 from .machine import Failure, Machine
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULERS, Cluster, master_quorum
-from .mesos_zookeeper import CLIENT_PORT, DEBIAN_PORT, ENSEMBLE
+from .mesos_zookeeper import CLIENT_PORT, ENSEMBLE
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step
 
@@ -19,11 +19,6 @@ def without_login(masters: str) -> str:
 def own_list(agent: Machine, server_names: Sequence[str]) -> dict[str, str]:
     """An agent's resolver asks the hosts in MASTER, unless it has this setting."""
     return {"SCHEDULERS": ",".join(server_names)} if settings.read(agent, MESOS_SETTINGS).get("SCHEDULERS") else {}
-
-
-def present_port(cluster: Cluster) -> int:
-    """A cluster of an earlier version keeps Debian's port until `upgrade` has found ours open."""
-    return DEBIAN_PORT if re.search(rf":{DEBIAN_PORT}\b", cluster.setting("ZK_ENDPOINTS")) else CLIENT_PORT
 
 
 def member_problems(machine: Machine) -> Iterator[str]:
@@ -39,7 +34,6 @@ def member_problems(machine: Machine) -> Iterator[str]:
 class Roster:
     cluster: Cluster
     names: Sequence[str]  # of all servers
-    port: int  # of ZooKeeper
 
     @property
     def servers(self) -> list[Machine]:
@@ -50,7 +44,7 @@ class Roster:
         return str(len(self.names) // 2 + 1)
 
     def endpoints(self, hosts: Sequence[str]) -> str:
-        return ",".join(f"{host}:{self.port}" for host in hosts)
+        return ",".join(f"{host}:{CLIENT_PORT}" for host in hosts)
 
     def url(self, present: str, hosts: Sequence[str]) -> str:
         """Keeps the login and the path of the present one."""

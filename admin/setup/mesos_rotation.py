@@ -62,7 +62,7 @@ def own_problems(cluster: Cluster) -> Iterator[str]:
 
 def zookeeper_problems(cluster: Cluster) -> Iterator[str]:
     if not cluster.here.exists(mesos_zookeeper.CONFIG):
-        yield "its ZooKeeper is that of an earlier version. Run `aurora-setup upgrade` first."
+        yield f"its ZooKeeper does not run as {mesos_zookeeper.UNIT}. Run `aurora-setup upgrade` first."
     elif not mesos_zookeeper.has_credentials(cluster.here) or "zk_digest_credentials" in settings.flags(cluster.here):
         yield f"its ZooKeeper has credentials of your own. {BY_HAND}"
     elif znodes := mesos_zookeeper.foreign_znodes(cluster.here):
@@ -70,7 +70,7 @@ def zookeeper_problems(cluster: Cluster) -> Iterator[str]:
 
 
 def check(r: Rotation) -> None:
-    upgrade.check_cluster(r.servers, r.edges, list(r.agents.values()))
+    upgrade.check_cluster(r.cluster, r.edges, list(r.agents.values()))
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     if r.cluster.setting("ZK_ENDPOINTS"):
         found[r.here].append(zookeeper_problems(r.cluster))

@@ -1,7 +1,7 @@
 """The ZooKeeper ensemble on the servers: Debian's program, with a unit, settings and a port of our own.
 
 Debian's own service starts on every new machine, and serves an empty tree. No master may take that for the ensemble.
-Earlier versions, and operators by hand, have made that service a member; the steps here move such a one to our unit.
+An operator may have made that service a member by hand; the steps here move such a one to our unit.
 """
 import os
 import re
@@ -12,11 +12,12 @@ from . import checks, services, settings
 from .groups import Group, Role
 from .machine import Machine, bash, text_of
 from .mesos_cluster import SCRIPTS, Cluster
-from .paths import BUNDLES
-from .steps import Step, difference, file_step, holds_soon
+from .paths import BUNDLES, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, difference, file_step
 
-UNIT, FORWARDER, DEBIAN_UNIT = "aurora-zookeeper", "aurora-zookeeper-forward", "zookeeper"
-UNIT_FILES = [f"/etc/systemd/system/{unit}.service" for unit in (UNIT, FORWARDER)]
+UNIT, DEBIAN_UNIT = "aurora-zookeeper", "zookeeper"
+UNIT_FILE = f"/etc/systemd/system/{UNIT}.service"
+FORWARDER_FILE = f"/etc/systemd/system/{UNIT}-forward.service"  # with which release 0.10.0 serves Debian's port
 CONFIG, DEBIAN_CONFIG = "/etc/aurora-zookeeper/zoo.cfg", "/etc/zookeeper/conf/zoo.cfg"
 CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = PORTS = 12181, 2888, 3888
 DEBIAN_PORT = 2181
@@ -28,10 +29,7 @@ ASK = 'exec 3<>"/dev/tcp/127.0.0.1/$1"; echo srvr >&3; cat <&3'
 
 MEMBER = re.compile(r"(?m)^[ \t]*server\.(\d+)[ \t]*=[ \t]*([^:\s]+):([^;\s]*).*\n")
 TLS_BLOCK = re.compile(r"(?s)# BEGIN aurora-mesos.*?# END aurora-mesos\n")  # of `zookeeper configure`
-# What versions up to 0.8.0 have added to Debian's service.
-OLD_BLOCK = re.compile(r"(?s)# BEGIN aurora-setup\n.*?# END aurora-setup\n")
-OLD_FILES = (f"/etc/systemd/system/{DEBIAN_UNIT}.service.d/aurora.conf", "/etc/zookeeper/conf/aurora-key.pem",
-             "/etc/zookeeper/conf/aurora-ca.pem")
+DEBIAN_CREDENTIALS = "/etc/zookeeper/conf/aurora-key.pem", "/etc/zookeeper/conf/aurora-ca.pem"  # likewise
 
 
 def status(machine: Machine, port: int) -> dict[str, str]:
@@ -41,11 +39,11 @@ def status(machine: Machine, port: int) -> dict[str, str]:
 
 
 def role(machine: Machine) -> Role:
-    mode = (status(machine, CLIENT_PORT) or status(machine, DEBIAN_PORT)).get("Mode", "")
+    mode = status(machine, CLIENT_PORT).get("Mode", "")
     return {"leader": Role.LEADER, "follower": Role.FOLLOWER}.get(mode, Role.ABSENT)
 
 
-ENSEMBLE = Group("the ZooKeeper server", UNIT, [CONFIG, *UNIT_FILES], role)
+ENSEMBLE = Group("the ZooKeeper server", UNIT, [CONFIG, UNIT_FILE], role)
 
 
 # ---------------- its settings ----------------
@@ -115,25 +113,44 @@ def foreign_znodes(machine: Machine) -> list[str]:
     return sorted(f"/{name}" for name in listing[1].split(", ") if name not in OWN_ZNODES) if listing else []
 
 
+def ports_in(hosts: str) -> set[int]:
+    """hosts: a list of HOST:PORT, which may be part of a zk:// URL."""
+    return set(map(int, re.findall(r":(\d+)", hosts.rpartition("@")[2])))
+
+
+def port_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
+    """Our unit does not serve Debian's port, so a server or an agent that names that port would lose the ensemble."""
+    if not listed(cluster.here):
+        return
+
+    names = [(MESOS_SETTINGS, "MASTER")]
+    if machine in cluster.servers():
+        names += [(SCHEDULER_SETTINGS, "ZK_ENDPOINTS"), (SCHEDULER_SETTINGS, "MESOS_MASTER")]
+    for path, name in names:
+        if DEBIAN_PORT in ports_in(settings.read(machine, path).get(name, "")):
+            yield (f"its {name} names port {DEBIAN_PORT} of ZooKeeper, which this version does not serve. Open port "
+                   f"{CLIENT_PORT} of the servers to all machines, and run `aurora-setup upgrade` of 0.10.0. If "
+                   f"the setting then still names the old port, change it in {path}.")
+
+
 def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[str]:
     if missing := list(checks.programs(machine, {CLIENT: "zookeeper"})):
         yield from missing
         return
 
-    units = dict.fromkeys(PORTS, UNIT) | {DEBIAN_PORT: FORWARDER}
+    units = dict.fromkeys(PORTS, UNIT)
     if services.is_active(machine, DEBIAN_UNIT):
-        units |= dict.fromkeys([DEBIAN_PORT, QUORUM_PORT, ELECTION_PORT], DEBIAN_UNIT)
+        units |= dict.fromkeys([QUORUM_PORT, ELECTION_PORT], DEBIAN_UNIT)
     yield from checks.free_ports(machine, units)
     if machine.exists(CONFIG):
         return
 
-    theirs = members_in(OLD_BLOCK.sub("", settings.load(machine, DEBIAN_CONFIG)))
+    theirs = members_in(settings.load(machine, DEBIAN_CONFIG))
     ours = {str(n): (name, cluster.address_of(cluster.machine(name))) for n, name in enumerate(names, 1) if theirs}
     if any(host not in ours.get(number, ()) for number, host in theirs.items()):
         yield f"{DEBIAN_CONFIG} describes another ensemble. Remove its `server.` lines if nothing uses that."
 
-    state = status(machine, DEBIAN_PORT)
-    is_used = state.get("Mode") == "standalone" and int(state.get("Node count", 0)) > UNUSED_ZNODES
+    is_used = int(status(machine, DEBIAN_PORT).get("Node count", 0)) > UNUSED_ZNODES
     if is_used and (znodes := foreign_znodes(machine)):
         yield (f"ours would replace its ZooKeeper, in which another program has {', '.join(znodes)}. If nothing uses "
                f"that, run `systemctl stop {DEBIAN_UNIT}`.")
@@ -170,20 +187,21 @@ def has_credentials(machine: Machine) -> bool:
 
 
 def unit_step(machine: Machine) -> Step:
-    files = [file_step(machine, path, Machine().read(f"{SCRIPTS}/{os.path.basename(path)}") or b"", 0o644)
-             for path in UNIT_FILES]
+    file = file_step(machine, UNIT_FILE, Machine().read(f"{SCRIPTS}/{UNIT}.service") or b"", 0o644)
 
     def install() -> None:
-        for file in files:
-            if not file.is_done():
-                file.do()
+        if not file.is_done():
+            file.do()
+        if machine.exists(FORWARDER_FILE):
+            machine.run("systemctl", "stop", os.path.basename(FORWARDER_FILE))
+            machine.run("rm", FORWARDER_FILE)
         machine.run("systemctl", "daemon-reload")
 
     def is_done() -> bool:
-        loaded = machine.run("systemctl", "show", "-p", "LoadState,NeedDaemonReload", UNIT, FORWARDER)
-        return all(file.is_done() for file in files) and not re.search("=(not-found|yes)", loaded)
+        loaded = machine.run("systemctl", "show", "-p", "LoadState,NeedDaemonReload", UNIT)
+        return file.is_done() and not machine.exists(FORWARDER_FILE) and not re.search("=(not-found|yes)", loaded)
 
-    return Step(machine, f"install the unit {UNIT}", install, is_done, writes=UNIT_FILES)
+    return Step(machine, f"install the unit {UNIT}", install, is_done, writes=[UNIT_FILE])
 
 
 def member_steps(machine: Machine, members: Mapping[str, str], number: str = "") -> Iterator[Step]:
@@ -200,9 +218,9 @@ def member_steps(machine: Machine, members: Mapping[str, str], number: str = "")
 def retire_step(machine: Machine) -> Step:
     def retire() -> None:
         old = settings.load(machine, DEBIAN_CONFIG)
-        if (restored := OLD_BLOCK.sub("", TLS_BLOCK.sub("", old))) != old:
+        if (restored := TLS_BLOCK.sub("", old)) != old:
             machine.rewrite(DEBIAN_CONFIG, settings.encode(restored))
-        machine.run("rm", "-f", *OLD_FILES)
+        machine.run("rm", "-f", *DEBIAN_CREDENTIALS)
 
         # Otherwise `apt autoremove` would remove the program after zookeeperd.
         machine.attempt("apt-mark", "manual", "zookeeper")
@@ -213,11 +231,6 @@ def retire_step(machine: Machine) -> Step:
 
 
 def restart_steps(servers: Sequence[Machine], programs: Sequence[str] = ()) -> Iterator[Step]:
-    # During an election all members seem absent. Let it end, or those that have not moved would all stop together.
-    unmoved = [machine for machine in servers if services.is_active(machine, DEBIAN_UNIT)
-               and members_in(settings.load_if_present(machine, DEBIAN_CONFIG))]
-    holds_soon(lambda: len(unmoved) < 2 or all(role(machine) != Role.ABSENT for machine in unmoved))
-
     yield from replace(ENSEMBLE, reads=[*ENSEMBLE.reads, *programs]).restart_steps(servers)
     yield from map(retire_step, servers)
 
@@ -233,13 +246,12 @@ def steps(cluster: Cluster, servers: list[Machine]) -> Iterator[Step]:
 
 
 def is_on_servers(cluster: Cluster) -> bool:
-    """Whether the schedulers use an ensemble on their own machines, at a port that we know."""
-    ports = set(map(int, re.findall(r":(\d+)", cluster.setting("ZK_ENDPOINTS"))))
-    return bool(ports and ports <= {CLIENT_PORT, DEBIAN_PORT} and listed(cluster.here))
+    """Whether the schedulers use an ensemble on their own machines, at our port."""
+    return ports_in(cluster.setting("ZK_ENDPOINTS")) == {CLIENT_PORT} and bool(listed(cluster.here))
 
 
 def repair_steps(cluster: Cluster, servers: Sequence[Machine], programs: Sequence[str] = ()) -> Iterator[Step]:
-    """Brings an ensemble of an earlier version up to date. servers: those that can be reached."""
+    """Gives the members this version's unit, and starts them. servers: those that can be reached."""
     if not is_on_servers(cluster):
         return
     members = listed(cluster.here)

@@ -1,6 +1,5 @@
 """Restart all parts in a safe order, after newer packages were installed on every machine."""
 import argparse
-import itertools
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -11,8 +10,6 @@ from . import (addresses, checks, client, edge, hidden_data, live_restore, mesos
                server, services, settings)
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
-from .mesos_roster import Roster, present_port
-from .mesos_zookeeper import CLIENT_PORT, DEBIAN_PORT
 from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
 from .steps import Step, holds_soon, perform, say, wait_until
 from .versions import numbers
@@ -87,7 +84,8 @@ def own_problems(here: Machine) -> Iterator[str]:
         yield from Cluster().bundle_problems()
 
 
-def check_cluster(servers: list[Machine], edges: list[Machine], agents: list[Machine]) -> None:
+def check_cluster(cluster: Cluster, edges: list[Machine], agents: list[Machine]) -> None:
+    servers = cluster.servers()
     version = scheduler_version(servers[0])
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     for machine in servers:
@@ -95,6 +93,8 @@ def check_cluster(servers: list[Machine], edges: list[Machine], agents: list[Mac
     for machine in agents:
         found[machine] += [mesos_checks.member(machine), version_problems(machine, version, is_server=False),
                            mesos_problems(machine, "agent")]
+    for machine in [*servers, *agents]:
+        found[machine].append(mesos_zookeeper.port_problems(cluster, machine))
     for machine in edges:
         found[machine] += [mesos_checks.member(machine), edge.package_problems(machine)]
     checks.require(found)
@@ -166,33 +166,11 @@ def agent_steps(cluster: Cluster, name: str, machine: Machine) -> Iterator[Step]
     yield cluster.connected_step(name)
 
 
-def reachable_port(cluster: Cluster, machines: Sequence[Machine]) -> int:
-    """A firewall may admit only the port that earlier versions have used. That is forwarded, and so keeps working."""
-    if present_port(cluster) == CLIENT_PORT:
-        return CLIENT_PORT
-    for machine, target in itertools.product(machines, cluster.servers()):
-        if not mesos_checks.accepts(machine, cluster.address_of(target), CLIENT_PORT):
-            say(f"{machine.name} cannot reach {target.name} on port {CLIENT_PORT}.")
-            return DEBIAN_PORT
-    return CLIENT_PORT
-
-
-def roster_steps(cluster: Cluster, agents: Sequence[Machine], dry_run: bool) -> Iterator[Step]:
-    """Leads the services to ZooKeeper's own port, at their next restart."""
-    if not mesos_growth.has_group(cluster) or not mesos_zookeeper.is_on_servers(cluster):
-        return
-    machines = list(dict.fromkeys([*cluster.servers(), *agents]))
-    roster = Roster(cluster, cluster.server_names(), CLIENT_PORT if dry_run else reachable_port(cluster, machines))
-    yield from map(roster.mesos_step, machines)
-    yield from map(roster.scheduler_step, cluster.servers())
-
-
-def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine], dry_run: bool) -> Iterator[Step]:
+def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine]) -> Iterator[Step]:
     """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
     servers, connected = cluster.servers(), cluster.agents()
     yield from first_steps(servers, [*edges, *agents.values()])
     yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
-    yield from roster_steps(cluster, list(agents.values()), dry_run)
     yield from scheduler_steps(servers)
 
     files = [file for machine in servers for file in mesos_files(machine, "master")]
@@ -222,12 +200,9 @@ def run(options: argparse.Namespace) -> None:
         checks.require({here: [client.leader_problems(here)]})
         agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
-        check_cluster(cluster.servers(), edges, list(agents.values()))
-        perform(cluster_steps(cluster, edges, agents, options.dry_run), options.dry_run)
+        check_cluster(cluster, edges, list(agents.values()))
+        perform(cluster_steps(cluster, edges, agents), options.dry_run)
         hidden_data.warn(agents.values())
-        if not options.dry_run and mesos_growth.has_group(cluster) and present_port(cluster) != CLIENT_PORT:
-            say(f"\nWarning: the masters still use port {DEBIAN_PORT} of ZooKeeper, so a server that is installed anew "
-                f"could split them. Open port {CLIENT_PORT} of the servers to all machines, and run this again.")
         if cluster.has_lost_agents(cluster.servers()):
             say("\nWarning: agents that Mesos has lost are left out. If one returns, run this again.")
 

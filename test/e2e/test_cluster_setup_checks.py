@@ -56,6 +56,11 @@ class ChecksTest(unittest.TestCase):
         self.assert_refused(m, "aurora-setup replace-server aurora2", "it is the only server")
         self.assert_refused(m, "aurora-setup rotate-credentials", "no leading Mesos master responds")
 
+        m.run("install -D /dev/stdin /etc/aurora-zookeeper/zoo.cfg <<<server.1=10.0.0.1:2888:3888\n"
+              "echo ZK_ENDPOINTS=aurora1:2181 >>/etc/default/aurora-scheduler")
+        for command in INIT, "aurora-setup add-servers aurora2 aurora3", "aurora-setup replace-server aurora2":
+            self.assert_refused(m, command, "ZK_ENDPOINTS names port 2181", "`aurora-setup upgrade` of 0.10.0")
+
 
 class OtherServersTest(unittest.TestCase):
     def test_a_run_on_another_server_is_noticed(self):

@@ -37,7 +37,7 @@ for n in itertools.count():
             print(time.strftime("%T"), method, n, request(method, n), file=log)
     time.sleep(0.5)
 """
-ZOOKEEPER = "exec 3<>/dev/tcp/127.0.0.1/2181; echo srvr >&3; cat <&3"
+ZOOKEEPER = "exec 3<>/dev/tcp/127.0.0.1/12181; echo srvr >&3; cat <&3"
 MASTER_GAP_S = 30
 ELECTED, RECOVERED = "Elected as the leading master", "agents from the registry"
 
