@@ -19,7 +19,7 @@ BUNDLE_KINDS = "scheduler", "master", "agent"
 STRICT_ENFORCED = "3"  # as in bundle.sh
 AGENT_PORT = 5051
 AGENT_WAIT_S = 300
-ROTATION = "/var/lib/aurora-setup/rotate-credentials"  # exists during one, with the agents that it has drained
+ROTATION = "/var/lib/aurora-setup/rotate-credentials"  # exists during one
 LOGINS = f"{OWN_SETTINGS}/ssh"  # lines of NAME=[USER@]HOST, for machines that ssh does not reach by their names
 
 

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
-from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_executors,
-               mesos_growth, mesos_roster, mesos_zookeeper, server, services, settings, tokens, upgrade)
+from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth,
+               mesos_roster, mesos_zookeeper, server, services, settings, tokens, upgrade)
 from .machine import Machine, text_of
 from .mesos_add_agent import BUNDLE
 from .mesos_cluster import AGENT, BUNDLE_KINDS, MASTERS, ROTATION, SCHEDULERS, Cluster, has_log, in_bundle
@@ -79,8 +79,8 @@ def check(r: Rotation) -> None:
     if len(r.servers) > 1 and not r.present_round():
         for machine in r.servers:
             found[machine].append(mesos_roster.member_problems(machine))
-    for name, machine in r.agents.items():
-        found[machine].append(mesos_executors.problems(r.cluster, name, machine))
+    for machine in r.agents.values():
+        found[machine].append(mesos_checks.executor_certificates(machine))
     checks.require(found)
 
 
@@ -207,12 +207,8 @@ def agent_steps(r: Rotation) -> Iterator[Step]:
         yield r.cluster.connected_step(name)
 
 
-def executor_steps(r: Rotation) -> Iterator[Step]:
-    return mesos_executors.steps(r.cluster, r.agents)
-
-
 # The schedulers report an unfinished rotation, so they begin the first round and end the last.
-PARTS = {TRUST: (scheduler_steps, master_steps, agent_steps, executor_steps),
+PARTS = {TRUST: (scheduler_steps, master_steps, agent_steps),
          SWITCH: (master_steps, scheduler_steps, client_steps, agent_steps),
          DROP: (agent_steps, master_steps, scheduler_steps)}
 

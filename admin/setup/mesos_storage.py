@@ -76,21 +76,18 @@ def storage_jobs(here: Machine) -> list[Any]:
     return list({job_text(key): key for key in keys}.values())
 
 
-def restart_tasks(here: Machine, host: str, tasks: list[Any], at_once: bool = False) -> dict[str, str]:
-    """Begins one restart for each job of these assigned tasks, and can be repeated. Returns their states, by job.
+def restart_tasks(here: Machine, host: str, tasks: list[Any]) -> None:
+    """Begins one restart for each job of these assigned tasks, and can be repeated.
 
-    at_once: it ignores the job's limits, and whether the successors can start."""
+    It ignores the job's limits, and whether the successors can start."""
     by_job = defaultdict(list)
     for task in tasks:
         by_job[job_text(task["task"]["job"])].append(task)
 
-    states = {}
-    for job, its in by_job.items():
-        pace = {"batchSize": len(its), "evenIfBlocked": True, "watchMs": 0} if at_once else {}
-        result = call(here, "restartJob", job=its[0]["task"]["job"], instances=[task["instanceId"] for task in its],
-                      settings=pace, restartId=str(uuid.uuid5(THIS_RUN, host)))
-        states[job] = result["jobRestart"]["state"]
-    return states
+    for its in by_job.values():
+        call(here, "restartJob", job=its[0]["task"]["job"], instances=[task["instanceId"] for task in its],
+             settings={"batchSize": len(its), "evenIfBlocked": True, "watchMs": 0},
+             restartId=str(uuid.uuid5(THIS_RUN, host)))
 
 
 def server_problems(server: Machine) -> Iterator[str]:
@@ -183,7 +180,7 @@ class Move:
             # One that has begun meanwhile may wait for the target. Nothing stops before it has ended or is aborted.
             if running and (rollouts := self.rollouts()):
                 raise Failure(f"{rollouts[0]} is being deployed. Abort that, or let it end, and run this again.")
-            restart_tasks(self.cluster.here, self.source_name, running, at_once=True)
+            restart_tasks(self.cluster.here, self.source_name, running)
             return not tasks
 
         wait_until("the tasks with `storage` have stopped", have_stopped, 3600)

@@ -92,7 +92,7 @@ def check_cluster(cluster: Cluster, edges: list[Machine], agents: list[Machine])
         found[machine] += [version_problems(machine, version, is_server=True), mesos_problems(machine, "master")]
     for machine in agents:
         found[machine] += [mesos_checks.member(machine), version_problems(machine, version, is_server=False),
-                           mesos_problems(machine, "agent")]
+                           mesos_problems(machine, "agent"), mesos_checks.executor_tokens(machine)]
     for machine in [*servers, *agents]:
         found[machine].append(mesos_zookeeper.port_problems(cluster, machine))
     for machine in edges:

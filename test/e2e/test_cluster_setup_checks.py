@@ -1,6 +1,7 @@
 """What aurora-setup does for a cluster without ssh and a real Mesos. test_setup_mesos has the rest."""
 import fcntl
 import shlex
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -70,6 +71,14 @@ class OtherServersTest(unittest.TestCase):
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.assertIn("another aurora-setup", next(mesos_checks.no_other_run(other)))
             self.assertEqual(list(mesos_checks.no_other_run(Machine())), [])
+
+    def test_an_executor_with_the_credentials_of_the_cluster_needs_a_drain(self):
+        for check, name, value in (
+                (mesos_checks.executor_tokens, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "a"),
+                (mesos_checks.executor_certificates, "LIBPROCESS_SSL_CA_FILE", "/run/aurora-mesos-agent/trusted.pem")):
+            self.assertEqual(list(check(Machine())), [])
+            with subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE, env={"MESOS_EXECUTOR_ID": "a", name: value}):
+                self.assertIn("Drain this agent", next(check(Machine())))
 
     def test_init_restarts_no_scheduler_that_the_majority_needs(self):
         self.enterContext(mock.patch("setup.mesos_checks.accepts", return_value=False))

@@ -99,13 +99,9 @@ use_own_authority() {
   export LIBPROCESS_SSL_KEY_FILE=$own/host.key
 }
 
-# The bundle's key stays in use while executors run whose tokens an earlier version has signed with it.
 use_own_token_key() {
   local key=$CREDENTIALS/own/tokens.key
-  if [[ ! -s $key ]]; then
-    [[ ! $(compgen -G '/proc/[0-9]*/environ' | xargs grep -lsz '^MESOS_EXECUTOR_AUTHENTICATION_TOKEN=') ]] || return 0
-    openssl rand -hex 32 >"$key"
-  fi
+  [[ -s $key ]] || openssl rand -hex 32 >"$key"
   cp "$key" "$CREDENTIALS/tokens.key"
 }
 
