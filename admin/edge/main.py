@@ -41,7 +41,7 @@ THREADS: dict[str, Callable[[Edge], None]] = {
     "probes": lambda edge: edge.probes.run(edge.stopping),
 }
 RESTART_S, CHECK_S = 5, 0.5
-PID_FILE = Path("edge.pid")  # tells aurora-edge.service that this process takes SIGHUP for a restart
+PID_FILE = Path("edge.pid")  # without it, the unit of release 0.10.0 would stop HAProxy on the way back
 
 
 def keep_running(edge: Edge, name: str, run: Callable[[Edge], None]) -> None:

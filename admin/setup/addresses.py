@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network
 
-from . import adoption, checks, client, server, services, settings, tokens
+from . import checks, client, server, services, settings, tokens
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import MASTER, RESOLVER, Cluster, has_log
 from .paths import HTTP_PORT, MESOS_SETTINGS
@@ -77,7 +77,7 @@ def machine_problems(machine: Machine, addresses: str) -> Iterator[str]:
 
 
 def flag_step(machine: Machine, addresses: str) -> Step:
-    """Without a range, a flag that is missing stays so, and earlier releases can still start."""
+    """Without a range, a flag that is missing stays so."""
     return replace(settings.flags_step(machine, {FLAG: addresses}), is_done=lambda: present_range(machine) == addresses)
 
 
@@ -166,7 +166,7 @@ def wish_for_new_server(machine: Machine) -> str | None:
 
 def settle_for_server(machine: Machine, options: argparse.Namespace) -> None:
     """Sets options.job_range to the range that the server will have, and checks it."""
-    if not options.job_addresses and not server.is_server(machine) and not adoption.has_lost_settings(machine):
+    if not options.job_addresses and not server.is_server(machine):
         options.job_addresses = wish_for_new_server(machine)
     wish = options.job_addresses
     options.job_range = choose_range(machine, [machine], wish) if wish else present_range(machine)
@@ -186,9 +186,6 @@ def server_steps(machine: Machine, addresses: str) -> Iterator[Step]:
     move = f"systemctl stop aurora-local; systemctl start aurora-local; systemctl restart {SERVER_RESOLVER}"
     yield Step(machine, "restart the tasks, if their resolver has moved", lambda: restart_local(machine, move),
                lambda: not resolver_has_moved(machine, addresses))
-    if addresses:
-        yield Step(machine, "restart aurora-local, if it is of an earlier release",
-                   lambda: restart_local(machine, "systemctl restart aurora-local"), lambda: local_reads_names(machine))
 
 
 def restart_local(machine: Machine, commands: str) -> None:
@@ -213,10 +210,6 @@ def resolver_has_moved(machine: Machine, addresses: str) -> bool:
     return any(not addresses or f"--listen-address={IPv4Network(addresses)[1]} " not in line for line in ours)
 
 
-def local_reads_names(machine: Machine) -> bool:
-    return all(NAMES in line for line in command_lines(machine, "mesos-local") if "--server" in line)
-
-
 # ---------------- a cluster on Mesos ----------------
 
 def agent_steps(here: Machine, machine: Machine, addresses: str) -> Iterator[Step]:
@@ -226,9 +219,7 @@ def agent_steps(here: Machine, machine: Machine, addresses: str) -> Iterator[Ste
     yield token_step(here, machine, lambda: name_in_mesos(machine))
     yield services.start_step(machine, AGENT_UNIT, [MESOS_SETTINGS])
     yield wait_step(machine, AGENT_UNIT, addresses)
-
-    # A resolver of an earlier release would go on giving the addresses of agents.
-    yield services.start_step(machine, RESOLVER, [MESOS_SETTINGS, TOKEN])
+    yield services.start_step(machine, RESOLVER, [MESOS_SETTINGS])
 
 
 def agents_of(cluster: Cluster) -> list[Machine]:

@@ -5,12 +5,13 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 
-from . import adoption, settings
+from . import settings
 from .machine import Failure, Home, Machine, caller
 from .paths import (BUNDLES, CA, HTTPS_CERTIFICATE, MAKE_BUNDLES, OWN_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS,
                     SECRETS_KEY)
 from .steps import Step
 
+LOCKED = "/var/lib/aurora/locked"
 # Prints the operator's password, and during a rotation the other one. Running make-bundles could change files.
 PASSWORDS = rf"tar -xzOf {SCHEDULER_BUNDLE} --wildcards '*shiro.ini' | sed -n 's/^operator = \([^, ]*\).*/\1/p'"
 
@@ -20,15 +21,23 @@ def configured_key(machine: Machine) -> str | None:
     return named or settings.flags(machine).get("secrets_key_file")
 
 
+def has_lost_settings(machine: Machine) -> bool:
+    """A scheduler that has run with a bundle must have had this setting."""
+    return machine.exists(LOCKED) and not settings.read(machine, SCHEDULER_SETTINGS).get("LIBPROCESS_IP")
+
+
 def problems(machine: Machine) -> Iterator[str]:
     """New keys must not hide that the old ones are lost."""
-    yield from adoption.problems(machine)
+    if has_lost_settings(machine):
+        yield (f"it has the data of a server, but not its settings. Put your copies of {SCHEDULER_SETTINGS} and "
+               f"{OWN_SETTINGS} back, or run `aurora-setup init` of 0.10.0 once, which infers them.")
+
     key = configured_key(machine)
     if key and not machine.exists(key):
         yield (f"{key} is missing, and a new key could not decrypt the stored secrets. Put your copy back. If you have "
                f"removed all data to start again, remove {OWN_SETTINGS} too.")
-    if machine.exists("/var/lib/aurora/locked") and not machine.exists(SCHEDULER_BUNDLE):
-        yield f"{SCHEDULER_BUNDLE} is missing. Put your copy back, or remove /var/lib/aurora/locked to get new logins."
+    if machine.exists(LOCKED) and not machine.exists(SCHEDULER_BUNDLE):
+        yield f"{SCHEDULER_BUNDLE} is missing. Put your copy back, or remove {LOCKED} to get new logins."
     if not Home().succeeds("test", "-w", caller().pw_dir):
         yield f"{caller().pw_name} needs a home directory for the login. Create {caller().pw_dir}."
 
@@ -74,11 +83,6 @@ def with_logins(netrc: bytes, hosts: Sequence[str], password: str) -> bytes:
 
 
 def login_file(account: Machine) -> str:
-    """The client's own file. Releases up to 0.7.0 wrote ~/.netrc, which scripts may rely on, so a login stays there
-    until its user moves it. `aurora_admin check` says how."""
-    netrc = account.sh("realpath -m ~/.netrc")
-    if re.search(rb"(?m)^machine 127\.0\.0\.1 login operator password ", account.read(netrc) or b""):
-        return netrc
     return account.sh("realpath -m ~/.aurora/passwords")
 
 

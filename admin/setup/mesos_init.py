@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from . import (
     addresses,
-    adoption,
     checks,
     closed,
     credentials,
@@ -42,11 +41,9 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
         yield from cluster.problems()
         return
 
-    if adoption.was_on_mesos(here) and mesos_zookeeper.listed(here):
-        yield f"it has lost its settings. Run `aurora-setup replace-server {here.name}` on another server of its group."
-    elif adoption.was_one_server(here):
-        yield "it has the data of one server without Mesos. Use `init` without --mesos."
-    elif has_log(here) and not cluster.ip and not adoption.was_on_mesos(here):
+    yield from credentials.problems(here)
+    # Never advise removing the log of a server that has only lost its settings.
+    if has_log(here) and not cluster.ip and not credentials.has_lost_settings(here):
         yield (f"its scheduler has run with another master than {MASTER}. Use a new machine; or, if it has no jobs, "
                f"stop it and remove {cluster.setting('LOGDB_FILE_PATH')}.")
     elif has_log(here) or here.exists(SCHEDULER_BUNDLE):
@@ -57,7 +54,6 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
     yield from mesos_growth.unfinished(here)
     yield from mesos_zookeeper.port_problems(cluster, here)
     yield from mesos_checks.own_address(here, ip)
-    yield from credentials.problems(here)
     yield from edge.problems(here)
     yield from mesos_checks.scheduler_and_master(here)
 
@@ -115,10 +111,9 @@ def scheduler_steps(cluster: Cluster, servers: list[Machine]) -> Iterator[Step]:
 def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.Namespace) -> Iterator[Step]:
     here = cluster.here
     yield from addresses.flag_steps(here, options)
-    yield from adoption.flag_steps(here)
     yield from credentials.key_steps(here)
     yield from mesos_zookeeper.repair_steps(cluster, servers)
-    if not has_log(here) or adoption.was_on_mesos(here):
+    if not has_log(here):
         yield from new_settings_steps(cluster, ip)
     elif mesos_growth.has_group(cluster):
         yield from MASTERS.restart_steps(servers)
@@ -161,7 +156,6 @@ def run(options: argparse.Namespace) -> None:
     if not options.agents and closed.is_closed(cluster.here) and services.is_active(cluster.here, MASTER):
         options.agents = [machine for machine in addresses.agents_of(cluster) if machine.is_reachable()]
     closed.check(cluster.here, options.agents, options)
-    is_adopted = adoption.was_on_mesos(cluster.here)
     perform(steps(cluster, servers, ip, options), options.dry_run)
     closed.warn(cluster.here, options.agents, options)
     for machine in unreachable:
@@ -169,8 +163,6 @@ def run(options: argparse.Namespace) -> None:
     if options.dry_run:
         return
 
-    if is_adopted:
-        say(f"\nWarning: the place of the shared directories is lost. Set SHARED_STORAGE in {SCHEDULER_SETTINGS}.")
-    elif len(cluster.servers()) == 1:
+    if len(cluster.servers()) == 1:
         say("\nTo add machines that run tasks: sudo aurora-setup add-agent HOST...")
     features.print_summary(cluster.here)

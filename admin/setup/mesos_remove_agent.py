@@ -375,7 +375,7 @@ def token_steps(r: Removal) -> Iterator[Step]:
     if r.options.dead:
         hosts = [host for name in (r.name, r.machine.name) for host in (name, name.partition(".")[0])]
     else:
-        hosts = [r.name, r.machine.run("uname", "-n")]  # release 0.8.0 used the second
+        hosts = [r.name, r.machine.run("uname", "-n")]  # a stored token may be named after either
     tokens = {t["name"]: t["state"] for t in r.call("listTokens")["tokensResult"]["tokens"]}
     name = next((name for host in hosts if (name := addresses.token_name(host)) in tokens), "")
     if name:

@@ -3,7 +3,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from . import adoption, checks, client, credentials, edge, features, live_restore, paths, services, settings
+from . import checks, client, credentials, edge, features, live_restore, paths, services, settings
 from .machine import Machine, bash, text_of
 from .steps import Step, say, wait_until
 
@@ -45,12 +45,12 @@ def other_cluster(machine: Machine) -> Iterator[str]:
     if values.get("HTTP_PORT") != str(paths.HTTP_PORT) or values.get("LIBPROCESS_PORT") != str(paths.LIBPROCESS_PORT):
         yield (f"the scheduler must have its usual ports. Set HTTP_PORT={paths.HTTP_PORT} and "
                f"LIBPROCESS_PORT={paths.LIBPROCESS_PORT} in {paths.SCHEDULER_SETTINGS}.")
-    if is_server(machine) or adoption.was_one_server(machine):
+    if is_server(machine) or credentials.has_lost_settings(machine):
         return
 
     names_cluster = values.get("MESOS_MASTER") != "localhost:5050" or values.get("ZK_ENDPOINTS")
     units = "aurora-mesos-master", "aurora-mesos-agent", "mesos-master"
-    if names_cluster or adoption.was_on_mesos(machine) or any(services.is_enabled(machine, unit) for unit in units):
+    if names_cluster or any(services.is_enabled(machine, unit) for unit in units):
         yield "it is set up for a cluster on Mesos. Use `init --mesos`, or a new machine."
         return
 
@@ -87,14 +87,13 @@ def problems(machine: Machine) -> Iterator[str]:
 
 
 def configure_steps(machine: Machine) -> Iterator[Step]:
-    yield from adoption.flag_steps(machine)
     yield from credentials.key_steps(machine)
 
     # Only a new server gets it. On one that has lost it, jobs would start without their files.
     storage = SETTINGS["SHARED_STORAGE"]
     yield Step(machine, f"create {storage}",
                lambda: machine.run("install", "-d", "-m", "700", storage, f"{storage}/aurora-storage"),
-               lambda: is_server(machine) or adoption.was_one_server(machine))
+               lambda: is_server(machine))
 
     # Later changes of these settings are the operator's, and stay.
     name = features.name_step(machine)

@@ -176,11 +176,10 @@ class InitTest(ServerTest):
             self.assertIn("production/listen", listed)
 
     @extended
-    def test_a_login_in_netrc_stays_until_its_user_moves_it(self) -> None:
+    def test_check_says_how_to_move_a_login_out_of_netrc(self) -> None:
         self.init()
         other = "machine ftp.example.com login operator password oats\n"
         self.type(f"mv {PASSWORDS} .netrc; rmdir .aurora; printf %s '{other}' >>.netrc")
-        self.assertIn("/.netrc", self.init())
 
         findings = json.loads(self.type("aurora_admin check --json"))["findings"]
         (command,) = re.findall(r"~/.netrc, .*run: (.*)", "\n".join(f["message"] for f in findings))
@@ -240,12 +239,13 @@ class InitTest(ServerTest):
             self.assertIn("shop/precious", self.type("aurora secret list shop && aurora_admin offsite_backup_now"))
             self.until("the job is back", lambda: 20000 in self.listening_ports())
 
-        # A rollback, as docs/reference/cluster-setup.md says.
+        # Settings that are lost are not inferred.
+        self.server.run("mv /etc/aurora-setup /srv/settings")
+        self.assertIn("has the data of a server, but not its settings", self.init(status=1))
+        self.server.run("mv /srv/settings /etc/aurora-setup")
+
         install_build(self.server, Path(build_release(RELEASES[-1])))
-        self.server.run("""cd /etc/default; cat ../aurora-setup/aurora-edge >>aurora-edge
-            echo . /etc/aurora-setup/aurora-scheduler >>aurora-scheduler
-            echo 'EXTRA_SCHEDULER_ARGS+=" @/etc/aurora-setup/scheduler.flags"' >>aurora-scheduler
-            systemctl restart aurora-scheduler aurora-edge aurora-local""")
+        self.server.run("aurora-setup upgrade")
         self.assertIn("shop/precious", self.type("aurora secret list shop && aurora_admin offsite_backup_now"))
 
     @extended
