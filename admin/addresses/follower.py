@@ -30,31 +30,21 @@ class AddressFollower(Follower[Job]):
         self.identity, self.report, self.on_change = identity, report, on_change
         self.state = state  # is replaced, and never changed, so another thread may read it
         self.warning = ""
-        self.takes_reports = False  # a leader of 0.8.0 would reject their fields
-        self.takes_tasks = False  # and one of 0.9.0 this one
         self.announced = dict(state.agents) if state else {}  # the addresses that machines have given themselves
         self.followers: set[str] = set()  # the machines that this leader has named
         self.resolver = Addresses({})
 
     def next_request(self) -> dict[str, Any]:
         report = self.report(self.state)
-        errors, warnings = [report.error, self.error], [*report.warnings, self.warning]
-        request: dict[str, Any] = {"machine": self.identity}
-        if self.takes_reports:
-            request |= {"warning": "; ".join(filter(None, warnings))[:TEXT_BYTES],
-                        "isClosed": bool(self.state and self.state.is_closed),
-                        "refusals": report.refusals[:REFUSALS_PER_CALL]}
-        else:
-            errors += warnings
-        if self.takes_tasks:
-            request["unconfinedTasks"] = report.unconfined_tasks[:TASKS_PER_CALL]
-        self.takes_reports = self.takes_tasks = False  # until a leader says so again
-        error = "; ".join(filter(None, errors))[:TEXT_BYTES]
-        return request | {"error": error, "waitMs": 1000 * (1 if error else WAIT_S)}
+        error = "; ".join(filter(None, [report.error, self.error]))[:TEXT_BYTES]
+        warning = "; ".join(filter(None, [*report.warnings, self.warning]))[:TEXT_BYTES]
+        return {"machine": self.identity, "error": error, "warning": warning,
+                "isClosed": bool(self.state and self.state.is_closed),
+                "refusals": report.refusals[:REFUSALS_PER_CALL],
+                "unconfinedTasks": report.unconfined_tasks[:TASKS_PER_CALL],
+                "waitMs": 1000 * (1 if error else WAIT_S)}
 
     def merge(self, jobs: dict[str, Job], page: Any) -> None:
-        self.takes_reports = page.get("takesReports") is True
-        self.takes_tasks = page.get("takesUnconfinedTasks") is True
         addresses = read_range(page.get("range"))
         for sent in page["jobs"]:
             jobs.pop(sent["job"], None)

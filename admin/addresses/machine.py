@@ -94,7 +94,7 @@ class Machine:
         self.census.note(is_closed=False, links_have_changed=False)
         if self.range:
             network.allow_loopback(False)
-            network.set_input_rules({}, network.read_iptables(), self.range)
+            network.set_input_rules({}, network.read_iptables())
         load(rules.REMOVAL)
         network.succeeds("nft", wall.REMOVAL)
         network.remove_link(network.LINK)
@@ -147,7 +147,6 @@ class Machine:
     def reconcile(self, state: State, table: rules.Table, rules_have_changed: bool) -> None:
         """Other programs may have changed their own rules, or ours."""
         assert state.range
-        old_range = self.range
         if rules_have_changed:
             saved = network.read_iptables()
             self.has_legacy_iptables = "(nf_tables)" not in saved
@@ -163,7 +162,7 @@ class Machine:
         self.loaded = wanted
 
         if rules_have_changed:
-            network.set_input_rules(network.input_rules(state.range, site.resolver), saved, old_range)
+            network.set_input_rules(network.input_rules(state.range, site.resolver), saved)
         self.probe.resolver, self.probe.is_closed = site.resolver, state.is_closed
 
     # ---- the rest ----

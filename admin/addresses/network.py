@@ -21,9 +21,8 @@ SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFHWADDR = 0x8915, 0x891b, 0x8927
 LOOPBACK_SETTING = Path(f"/proc/sys/net/ipv4/conf/{DOCKER_BRIDGE}/route_localnet")
 MAPPING = re.compile(r"^-A (?:DOCKER|MESOS-PORTS) (?:-d ([\d.]+)/32 )?(! -i docker0 )?-p (tcp|udp) -m \w+ "
                      r"--dport (\d+) .*-j DNAT --to-destination ([\d.]+):(\d+)$", re.M)
-# Our rules in the chain INPUT. The second form is that of release 0.8.0, which admitted every call to the range.
-INPUT_RULE = re.compile(r'^-A (INPUT (?:.* --comment "?(aurora-addresses [^"]*)"? |'
-                        rf"-i (?:{'|'.join(BRIDGES)}) -m conntrack --ctorigdst (\S+) )-j ACCEPT)$", re.M)
+# Our rules in the chain INPUT.
+INPUT_RULE = re.compile(r'^-A (INPUT .* --comment "?(aurora-addresses [^"]*)"? -j ACCEPT)$', re.M)
 
 
 def run(*argv: str, text: str = "") -> str:
@@ -152,17 +151,17 @@ def input_rules(addresses: IPv4Network, resolver: str) -> dict[str, str]:
             for bridge in BRIDGES for kind, match in kinds.items()}
 
 
-def set_input_rules(wanted: dict[str, str], saved: str, addresses: IPv4Network | None) -> None:
+def set_input_rules(wanted: dict[str, str], saved: str) -> None:
     """saved: what read_iptables() has returned."""
     if not shutil.which("iptables"):
         return
     present = INPUT_RULE.findall(saved)
-    for comment in wanted.keys() - {comment for _, comment, _ in present}:
+    for comment in wanted.keys() - {comment for _, comment in present}:
         rule = "INPUT", *wanted[comment].split(), "-m", "comment", "--comment", comment, "-j", "ACCEPT"
         if not succeeds("iptables", "--wait", "--check", *rule):
             run("iptables", "--wait", "--insert", *rule)
-    for text, comment, old_range in present:
-        if (comment and comment not in wanted) or old_range == str(addresses):
+    for text, comment in present:
+        if comment not in wanted:
             run("iptables", "--wait", "--delete", *shlex.split(text))
 
 

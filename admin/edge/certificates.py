@@ -38,7 +38,6 @@ class Follower:
             yield [c for c in self.call(hosts=hosts[at:at + HOSTS_PER_CALL])["certificates"] if "pem" in c]
 
     def report_arrivals(self) -> None:
-        """A leader of 0.7.0 would reject the call, but its list of hosts has ended all probes."""
         if arrived := self.edge.probes.news()[:ARRIVALS_PER_CALL]:
             with contextlib.suppress(SchedulerError):
                 self.call(arrived=arrived)

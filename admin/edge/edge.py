@@ -27,7 +27,6 @@ class Edge:
         self.unavailable_page = DEFAULT_PAGE
         self.failures, self.probes = Failures(), Probes(settings.http_port)
         self.reach = Reach()
-        self.sends_stray_errors = False  # a leader of 0.7.0 would reject a report with them
 
         self.lock = threading.Lock()
         self.routing, self.tls = Routing(), Tls(haproxy)

@@ -159,7 +159,7 @@ def run(edge: Edge) -> None:
         now, backends = time.monotonic(), edge.backends()
         edge.reach.down = {name for rows in reading.backends.values() for name, row in rows.items() if row.is_down}
         edge.failures.note_slowest(now, reading.slowest_ms)
-        findings = [f for f in edge.failures.findings(now, backends) if edge.sends_stray_errors or not f.stray_errors]
+        findings = edge.failures.findings(now, backends)
         add_means(reading, earlier or reading)
 
         # The first reading is not reported, since its requests may be of any age.

@@ -28,8 +28,7 @@ from .state import MALFORMED, read_state, read_state_file
 
 def try_instances(edge: Edge) -> None:
     while not edge.stopping.wait(reach.EVERY_S):
-        if edge.reach.is_wanted:
-            edge.reach.look(edge.backends().values())
+        edge.reach.look(edge.backends().values())
 
 
 # Each runs until edge.stopping is set.

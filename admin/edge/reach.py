@@ -38,7 +38,6 @@ class Reach:
     """Other threads use `down` and `report`, which are replaced and never changed."""
 
     def __init__(self) -> None:
-        self.is_wanted = False  # the leader takes the report
         self.attempts: dict[Server, Attempts] = {}
         self.down: set[str] = set()  # the names of the servers that HAProxy has marked
         self.report: list[dict[str, Any]] = []

@@ -46,10 +46,10 @@ class Watcher(Follower[Job]):
         request = {"edge": identity(self.edge), "waitMs": round(wait_s * 1000),
                    "error": "; ".join(errors.values())[:300]}
 
-        # Send each report only once, since the next leader may be of 0.7.0, and reject it. A lost one costs only time.
+        # Send each report only once. A lost one costs only time.
         if self.newly_idle:
             request["idleTasks"], self.newly_idle = self.newly_idle, []
-        if self.edge.reach.report and self.edge.reach.is_wanted and not self.last_failure:
+        if self.edge.reach.report and not self.last_failure:
             request["unreachablePorts"] = self.edge.reach.report
         return request
 
@@ -75,8 +75,6 @@ class Watcher(Follower[Job]):
     def accept(self, jobs: dict[str, Job], last_page: Any) -> None:
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = last_page["certificatesMark"]
-        self.edge.sends_stray_errors = last_page.get("takesStrayErrors", False)
-        self.edge.reach.is_wanted = last_page.get("takesUnreachablePorts", False)
         self.fetch_logins(jobs)
 
     def fetch_logins(self, jobs: dict[str, Job]) -> None:

@@ -30,7 +30,7 @@ struct machine {
     struct buf name, error, warning;
     struct buf unconfined_tasks; /* one id on each line */
     uint64_t version;            /* of the feed, which it has applied */
-    bool is_closed;              /* as it last said; one of 0.8.0 says nothing */
+    bool is_closed;              /* as it last said */
     uint32_t address;            /* 0: it has not told */
     int64_t heard_ms;            /* on the monotonic clock */
 };

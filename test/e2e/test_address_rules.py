@@ -285,7 +285,6 @@ class ServerTest(Case):
     def test_calls_pass_a_firewall_that_drops_input(self):
         sh("iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
         self.addCleanup(sh, "iptables -D INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")
-        sh(f"iptables -I INPUT -i docker0 -m conntrack --ctorigdst {RANGE} -j ACCEPT")  # as release 0.8.0 leaves it
         self.machine.apply(*self.JOBS)
         self.check_calls(self.CALLS)
 
@@ -342,7 +341,7 @@ class WallTest(Case):
                 for number, (key, address) in enumerate(CLOSED.values(), 1)]
         jobs[2]["allow"] = list(allow)
         jobs.append(job("far", self.REMOTE, *both("there", 5432, 31004)))
-        self.machine.apply(*jobs, *more, isClosed=True, takesReports=True, **fields,
+        self.machine.apply(*jobs, *more, isClosed=True, **fields,
                            machines=[{"name": "here", "address": HERE}, {"name": "there", "address": THERE}])
 
     def ways_to(self, name):
