@@ -25,8 +25,8 @@ static const char *const archive_names[] = {
 
 /* ---------------- the URL ---------------- */
 
-/* Release 0.3.0 gives the token of a bare task id all files, secrets included. A task with secrets must therefore not
- * use that token, which would open them after a rollback. Task ids have no slash. */
+/* A task with secrets has a token for each archive, so that the URL of its files does not open its secrets. Task ids
+ * have no slash. */
 static struct str signed_text(const struct task *t, enum task_archive which, struct arena *a)
 {
     if (!task_downloads_secrets(t)) return t->id;

@@ -131,8 +131,8 @@ static const char *find_obstacle_to_dump(const struct sched *s, const struct tra
     if (!api->dump) return NULL;
     if (t->listed.op.claim.must_give_way) return "it has given way to a release or a deployment, and will be repeated";
 
-    /* An older aurora-volume ignores the script, and packs the files of the running database. */
-    if (t->content == CONTENT_FILES) return "a dump needs aurora-volume 0.8.0 or later on the volume's agent";
+    /* The files of a running database must never count as its dump. */
+    if (t->content == CONTENT_FILES) return "the aurora-volume of the volume's agent has sent files instead of a dump";
     if (api->target_id.p && !store_volume(s->store, api->target_id)) return "the new volume is gone";
     return NULL;
 }

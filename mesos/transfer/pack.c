@@ -112,7 +112,7 @@ static bool write_hole(struct archive *tar, int64_t from, int64_t to)
 }
 
 /* The top directory's ACLs travel as attributes, beside its real mode. With an ACL as text, the mode would
- * lack the mask, and a receiver of release 0.6.0, which takes only that mode, would lock a Docker user out. */
+ * lack the mask, on which the access of a Docker user depends. */
 static bool describe_top(struct archive_entry *e)
 {
     struct stat st;
@@ -138,7 +138,7 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     archive_entry_unset_ctime(e);
     archive_entry_unset_birthtime(e);
 
-    /* files_sum must stay what release 0.6.0 computes, since the other side of a move may have that. */
+    /* Both sides of a move must compute the same files_sum, which leaves out the top directory. */
     if (entry_is_top(e) && !describe_top(e)) return entry_fail_errno(r, "read", e);
     if (!entry_is_top(e) && p->options->verifies) r->files_sum += sum_of_header(e);
     if (!hard_links_resolve(&p->links, e)) return entry_fail_errno(r, "find the other names of", e);
@@ -239,7 +239,7 @@ static void go_to(struct packer *p, const char *path)
 
 static bool pack_files_by_age(struct packer *p)
 {
-    /* A move keeps the order of the tree. A receiver of 0.6.0 loses the time of a directory that follows its files. */
+    /* A move keeps the order of the tree. */
     if (p->options->verifies) return true;
 
     for (size_t i = 0; i < p->survey.n; i++) {

@@ -22,7 +22,7 @@
 #define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"
 #define TRANSFER_TASK "AURORA_TRANSFER_TASK"
 #define TRANSFER_LAUNCH "AURORA_TRANSFER_LAUNCH"
-/* Set if the script takes a line of input for a heartbeat (dump_save.sh). That of release 0.8.0 would end instead. */
+/* Set if the script takes a line of input for a heartbeat (dump_save.sh). */
 #define TRANSFER_HEARTBEAT "AURORA_TRANSFER_HEARTBEAT"
 
 /* An argument is the volume's directory, which is otherwise where a Mesos agent keeps it. Returns the exit status:

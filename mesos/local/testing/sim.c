@@ -296,11 +296,9 @@ static struct str own_script(const Mesos__TaskInfo *info)
     const char *command = info->command ? info->command->value : NULL;
     if (command && strncmp(command, "sim:", 4) == 0) return str_c(command + 4);
 
-    /* The scheduler quotes the command at the end of its script. Release 0.3.0 appends it. */
+    /* The scheduler quotes the command at the end of its script. */
     const char *quoted = command ? strstr(command, " 'sim:") : NULL;
     if (quoted) return (struct str){ quoted + 6, (uint32_t)strcspn(quoted + 6, "'") };
-    const char *after_preamble = command ? strstr(command, "; sim:") : NULL;
-    if (after_preamble) return (struct str){ after_preamble + 6, (uint32_t)strcspn(after_preamble + 6, "'") };
 
     /* The scheduler's own task on a new volume takes no time. */
     if (str_has_prefix(str_c(info->task_id->value), VOLUME_OPENER_PREFIX))

@@ -105,23 +105,12 @@ review_kept_images() {
     done
 }
 
-# Tags the kept images that have no tag of ours, as those of release 0.9.
-tag_kept_images() {
-    tagged=$("$program" images --format '{{.Tag}}' localhost/aurora-kept) || return
-    for record in "$kept/"*@*; do
-        id=${record##*/}
-        id=${id%%@*}
-        case $tagged in *"${id#sha256:}"*) ;; *) "$program" tag -- "$id" "$(kept_tag "$id")" 2>/dev/null ;; esac
-    done
-}
-
 # Removes the images that were unused for $1 seconds and are not kept. If less than $3 percent of their disk is free, it
 # removes all that were unused for $2 seconds.
 prune_images() {
     delay=$1 status=0 is_full=false
     [ "$(free_percent)" -ge "$3" ] || delay=$2 is_full=true
     review_kept_images "$1" || return
-    tag_kept_images
     for record in images/*; do
         [ -e "$record" ] || continue
         users=$("$program" ps --all --quiet --filter "ancestor=${record#*/}") || return

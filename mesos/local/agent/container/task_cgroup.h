@@ -7,7 +7,7 @@
 
 /* Appends the command for container_request.preparation, if the task can have one. */
 void task_cgroup_add_creation(const struct run *run, struct words *argv);
-/* Its directory, which the caller frees. NULL: it has none, as a container that release 0.9 has started. */
+/* Its directory, which the caller frees. NULL: it has none. */
 char *task_cgroup_find(const struct run *run);
 
 /* Both work in the background, and spare a cgroup that has a process. The second is for the start, and removes all

@@ -193,9 +193,6 @@ static void start_container(struct run *run)
     if (label_of(run, LABEL_NEVER_PULLS)) config.source.pull = IMAGE_NEVER;
     config.source.id = label_of(run, LABEL_IMAGE_ID);
     config.source.keeper = label_of(run, LABEL_KEEPS_IMAGES);
-
-    /* A scheduler of release 0.9 does not name the job. */
-    if (config.source.keeper && strcmp(config.source.keeper, "true") == 0) config.source.keeper = run->info->name;
     config.has_login = is_docker && registry_login_copy(&run->sandbox);
 
     words_release(&run->binds); /* they were for the fetcher */
