@@ -1008,7 +1008,7 @@ static void the_files_from_an_older_agent_are_no_dump(void **state)
     deploy(DUMPED, "");
     w.content = CONTENT_FILES;
     pass(HOUR);
-    assert_says(failure(), "needs aurora-volume 0.8.0");
+    assert_says(failure(), "has sent files instead of a dump");
     assert_int_equal(w.n_copies, 0);
 }
 
