@@ -6,6 +6,7 @@ PULL_SECONDS lengthens the slow pull.
 import json
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import threading
@@ -18,6 +19,7 @@ from cluster import wait_until
 from container_agents import container_agents, give_helpers
 from edges import Edge
 from engines import Engine
+from real_mesos import START
 from registry import Registry, Valve
 from task_client import DEADLINE_S
 from test_local_server import Case
@@ -363,10 +365,21 @@ class AgentUpkeep(unittest.TestCase):
         ENGINE.run("tag", renamed, "localhost/mine")
         loaded = ENGINE.add_image(f"{registry.address}/loaded:latest", files={"etc/edition": "loaded"})
 
+        # The disk is always full, and the script sleeps for 600 seconds after each round.
+        stubs = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, script in ("df", "echo 100%"), ("sleep", f'touch {stubs}/slept-$1; exec /bin/sleep "$@"'):
+            (stubs / name).write_text(f"#!/bin/sh\n{script}\n")
+            (stubs / name).chmod(0o755)
+
         def left_by(setting):
-            script = '. "$0/images.sh"; . "$0/upkeep.sh"; FULL_DISK_PERCENT=0 PRUNE_DOCKER_IMAGES=$1; prune_images'
-            argv = ["bash", "-euo", "pipefail", "-c", script, f"{ROOT}/admin/packaging/mesos", setting]
-            subprocess.run(argv, check=True)
+            (stubs / "slept-600").unlink(missing_ok=True)
+            (stubs / "settings").write_text(f"MASTER=10.0.0.1:5050 IP=10.0.0.4 WORK_DIR={stubs} PATH={stubs}:$PATH\n"
+                                            f"PRUNE_DOCKER_IMAGES={setting}\n")
+            with subprocess.Popen([START, "upkeep", stubs / "settings"], start_new_session=True) as upkeep:
+                try:
+                    wait_until((stubs / "slept-600").exists, DEADLINE_S)
+                finally:
+                    os.killpg(upkeep.pid, signal.SIGKILL)
             return set(ENGINE.run("images", "--format={{.Repository}}:{{.Tag}}").split())
 
         self.assertIn(unused, left_by("untagged"))

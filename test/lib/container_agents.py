@@ -5,6 +5,7 @@ Call it in the namespaces of a Docker Engine (engines.py), before the cluster st
 import contextlib
 import os
 import re
+import shlex
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -51,13 +52,17 @@ def unmount_below(directory: str) -> None:
 
 
 def give_helpers(c: Cluster) -> None:
-    """Gives the agents the helpers that their unit would."""
-    script = ('here=$1 WORK_DIR=$2 TRIM_OUTPUT=no; command=("${@:3}"); . "$here/helpers.sh"\n'
-              """. <(sed -n '/^flag_value/,/^}/p; /^set_flag/,/^}/p' "$0")\n"""
-              'wrap_open_agent; printf "%s\\n" "${command[@]}"')
+    """From now on the unit's script starts the agents, with their present flags. It adds its helpers."""
     for agent in c.master.agents:
-        argv = ["bash", "-ec", script, START, Path(START).parent, Path(agent.settings).parent, *agent.argv]
-        agent.argv = subprocess.check_output(argv, text=True).splitlines()
+        settings, own = Path(agent.settings), agent.argv[1:]
+        others = settings.read_text(encoding="utf-8") + "TRIM_OUTPUT=no\nunset AGENT_FLAGS\n"
+        settings.write_text(others, encoding="utf-8")
+
+        # A flag without a value removes the ready one.
+        ready = subprocess.check_output([START, "--print", "agent", settings], text=True).splitlines()[1:]
+        removed = [flag_name(flag).replace("--no-", "--", 1) + "=" for flag in ready]
+        settings.write_text(f"{others}AGENT_FLAGS=({shlex.join(removed + own)})\n", encoding="utf-8")
+        agent.argv = [START, "agent", agent.settings]
 
 
 @contextlib.contextmanager
