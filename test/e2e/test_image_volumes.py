@@ -3,7 +3,9 @@ import json
 import os
 import signal
 import subprocess
+import tempfile
 import unittest
+import uuid
 from pathlib import Path
 
 import one_server
@@ -15,6 +17,7 @@ from local_server import SupervisedServer
 from machines import Machines
 from official_images import add_postgres
 from production import Docker
+from real_mesos import START
 from releases import build_release
 from task_client import DEADLINE_S
 from test_local_server import Case
@@ -50,6 +53,11 @@ def newest_container():
 
 def inside(command):
     return ENGINE.run("exec", newest_container(), "sh", "-c", command)
+
+
+def anonymous_volume(container: str, path: str) -> Path:
+    mounts = json.loads(ENGINE.run("inspect", "--format={{json .Mounts}}", container))
+    return Path(next(mount["Source"] for mount in mounts if mount["Destination"] == path))
 
 
 def starts():
@@ -179,10 +187,84 @@ class AgentTest(TransferCase):
         self.assertEqual(starts(), [2, 2, 1, 1])
 
         # The agent removes the containers much later. The first one has files too, which are out of date.
-        (wrapper,) = (word.partition("=")[2] for word in agent.argv if word.startswith("--docker="))
+        wrapper = Path(agent.settings).with_name("helpers") / "docker"
         for container in ENGINE.run("ps", "--quiet", "--filter=status=exited").split():
             subprocess.run([wrapper, "-H", "unix:///run/docker.sock", "rm", "-v", container], check=True)
         self.assertEqual((starts(), inside("cat /srv/db/wal/rows")), ([2, 2, 1, 1], "row\n"))
+
+
+@in_ci
+class WrapperTest(unittest.TestCase):
+    """The unit's script starts a stub of the agent. The test makes that agent's records, and its calls of Docker."""
+
+    def setUp(self) -> None:
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "mesos-agent", "mesos-executor":
+            (self.dir / name).write_text("#!/bin/sh\n")
+            (self.dir / name).chmod(0o755)
+        (self.dir / "settings").write_text(f"MASTER=10.0.0.1:5050 IP=10.0.0.4 MESOS_BIN={self.dir} WORK_DIR={self.dir}\n"
+                                           "AGENT_FLAGS=--agent_subsystems=\n")
+        self.volume = self.dir / "agent/volumes/roles/aurora/db-volume"
+        self.volume.mkdir(parents=True)
+        self.addCleanup(lambda: [ENGINE.run("rm", "--force", "--volumes", left) for left in ENGINE.containers()])
+
+    def start_agent(self) -> None:
+        subprocess.run([START, "agent", self.dir / "settings"], check=True)
+
+    def call(self, *words: str, program: str = "", sandbox: Path | None = None) -> None:
+        subprocess.run([program or self.dir / "helpers/docker", "-H", "unix:///run/docker.sock", *words], cwd=sandbox,
+                       check=True, stdout=subprocess.DEVNULL)
+
+    def launch(self, program: str = "") -> tuple[str, Path]:
+        """Returns the container's name, and the directory of its records."""
+        run = str(uuid.uuid4())
+        records, sandbox = self.dir / "agent/meta/slaves/latest/frameworks/f/executors/db/runs" / run, self.dir / run
+        (records / "tasks/db").mkdir(parents=True)
+        (records / "tasks/db/task.info").write_text(self.volume.name)
+        (sandbox / "data").mkdir(parents=True)
+        subprocess.run(["mount", "--bind", self.volume, sandbox / "data"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", sandbox / "data"], check=True)
+
+        self.call("run", "-v", f"{sandbox}:/mnt/mesos/sandbox:rw", "-v", f"{sandbox}/data:/srv:rw", "--net", "none",
+                  "--name", f"mesos-{run}", "--detach", IMAGE, "sh", "-c", IDLE, program=program, sandbox=sandbox)
+        return f"mesos-{run}", records
+
+    def test_the_successor_of_an_older_task_has_its_files(self) -> None:
+        for end in "stop", "crash":
+            with self.subTest(end):
+                old, _ = self.launch(program="docker")
+                inside(f"echo {end} >/srv/db/rows")
+                self.start_agent()
+                if end == "stop":
+                    self.call("stop", "-t", "5", old)
+                    self.assertEqual((self.volume / "db/rows").read_text(), "stop\n")
+                else:
+                    ENGINE.run("kill", old)
+
+                new, _ = self.launch()
+                self.call("rm", "-v", old)
+                self.assertEqual(inside("cat /srv/db/rows"), f"{end}\n")
+                self.call("stop", "-t", "5", new)
+                self.call("rm", "-v", new)
+
+    def test_files_that_were_not_rescued_outlast_their_container(self) -> None:
+        old, records = self.launch(program="docker")
+        inside("echo old >/srv/db/rows")
+        rows = anonymous_volume(old, "/srv/db") / "rows"
+        ENGINE.run("kill", old)
+        (records / "executor.sentinel").touch()
+
+        # Its task had ended before the upgrade, so the volume may have newer files.
+        self.start_agent()
+        new, _ = self.launch()
+        inside("echo new >/srv/db/rows")
+        self.call("rm", "-f", "-v", old)
+        self.assertEqual((rows.read_text(), inside("cat /srv/db/rows")), ("old\n", "new\n"))
+
+        scratch = anonymous_volume(new, "/srv-beside")
+        self.call("stop", "-t", "5", new)
+        self.call("rm", "-v", new)
+        self.assertEqual((scratch.exists(), ENGINE.containers()), (False, []))
 
 
 @unittest.skipIf(ON_MESOS, "it is about mesos-local")
@@ -214,6 +296,7 @@ class ServerTest(Case):
         self.start_under_0_9(data={"size": 50, "mount": "/srv"})
         inside("echo row >/srv/db/wal/rows; chown 77:78 /srv/db/wal/rows")
         (self.volume() / "db/stale").touch()
+        beside = anonymous_volume(newest_container(), "/srv-beside")
         self.upgrade()
         self.assertIn("/srv/d", wait_until(lambda: problems(self.c), DEADLINE_S))
 
@@ -222,6 +305,7 @@ class ServerTest(Case):
         self.assertEqual(inside("ls /srv/db; stat -c '%u:%g %a' /srv/db /srv/db/wal/rows"),
                          "log\nwal\n1234:1234 750\n77:78 644\n")
         self.assertEqual(len(list(self.volume().glob("db.hidden.*/stale"))), 1)
+        self.assertEqual((beside / "log").read_text(), "start\n")
         wait_until(lambda: not problems(self.c), DEADLINE_S)
 
     def test_storage_is_merged(self):

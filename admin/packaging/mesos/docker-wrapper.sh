@@ -153,6 +153,12 @@ elif [[ ${3-} == rm ]]; then
   name=$("${engine[@]}" container inspect --format '{{.Name}}' "${!#}" 2>/dev/null) || name=${!#}
   rescue_earlier "${name#/}" || exit
   release_pins "${name#/}"
+
+  if ! has_disposable_volumes "${!#}"; then
+    words=()
+    for word; do [[ $word == -v || $word == --volumes ]] || words+=("$word"); done
+    set -- "${words[@]}"
+  fi
 fi
 
 # ---------------- the call ----------------

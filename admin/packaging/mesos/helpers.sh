@@ -25,8 +25,10 @@ END
 # An older version may have started the tasks that have not terminated yet. Each gets a link to its records, which is
 # named after its container. Only those have the present files of their volumes: Docker keeps terminated ones for hours.
 note_earlier_containers() {
-  local run
+  local run -
+  set +f
   install -d -m 700 "$WORK_DIR/earlier-containers"
+  find "$WORK_DIR/earlier-containers" -xtype l -delete
   for run in "$1"/meta/slaves/latest/frameworks/*/executors/*/runs/*-*; do
     [[ ! -d $run || -e $run/executor.sentinel ]] || ln -sfn "$(realpath "$run")" "$WORK_DIR/earlier-containers/mesos-${run##*/}"
   done

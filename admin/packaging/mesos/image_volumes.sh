@@ -200,6 +200,12 @@ rescue_files() {
   [[ ! -d $volume ]] || rm -f "$volume/$rescuing"
 }
 
+# Whether the anonymous volumes of the container $1 may be removed with it. Without our label, they may have the only
+# copy of files that no rescue has taken.
+has_disposable_volumes() {
+  [[ $("${engine[@]}" container inspect --format "{{index .Config.Labels \"$placed_label\"}}" "$1" 2>/dev/null) == yes ]]
+}
+
 # The job would start without its files. $1: what else the operator must delete, if anything.
 complain_of_removed_container() {
   complain "an earlier container was removed before its files were moved. Find them with 'docker volume ls --filter" \

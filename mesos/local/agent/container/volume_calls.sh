@@ -20,7 +20,7 @@ refuse_unrescued_volume() {
 
 # Arguments: those of prepare_mounts, and the container's options.
 prepare_container() {
-  engine=("$program") helper_options=("--label=$label" "--label=$placed_label" "--name=$1-helper")
+  engine=("$program") helper_options=("--label=$label" "--label=$placed_label=yes" "--name=$1-helper")
   read_mounts "${@:4}"
   volume=${sources[$in_sandbox/data]-}
   [[ ! $volume ]] || { refuse_unrescued_volume && stop_volume_users; } || return
@@ -29,13 +29,17 @@ prepare_container() {
 
 # Fails, and keeps the container, if its files cannot be rescued.
 remove_container() (
-  engine=("$program") helper_options=("--label=$label" "--label=$placed_label")
+  engine=("$program") helper_options=("--label=$label" "--label=$placed_label=yes")
   exec {lock}>removal.lock && flock "$lock" || exit
   if [[ $("$program" ps --all --quiet --filter "name=^/?$1\$" || echo unknown) ]]; then
     inspect_container "$1" || exit
     volume=${sources[$in_sandbox/data]-}
     if [[ $volume && ${#anonymous[@]} != 0 ]]; then mkdir -p "$unrescued" && ln -sfn "$volume" "$unrescued/$1"; fi
-    rescue_files "$1" && rm -f "$unrescued/$1" && "$program" rm --force --volumes "$1" >/dev/null || exit
+    rescue_files "$1" && rm -f "$unrescued/$1" || exit
+
+    options=(--force)
+    ! has_disposable_volumes "$1" || options+=(--volumes)
+    "$program" rm "${options[@]}" "$1" >/dev/null || exit
   fi
   release_pins "$1"
 )
