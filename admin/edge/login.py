@@ -6,6 +6,8 @@ import ssl
 from pathlib import Path
 from typing import Any
 
+from .text import decode
+
 TOKEN = re.compile(r"aurora_[0-9a-f]{64}_(?P<ca>[0-9a-f]{64})?_[!-~]+")
 
 
@@ -13,8 +15,10 @@ def read_token(path: Path) -> re.Match[str]:
     """No message quotes the file."""
     with open(path, "rb") as f:
         content = f.read(4096)
-    is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff"))
-    token = TOKEN.fullmatch(content.decode("utf-16" if is_wide else "utf-8-sig", "replace").strip())
+    try:
+        token = TOKEN.fullmatch(decode(content).strip())
+    except ValueError as e:
+        raise OSError(f"cannot read {path}: {e}") from None
     if not token:
         raise OSError(f"{path} must contain only the value that 'aurora token create --edge' has printed")
     return token

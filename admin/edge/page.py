@@ -1,6 +1,8 @@
 """The page that visitors get while their job is down."""
 from pathlib import Path
 
+from .text import decode
+
 MAX_BYTES = 30000  # the response must fit into HAProxy's buffer
 
 DEFAULT_PAGE = """\
@@ -22,8 +24,10 @@ def read_page(path: Path | None) -> tuple[str, str | None]:
     try:
         with open(path, "rb") as f:
             content = f.read(MAX_BYTES + 1)
-        if not 0 < len(content) <= MAX_BYTES:
+
+        # The page is served as UTF-8, which may be longer than the file.
+        if len(content) > MAX_BYTES or not 0 < len((page := decode(content)).encode()) <= MAX_BYTES:
             raise ValueError(f"it must have 1 to {MAX_BYTES} bytes")
-        return content.decode(), None
+        return page, None
     except (OSError, ValueError) as e:
         return DEFAULT_PAGE, f"--unavailable-page {path} cannot be used: {e}"

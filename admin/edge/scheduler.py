@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from .login import Login
+from .text import decode
 
 CONNECT_S, MAX_REDIRECTS, MAX_RESPONSE_BYTES = 2, 3, 64 << 20
 MAX_SETTINGS_BYTES = 1 << 20
@@ -28,8 +29,9 @@ def origin_of(url: str) -> str:
 
 def origins_in(settings: Path) -> list[str]:
     """The last SCHEDULERS of the service's settings. Raises OSError or ValueError."""
-    with settings.open(encoding="utf-8-sig", errors="replace") as f:
-        values = re.findall(r"(?m)^[ \t]*SCHEDULERS[ \t]*=(.*)", f.read(MAX_SETTINGS_BYTES).replace("\\\n", ""))
+    with settings.open("rb") as f:
+        text = decode(f.read(MAX_SETTINGS_BYTES))
+    values = re.findall(r"(?m)^[ \t]*SCHEDULERS[ \t]*=(.*)", text.replace("\\\n", ""))
     return [origin_of(url) for value in values[-1:] for url in re.findall(r"""[^\s,"']+""", value)]
 
 

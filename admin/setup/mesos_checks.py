@@ -1,12 +1,10 @@
 """Whether a machine is fit to be a Mesos agent or a server. Like those of checks.py, each yields what is wrong."""
 import argparse
 import re
-import shlex
 from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Interface, IPv4Network
 
 from . import checks, server, services, settings
-from .assignments import COMPUTED
 from .machine import Failure, Machine, bash, text_of
 from .mesos_cluster import (AGENT, AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, SCRIPTS, Cluster, in_bundle,
                             resolve)
@@ -22,6 +20,8 @@ CONTROLLERS = {"cgroups/cpu": "cpu", "cgroups/mem": "memory"}  # by the isolator
 HAS_TLS = f'fail() {{ exit 1; }}; . {SCRIPTS}/locked-master.sh; command=("$1"); require_tls'
 # An agent's own firewall lets only its cgroup reach ZooKeeper.
 AS_AGENT = f"for g in {CGROUPS}/mesos/agent{{/leaf,}}; do ! echo $$ 2>/dev/null >$g/cgroup.procs || break; done"
+# Prints the command of the part $1 with the settings in the input. The script reads those twice, which no pipe allows.
+PRINT_COMMAND = f'file=$(mktemp); exec 3>"$file" 4<"$file"; rm "$file"; cat >&3; {SCRIPTS}/start --print "$1" /dev/fd/4'
 # Prints a line for each executor that has the variable $1.
 PROCESSES_WITH = """compgen -G '/proc/[0-9]*/environ' | xargs grep -lszx "$1" |
     xargs -r grep -lsz ^MESOS_EXECUTOR_ID= || true"""
@@ -100,16 +100,15 @@ def same_cluster(cluster: Cluster, machine: Machine) -> Iterator[str]:
 
 def command_of(machine: Machine, part: str) -> list[str]:
     """The words with which its unit would start the master or the agent. The addresses are placeholders."""
-    values = settings.read(machine, MESOS_SETTINGS).raw | {"MASTER": f"master:{MASTER_PORT}", "IP": "192.0.2.1"}
+    settings.read(machine, MESOS_SETTINGS)  # fails without quoting the file, unlike the script
+    text = settings.load(machine, MESOS_SETTINGS) + f"MASTER=master:{MASTER_PORT} IP=192.0.2.1\n"
     if not machine.succeeds("grep", "-qF", OWN_SETTINGS, f"{SCRIPTS}/start"):
         raise Failure("its aurora-mesos is missing, or of an earlier version. Install the same one on all machines.")
 
-    # The script gets only literal values, so that it runs nothing of the operator's file.
-    text = "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items() if COMPUTED not in value)
-    p = machine.attempt(*bash(f'cat | {SCRIPTS}/start --print "$1" /dev/stdin', part), input=settings.encode(text))
+    p = machine.attempt(*bash(PRINT_COMMAND, part), input=text.encode())
     if p.returncode:
         error = text_of(p.stderr).rpartition("aurora-mesos: ")[2]
-        raise Failure(error.replace("/dev/stdin", MESOS_SETTINGS) + ".")
+        raise Failure(error.replace("/dev/fd/4", MESOS_SETTINGS) + ".")
     return text_of(p.stdout).splitlines()
 
 

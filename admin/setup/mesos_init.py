@@ -62,7 +62,7 @@ def can_be_changed(machine: Machine) -> bool:
     """False also for a server that was installed again, and awaits replace-server."""
     if not machine.is_reachable() or not machine.exists(SCHEDULER_SETTINGS):
         return False
-    return bool(settings.read(machine, SCHEDULER_SETTINGS).raw.get("ZK_ENDPOINTS"))
+    return bool(settings.read(machine, SCHEDULER_SETTINGS).get("ZK_ENDPOINTS"))
 
 
 def other_server_problems(machine: Machine, options: argparse.Namespace) -> Iterator[str]:

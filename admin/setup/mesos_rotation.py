@@ -115,7 +115,7 @@ def users_step(machine: Machine, path: str) -> Step:
         bundled = in_bundle(machine, "scheduler", "shiro.ini")
         for name, password in re.findall(r"(?m)^(operator|monitor) = (\w+)", bundled):
             users = re.sub(rf"(?m)^(\s*{name}\s*=\s*)[^,\s]+", rf"\g<1>{password}", users)
-        return settings.encode(users)
+        return users.encode()
 
     return Step(machine, f"write the new passwords into {path}", lambda: machine.rewrite(path, wanted()),
                 lambda: machine.read(path) == wanted())

@@ -4,7 +4,6 @@ import shlex
 from collections.abc import Iterator
 
 from . import checks, client, credentials, mesos_zookeeper, services, settings
-from .assignments import COMPUTED
 from .machine import Machine
 from .mesos_cluster import LOGINS, SCHEDULER, Cluster, has_log
 from .paths import OWN_FLAGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
@@ -28,13 +27,13 @@ LIST = r"""for path; do [[ ! -e $path ]] || find -L "$path" -type f,d -printf '%
 
 def offsite_variables(machine: Machine) -> dict[str, str]:
     path = settings.flags(machine).get("offsite_file")
-    text = settings.decode(machine.read(path) or b"") if path else ""
+    text = settings.load_if_present(machine, path) if path else ""
     lines = re.findall(r"(?m)^\s*(?:export\s+)?(\w+)\s*=(.*?)(?:\s#.*)?$", text)
     return {name: value.strip().strip("\"'") for name, value in lines}
 
 
 def flag_files(machine: Machine) -> list[str]:
-    return [word[1:] for word in settings.arguments(machine) if word.startswith("@") and COMPUTED not in word]
+    return [word[1:] for word in settings.arguments(machine) if word.startswith("@")]
 
 
 def included_files(machine: Machine) -> list[str]:
@@ -130,7 +129,7 @@ def copy_settings(cluster: Cluster, machine: Machine) -> None:
 
 def has_settings(cluster: Cluster, machine: Machine) -> bool:
     """Whether its scheduler has run with settings of its own, which are then the operator's to change."""
-    ip = settings.read(machine, SCHEDULER_SETTINGS).raw.get("LIBPROCESS_IP", "")
+    ip = settings.read(machine, SCHEDULER_SETTINGS).get("LIBPROCESS_IP", "")
     return has_log(machine) and ip not in ("", cluster.ip)
 
 

@@ -21,6 +21,7 @@ FORWARDER_FILE = f"/etc/systemd/system/{UNIT}-forward.service"  # with which rel
 CONFIG, DEBIAN_CONFIG = "/etc/aurora-zookeeper/zoo.cfg", "/etc/zookeeper/conf/zoo.cfg"
 CLIENT_PORT, QUORUM_PORT, ELECTION_PORT = PORTS = 12181, 2888, 3888
 DEBIAN_PORT = 2181
+ENCODING = "latin-1"  # of zoo.cfg, as of all properties of Java
 DEBIAN_TIMING = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5"}
 CLIENT = "/usr/share/zookeeper/bin/zkCli.sh"
 UNUSED_ZNODES = 5  # what a server that was never used counts
@@ -57,18 +58,23 @@ def properties(config: str) -> dict[str, str]:
     return dict(re.findall(r"(?m)^[ \t]*([\w.]+)[ \t]*=[ \t]*(.*?)[ \t]*$", config))
 
 
+def load_config(machine: Machine, path: str) -> str:
+    """Each line ends in LF. Empty if there is no such file."""
+    return "".join(f"{line.decode(ENCODING)}\n" for line in (machine.read(path) or b"").splitlines())
+
+
 def members_in(config: str) -> dict[str, str]:
     """Their hosts, by number."""
     return {number: host for number, host, _ in MEMBER.findall(config)}
 
 
 def listed(machine: Machine) -> dict[str, str]:
-    return members_in(settings.load_if_present(machine, present_config(machine)))
+    return members_in(load_config(machine, present_config(machine)))
 
 
 def first_config(machine: Machine) -> str:
     """A member that moves keeps its data, its credentials and the operator's settings."""
-    ours, old = settings.load(Machine(), f"{SCRIPTS}/zoo.cfg"), settings.load_if_present(machine, DEBIAN_CONFIG)
+    ours, old = settings.load(Machine(), f"{SCRIPTS}/zoo.cfg"), load_config(machine, DEBIAN_CONFIG)
     if not members_in(old):
         return ours
 
@@ -83,7 +89,7 @@ def first_config(machine: Machine) -> str:
 
 def own_config(machine: Machine) -> str:
     """As it is, or will be."""
-    return settings.load(machine, CONFIG) if machine.exists(CONFIG) else first_config(machine)
+    return load_config(machine, CONFIG) if machine.exists(CONFIG) else first_config(machine)
 
 
 def with_members(config: str, members: Mapping[str, str]) -> str:
@@ -145,7 +151,7 @@ def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[s
     if machine.exists(CONFIG):
         return
 
-    theirs = members_in(settings.load(machine, DEBIAN_CONFIG))
+    theirs = members_in(load_config(machine, DEBIAN_CONFIG))
     ours = {str(n): (name, cluster.address_of(cluster.machine(name))) for n, name in enumerate(names, 1) if theirs}
     if any(host not in ours.get(number, ()) for number, host in theirs.items()):
         yield f"{DEBIAN_CONFIG} describes another ensemble. Remove its `server.` lines if nothing uses that."
@@ -161,7 +167,7 @@ def problems(cluster: Cluster, machine: Machine, names: list[str]) -> Iterator[s
 def list_step(machine: Machine, members: Mapping[str, str]) -> Step:
     def write() -> None:
         machine.keep(CONFIG)
-        machine.write(CONFIG, settings.encode(with_members(own_config(machine), members)), 0o644)
+        machine.write(CONFIG, with_members(own_config(machine), members).encode(ENCODING), 0o644)
 
     def changes() -> list[str]:
         return difference(own_config(machine).splitlines(), with_members(own_config(machine), members).splitlines())
@@ -175,7 +181,7 @@ def credentials_step(machine: Machine) -> Step:
 
     def is_done() -> bool:
         is_current = machine.succeeds("test", CONFIG, "-nt", f"{BUNDLES}/master")
-        return is_current and key in settings.load(machine, CONFIG)
+        return is_current and key in load_config(machine, CONFIG)
 
     return Step(machine, "let only servers with a bundle join ZooKeeper", lambda: script(machine, CONFIG, "configure"),
                 is_done, writes=[CONFIG])
@@ -217,9 +223,9 @@ def member_steps(machine: Machine, members: Mapping[str, str], number: str = "")
 
 def retire_step(machine: Machine) -> Step:
     def retire() -> None:
-        old = settings.load(machine, DEBIAN_CONFIG)
+        old = load_config(machine, DEBIAN_CONFIG)
         if (restored := TLS_BLOCK.sub("", old)) != old:
-            machine.rewrite(DEBIAN_CONFIG, settings.encode(restored))
+            machine.rewrite(DEBIAN_CONFIG, restored.encode(ENCODING))
         machine.run("rm", "-f", *DEBIAN_CREDENTIALS)
 
         # Otherwise `apt autoremove` would remove the program after zookeeperd.

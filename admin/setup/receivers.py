@@ -50,7 +50,7 @@ def present(machine: Machine) -> list[Receiver]:
         return []
 
     try:
-        found = json.loads(settings.decode(content))
+        found = json.loads(settings.decode(content, f"{path} on {machine.name}"))
     except ValueError:
         found = None
     listed = found if isinstance(found, list) else [found]

@@ -2,6 +2,8 @@
 import re
 from collections.abc import Iterator, Mapping
 
+from edge.text import decode
+
 from . import credentials, paths, settings
 from .machine import Failure, Machine
 from .restore_copies import State
@@ -34,7 +36,8 @@ VARIABLES = {flag: flag.upper() for flag in (
 
 
 def old_text(state: State, path: str) -> str:
-    return settings.decode(state.files.get(f"files{path}", b""))
+    """Nobody can correct a file in a copy, so bytes that are no text are replaced."""
+    return decode(state.files.get(f"files{path}", b""), errors="replace")
 
 
 def old_variable(state: State, path: str, name: str) -> str:
@@ -94,7 +97,7 @@ def local_settings(state: State, present: Mapping[str, str], is_rehearsal: bool)
         values["LOCAL_FLAGS"] = f"{old_flags} {own_flags}"
     chosen = [f'{name}="{values[name]}"' for name in ("OPEN_PORTS", "FIREWALL", "LOCAL_FLAGS")
               if values.get(name, "") not in ("", "true")]
-    return settings.encode("\n".join([text.rstrip("\n"), *chosen, ""]) if text else "")
+    return "\n".join([text.rstrip("\n"), *chosen, ""]).encode() if text else b""
 
 
 def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
@@ -156,8 +159,8 @@ def keys_step(machine: Machine, old_keys: bytes) -> Step:
         present = machine.read(path)
         if present is None:
             raise Failure(f"{path} is missing on {machine.name}. Run `aurora-setup init` again.")
-        lines = settings.decode(old_keys).splitlines() + settings.decode(present).splitlines()
-        return settings.encode("".join(f"{line}\n" for line in dict.fromkeys(lines) if line))
+        lines = decode(old_keys, errors="replace").splitlines() + settings.decode(present, path).splitlines()
+        return "".join(f"{line}\n" for line in dict.fromkeys(lines) if line).encode()
 
     return file_step(machine, path, merged, owner="aurora")
 

@@ -1,4 +1,4 @@
-"""The settings of the services. Those in /etc/default are the operator's: they are read, but neither run nor edited.
+"""The settings of the services. Those in /etc/default are the operator's: Bash reads them, and nothing edits them.
 
 Changes go into /etc/aurora-setup, which the services read afterwards. Each entry there names the operator's value that
 it replaces, and yields to any other. So of an option and an edit, the later one counts.
@@ -8,12 +8,12 @@ A `path` is always that of the operator's file.
 import os
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
-from . import assignments
-from .assignments import COMPUTED, value_in
-from .machine import SEARCH_PATH, Failure, Machine
+import edge.text
+
+from .machine import SEARCH_PATH, Failure, Machine, bash, text_of
 from .paths import DNS_PORT, EDGE_SETTINGS, LOCAL_SETTINGS, MESOS_SETTINGS, OWN_FLAGS, OWN_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, difference
 
@@ -27,53 +27,49 @@ ENTRY = re.compile(r'case "\$\{(\w+)\[\*]-}" in (.*) \) unset \1; \1=(.*) ;; esa
 ANY = "*"
 FLAG = re.compile(r"^[ \t]*--?(\w+)(?:(?:=|\s+(?![-\s#]))(.*))?", re.M)
 REPLACES = "# replaces "
+SYSTEMD_LINE = re.compile(
+    r"""^[ \t]*(\w+)[ \t]*=[ \t]*((?:(?:'[^']*'|"(?:\\.|[^"\\])*+")[ \t]*)*+)((?:\\.|[^\n\\])*+)""", re.M | re.S)
+
+# The scheduler's file may include one that its user can write, so root must not run it.
+AS_SCHEDULER = ["setpriv", "--reuid=aurora", "--regid=aurora", "--init-groups", "--reset-env",
+                "env", f"PATH={SEARCH_PATH}"]
+# Sources its input after the assignments in its arguments, and prints each variable as NAME=VALUE and a NUL. An array
+# has a line for each element.
+SOURCE = r"""
+set +o pipefail
+for _assignment; do declare "$_assignment"; done
+set --
+_text=$(cat)
+trap 'echo "$BASH_SOURCE: line $LINENO:" >&2' ERR
+. <(printf '%s\n' "$_text") >/dev/null
+set +ux
+IFS=$'\n'
+for _name in $(compgen -v -X '_*'); do
+  _elements="${_name}[*]"
+  printf '%s=%s\0' "$_name" "${!_elements}"
+done
+"""
 
 
-class Values(Mapping[str, str]):
-    """Variables or flags. One that the file computes is a Failure only for a caller that needs it."""
-
-    def __init__(self, raw: dict[str, str], place: str) -> None:
-        self.raw, self.place = raw, place
-
-    def __getitem__(self, name: str) -> str:
-        if COMPUTED in value_in(self.raw, name):
-            raise Failure(f"{name} in {self.place} depends on a command or a condition, and aurora-setup does not run "
-                          "that file. Write the value itself there.")
-        return self.raw[name]
-
-    def __contains__(self, name: object) -> bool:
-        return name in self.raw
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self.raw)
-
-    def __len__(self) -> int:
-        return len(self.raw)
-
-
-def decode(content: bytes) -> str:
-    """Accepts what editors on Windows write, as the start scripts do."""
-    if content.startswith((b"\xff\xfe", b"\xfe\xff")):
-        return content.decode("utf-16", "replace").replace("\r\n", "\n")
-    return content.decode("utf-8-sig", "surrogateescape").replace("\r\n", "\n")
-
-
-def encode(text: str) -> bytes:
-    return text.encode(errors="surrogateescape")
+def decode(content: bytes, place: str) -> str:
+    try:
+        return edge.text.decode(content)
+    except ValueError as e:
+        raise Failure(f"cannot read {place}: {e}. Save it as UTF-8.") from None
 
 
 def load(machine: Machine, path: str) -> str:
     content = machine.read(path)
     if content is None:
         raise Failure(f"{path} is missing on {machine.name}. Install Aurora's packages there.")
-    text = decode(content)
+    text = decode(content, f"{path} on {machine.name}")
     if "\r" in text:
         raise Failure(f"{path} on {machine.name} has lines that end in CR. A shell needs LF.")
     return text.rstrip("\n") + "\n"
 
 
 def load_if_present(machine: Machine, path: str) -> str:
-    return decode(machine.read(path) or b"")
+    return decode(machine.read(path) or b"", f"{path} on {machine.name}")
 
 
 def own_path(path: str) -> str:
@@ -97,11 +93,11 @@ def save(machine: Machine, file: str, lines: list[str], path: str) -> None:
     if path != SCHEDULER_SETTINGS:
         mode, owner = machine.run("stat", "-Lc", "%a root:%g", path).split()
     machine.keep(file)
-    machine.write(file, encode(HEADER + "".join(f"{line}\n" for line in lines)), int(mode, 8) & 0o644, owner)
+    machine.write(file, (HEADER + "".join(f"{line}\n" for line in lines)).encode(), int(mode, 8) & 0o644, owner)
 
 
-def changes(present: Values, wanted: Mapping[str, str], prefix: str = "") -> list[str]:
-    old = [f"{prefix}{name}={present.raw[name].replace(COMPUTED, '...')}" for name in wanted if present.raw.get(name)]
+def changes(present: Mapping[str, str], wanted: Mapping[str, str], prefix: str = "") -> list[str]:
+    old = [f"{prefix}{name}={present[name]}" for name in wanted if present.get(name)]
     return difference(old, [f"{prefix}{name}={value}" for name, value in wanted.items()])
 
 
@@ -113,10 +109,20 @@ class Entry:
     replaces: list[str]  # values of the operator's file, or ANY
 
 
+def of_systemd(text: str) -> dict[str, str]:
+    """Reads an EnvironmentFile. A value is the rest of its line, and quotes count only at its start."""
+    values = {}
+    for name, quoted, rest in SYSTEMD_LINE.findall(text):
+        parts = re.findall(r"""(?s)'([^']*)'|"((?:\\.|[^"\\])*)\"""", quoted)
+        start = "".join(single + re.sub(r"""\\(?:\n|([$`"\\]))""", r"\1", double) for single, double in parts)
+        values[name] = start + re.sub(r"\\(?:\n|(.))", r"\1", rest.rstrip())
+    return values
+
+
 def entries_in(path: str, own_text: str) -> dict[str, Entry]:
     # systemd has no conditions. The edge still tries the operator's SCHEDULERS, through its --settings-file.
     if path in READ_BY_SYSTEMD:
-        return {name: Entry(value, [ANY]) for name, value in assignments.of_systemd(own_text).items()}
+        return {name: Entry(value, [ANY]) for name, value in of_systemd(own_text).items()}
 
     entries = {}
     for number, line in enumerate(map(str.strip, own_text.splitlines()), 1):
@@ -144,48 +150,51 @@ def entry_line(path: str, name: str, entry: Entry) -> str:
 
 def overlay(operators: Mapping[str, str], entries: Mapping[str, Entry]) -> dict[str, str]:
     return {**operators, **{name: entry.value for name, entry in entries.items()
-                            if {ANY, value_in(operators, name)} & set(entry.replaces)}}
+                            if {ANY, operators.get(name, "")} & set(entry.replaces)}}
 
 
 def operators_values(machine: Machine, path: str) -> dict[str, str]:
     text = load(machine, path)
     if path in READ_BY_SYSTEMD:
-        return assignments.of_systemd(text)
+        return of_systemd(text)
 
-    # After a rollback the operator's file includes ours, whose entries overlay() applies.
-    def load_included(included: str) -> str:
-        return "" if included == own_path(path) else load_if_present(machine, included)
+    defaults = [f"{name}={value}" for name, value in MESOS_DEFAULTS.items()] if path == MESOS_SETTINGS else []
+    user = AS_SCHEDULER if path == SCHEDULER_SETTINGS else []
+    p = machine.attempt(*user, *bash(SOURCE, *defaults), input=text.encode())
 
-    environment = {"PATH": SEARCH_PATH, "HOSTNAME": machine.run("uname", "-n") if "HOSTNAME" in text else COMPUTED}
-    script = assignments.Script(environment, load_included)
-    if path == MESOS_SETTINGS:
-        script.values |= MESOS_DEFAULTS
-    try:
-        return script.read(text)
-    except ValueError as e:
-        raise Failure(f"cannot read {path} on {machine.name}: {e}") from None
+    # Bash's errors quote the file, which may have a password. So only the number of the line is passed on.
+    if p.returncode or not p.stdout:
+        line = re.search(r"(?m)^/dev/fd/\d+: (line \d+):", text_of(p.stderr))
+        raise Failure(f"cannot read {path} on {machine.name}: Bash stops at {line[1] if line else 'one of its lines'}")
+
+    pairs = (entry.partition(b"=") for entry in p.stdout.split(b"\0")[:-1])
+    return {name.decode(): decode(value, f"{name.decode()} of {path} on {machine.name}") for name, _, value in pairs}
 
 
-def read(machine: Machine, path: str) -> Values:
+def read(machine: Machine, path: str) -> dict[str, str]:
     """The variables as the service gets them. An array has a line for each element."""
     entries = own_entries(machine, path)
-    return Values(overlay(operators_values(machine, path), entries), f"{path} on {machine.name}")
+    return overlay(operators_values(machine, path), entries)
 
 
 def update(machine: Machine, path: str, values: Mapping[str, str]) -> None:
+    # An entry would name our own earlier value as the operator's, and so not apply.
+    if re.search(rf"(?m)^[^#\n]*(\.|source) {re.escape(own_path(path))}(\s|;)", load(machine, path)):
+        raise Failure(f"{path} on {machine.name} includes {own_path(path)}, which its service reads anyway. Remove "
+                      "that line.")
+
     operators = operators_values(machine, path)
     entries = own_entries(machine, path)
     for name, value in values.items():
-        old = value_in(operators, name)
-        is_literal = COMPUTED not in old and "\n" not in old
-        entries[name] = Entry(value, sorted({"", PACKAGED.get(name, ""), old}) if is_literal else [ANY])
+        old = operators.get(name, "")
+        entries[name] = Entry(value, sorted({"", PACKAGED.get(name, ""), old}) if "\n" not in old else [ANY])
     lines = [entry_line(path, name, entry) for name, entry in entries.items()]
     save(machine, own_path(path), lines, path)
 
 
 def step(machine: Machine, path: str, values: Mapping[str, str]) -> Step:
     def is_done() -> bool:
-        present = read(machine, path).raw
+        present = read(machine, path)
         return all(present.get(name, "") == value for name, value in values.items())
 
     return Step(machine, f"set {', '.join(values)} in {own_path(path)}", lambda: update(machine, path, values), is_done,
@@ -203,7 +212,7 @@ def arguments(machine: Machine) -> list[str]:
 def flags_with(machine: Machine, own_lines: list[str]) -> dict[str, str]:
     """Follows add_setup_flags of the start script."""
     words = [word for word in arguments(machine) if REPLACES + word not in own_lines and word != f"@{OWN_FLAGS}"]
-    lines = [load_if_present(machine, word[1:]) if word[0] == "@" and COMPUTED not in word else word for word in words]
+    lines = [load_if_present(machine, word[1:]) if word[0] == "@" else word for word in words]
     found = {m[1]: "true" if m[2] is None else m[2].strip().strip("\"'") for m in FLAG.finditer("\n".join(lines))}
     for name, _, value in (line[1:].partition("=") for line in own_lines if line.startswith("-")):
         if f"no_{name}" not in found:
@@ -215,9 +224,9 @@ def own_flag_lines(machine: Machine) -> list[str]:
     return load_if_present(machine, OWN_FLAGS).removeprefix(HEADER).splitlines()
 
 
-def flags(machine: Machine) -> Values:
+def flags(machine: Machine) -> dict[str, str]:
     """The scheduler's additional flags, also those in an @FILE, by their names without the dash."""
-    return Values(flags_with(machine, own_flag_lines(machine)), f"{SCHEDULER_SETTINGS} on {machine.name}")
+    return flags_with(machine, own_flag_lines(machine))
 
 
 def dns_values(server: Machine) -> dict[str, str]:
@@ -230,7 +239,7 @@ def updated_flag_lines(machine: Machine, values: Mapping[str, str]) -> list[str]
     """Changes nothing, and fails if one of the operator's flags would still win."""
     def is_changed(word: str) -> bool:
         name, equals, _ = word.lstrip("-").partition("=")
-        return bool(equals) and name in values and COMPUTED not in word
+        return bool(equals) and name in values
 
     lines = [line for line in own_flag_lines(machine) if not is_changed(line.removeprefix(REPLACES))]
     lines += [REPLACES + word for word in arguments(machine) if is_changed(word)]
@@ -247,5 +256,5 @@ def update_flags(machine: Machine, values: Mapping[str, str]) -> None:
 
 def flags_step(machine: Machine, values: Mapping[str, str]) -> Step:
     return Step(machine, f"set {', '.join(f'-{name}' for name in values)} in {OWN_FLAGS}",
-                lambda: update_flags(machine, values), lambda: values.items() <= flags(machine).raw.items(),
+                lambda: update_flags(machine, values), lambda: values.items() <= flags(machine).items(),
                 writes=[SCHEDULER_SETTINGS], changes=lambda: changes(flags(machine), values, "-"))

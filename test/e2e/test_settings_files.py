@@ -164,7 +164,7 @@ EXTRA_SCHEDULER_ARGS="-x -y"
         script = script.replace("/etc/default", self.c.dir).replace("/usr/local/sbin/aurora-scheduler", "printf '%s|'")
         for self.encoding in "utf-8-sig", "utf-16":
             self.write("aurora-scheduler", text)
-            done = run("bash", "-c", script)
+            done = run("bash", "-c", script, f"{ROOT}/admin/packaging/mesos/start")  # text.sh is beside that
             self.assertEqual(
                 done.stdout + done.stderr,
                 "-zk_endpoints=a:1,b:2|-thermos_executor_flags=--a --b|-cluster_name=a b|-x|-y|",

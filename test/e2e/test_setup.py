@@ -21,7 +21,7 @@ from tiers import extended
 from tree import ROOT
 
 sys.path.insert(0, f"{ROOT}/admin")
-from setup import assignments, credentials, machine, mesos_add_agent, receivers, settings, versions  # noqa: E402
+from setup import credentials, machine, mesos_add_agent, receivers, settings, versions  # noqa: E402
 
 TIER = "ci"
 
@@ -186,6 +186,11 @@ class InitTest(ServerTest):
         self.type(command)
         self.assertEqual(self.type(f"cat .netrc; stat -c %a {PASSWORDS}"), f"{other}600\n")
         self.assertNotIn("netrc", self.type("aurora_admin check"))
+
+    def test_root_does_not_run_the_schedulers_settings(self) -> None:
+        self.server.run("echo 'id -un >>/tmp/readers' >>/etc/default/aurora-scheduler")
+        self.init("--dry-run")
+        self.assertEqual(self.server.run("sort -u /tmp/readers").stdout, "aurora\n")
 
     def test_programs_before_the_last_release_are_not_upgraded(self) -> None:
         self.init()
@@ -365,16 +370,18 @@ class FilesTest(unittest.TestCase):
                                               OWN_FLAGS=f"{self.own}/scheduler.flags"))
         self.machine = machine.Machine()
 
-        # This machine has no group aurora.
+        # This machine has no user and no group aurora.
+        self.enterContext(mock.patch.object(settings, "AS_SCHEDULER", []))
         write, me = self.machine.write, f"{os.getuid()}:{os.getgid()}"
         self.enterContext(mock.patch.object(self.machine, "write", lambda path, data, *_: write(path, data, owner=me)))
 
     def started_with(self) -> list[str]:
+        """$0 leads the script to the files that are installed beside it."""
         script = Path(ROOT, "admin/packaging/start").read_text(encoding="utf-8")
         for old, new in (("/etc/default", self.path.parent), ("/etc/aurora-setup", self.own),
                          ("/usr/local/sbin/aurora-scheduler", r"printf '%s\n'")):
             script = script.replace(old, str(new))
-        return self.machine.run("bash", "-c", script).splitlines()
+        return self.machine.run("bash", "-c", script, f"{ROOT}/admin/packaging/mesos/start").splitlines()
 
     def test_of_an_option_and_an_edit_the_later_one_counts(self) -> None:
         for encoding, flags in ("utf-8-sig", '"-a=1 -aa=1"'), ("utf-16", "(-aa=1 -a=1)"):
@@ -445,43 +452,39 @@ class FilesTest(unittest.TestCase):
             expected = self.machine.sh(r""". "$1"; IFS=$'\n'; echo "${A[*]}." """, str(self.path))
             self.assertEqual(settings.read(self.machine, str(self.path))["A"] + ".", expected, text)
 
-    def test_an_unknown_statement_counts_as_computed(self) -> None:
-        self.own.write_text("A=included\n")
-        for text in (": ${A:=a}", 'B="${A=a}"', "eval A=a", "A=1; read A <<<a", "printf -v A a", "let A=1", "((A++))",
-                     ": $((A=2))", "for A in a; do :; done", "f() { A=a; }; A=1; f", "function f { A=a; }; A=1; f",
-                     f"false && . {self.own}", f"if [ -f /none ]; then . {self.own}; fi", "A=1; false && unset A",
-                     f"false && [ -f {self.own} ] && . {self.own}", "(A=1)", "A=1 | true", "A=1 &", "A[0]=a", "A=~/a",
-                     "A=1; return; A=2", "A=1; cat <<E\nA=2\nE", "declare -i A=1+1", "declare -u A; A=a", "A=$$",
-                     "readonly A=1; A=2", 'export "A=1"', "export B=1 A=$B", "A=({a,b})", "A=$HOME", "C=eval; $C A=a",
-                     "eval B=b; A=$B", "eval A=a; A+=b", "declare -n B=A; A=1; B=2"):
-            self.path.write_text(text)
-            with self.subTest(text), self.assertRaisesRegex(machine.Failure, "A in .* Write the value itself"):
-                settings.read(self.machine, str(self.path)).get("A")
-
-        for text in ("eval B=b; A=included", "set -a; A=included; ulimit -n 99; mkdir -p /tmp; : ${B:=b}",
-                     f"if [ -f {self.own} ]\nthen\n  . {self.own}\nfi", "(true); A=included",
-                     "A=included; case $B in a) C=1 ;; *) C=2 ;; esac"):
-            self.path.write_text(text)
-            self.assertEqual(settings.read(self.machine, str(self.path))["A"], "included", text)
-
-        self.own.unlink()
-        self.path.write_text("eval CLUSTER_NAME=old")
+    def test_an_option_replaces_a_computed_value(self) -> None:
+        self.path.write_text("set -u; echo noise; f() { CLUSTER_NAME=$(echo old); }; f; set +u")
+        self.assertEqual(settings.read(self.machine, str(self.path))["CLUSTER_NAME"], "old")
         settings.update(self.machine, str(self.path), {"CLUSTER_NAME": "new"})
         self.assertIn("-cluster_name=new", self.started_with())
 
-    def test_no_file_is_run(self) -> None:
-        for text in f"A=$(touch {self.own})", f"touch {self.own} && A=1", f"if touch {self.own}; then A=1; fi":
-            self.path.write_text(f"{text}\nB=1")
-            values = settings.read(self.machine, str(self.path))
-            self.assertEqual((values["B"], self.own.exists()), ("1", False))
-            self.assertRaisesRegex(machine.Failure, "A in .* Write the value itself", values.get, "A")
-        self.assertEqual(assignments.of_systemd("# it's\n A = --a \\\n--b='c' \nB=\"$(a)\\\"\"\n;C=1"),
+        self.path.write_text(f"CLUSTER_NAME=old\n. {self.own}/{self.path.name}")
+        with self.assertRaisesRegex(machine.Failure, "Remove that line"):
+            settings.update(self.machine, str(self.path), {"CLUSTER_NAME": "newer"})
+
+    def test_a_file_of_systemd_is_not_run(self) -> None:
+        self.assertEqual(settings.of_systemd("# it's\n A = --a \\\n--b='c' \nB=\"$(a)\\\"\"\n;C=1"),
                          {"A": "--a --b='c'", "B": '$(a)"'})
 
-    def test_an_error_does_not_quote_the_file(self) -> None:
-        self.path.write_text("PASSWORD=a (barley\n")
-        with self.assertRaisesRegex(machine.Failure, ": a parenthesis is not closed$"):
-            settings.read(self.machine, str(self.path))
+    def test_an_error_names_the_line_and_does_not_quote_it(self) -> None:
+        for line in "PASSWORD=a (barley", "PASSWORD=a barley", "false barley":
+            self.path.write_text(f"A=1\n{line}\nB=1\n")
+            with self.subTest(line), self.assertRaisesRegex(machine.Failure, r"^\S+ read \S+ on \S+: Bash stops at line 2$"):
+                settings.read(self.machine, str(self.path))
+
+    def test_a_mark_decides_the_encoding_and_other_files_are_utf_8(self) -> None:
+        text = "# ours\r\nCLUSTER_NAME=café\r\n"
+        for encoding in "utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be":
+            self.path.write_bytes(f"\ufeff{text}".encode(encoding))
+            self.assertEqual(settings.read(self.machine, str(self.path))["CLUSTER_NAME"], "café")
+            self.assertEqual(self.started_with(), ["-cluster_name=café"])
+
+        for content, error in ((text.encode("latin-1"), "line 2 is not UTF-8"),
+                               ("A=1\nB=2\n".encode("utf-16-le"), "line 1 is not UTF-8"),
+                               (text.encode("utf-16") + b"a", "line 3 is not UTF-16")):
+            self.path.write_bytes(content)
+            self.assertRaisesRegex(machine.Failure, error, settings.read, self.machine, str(self.path))
+            self.assertRaisesRegex(machine.Failure, f"status 78: .*{error}", self.started_with)
 
     def test_lines_that_a_shell_would_miss(self) -> None:
         self.path.write_bytes(b"# ours\rA=1\r")
