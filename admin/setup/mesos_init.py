@@ -23,6 +23,7 @@ from .mesos_cluster import MASTER, MASTERS, SCHEDULERS, Cluster, has_log, urls_o
 from .paths import DNS_PORT, HTTPS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS
 from .steps import Step, perform, say
 
+# -await_shared_directories is stored for the way back: 0.10.0 has it off by default, and its `upgrade` adds no flag.
 FLAGS = {"mesos_role": "aurora", "dns_port": str(DNS_PORT), "enable_task_exec": "true", "enable_mesos_fetcher": "true",
          "private_data": "true", "await_shared_directories": "true", "max_leading_duration": "36500days",
          **server.NEW_LOG_FLAGS}
