@@ -24,11 +24,29 @@ static double stop_secs(const struct launch_plan *plan)
 
 /* ---------------- the scripts ---------------- */
 
+/* Defines aurora_data, a directory of the volume, and aurora_find_in_data, which runs `find` in all that the job sees
+ * of the volume. A container uses its own mounts, since its user may be unable to enter the sandbox. */
+static void add_data_paths(struct buf *script, const struct launch_plan *plan)
+{
+    if (plan->in_docker && plan->n_data_mounts)
+        add_shell_word(script, "aurora_data=", plan->data_mounts[0].path);
+    else if (plan->in_docker && plan->data_mount.p)
+        add_shell_word(script, "aurora_data=", plan->data_mount);
+    else
+        buf_adds(script, "aurora_data=$MESOS_SANDBOX/" DATA_DIRECTORY);
+
+    buf_adds(script, "\naurora_find_in_data() { find \"$aurora_data/\"");
+    for (uint32_t i = 1; plan->in_docker && i < plan->n_data_mounts; i++)
+        add_shell_word(script, " ", plan->data_mounts[i].path);
+    buf_adds(script, " \"$@\"; }\n");
+}
+
 /* Defines aurora_save and aurora_load. */
 static struct buf begin_script(const struct launch_plan *plan, const struct api_dump_method *dump)
 {
     struct buf script = { 0 };
     buf_addf(&script, "aurora_in_docker=%s aurora_warning='" DUMP_WARNING "'\n", plan->in_docker ? "yes" : "");
+    add_data_paths(&script, plan);
     buf_adds(&script, SCRIPT_DUMP);
     if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_POSTGRES);
     if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_MYSQL);

@@ -246,8 +246,14 @@ class ImagesTest(ImagesCase):
 class RehearsedImagesTest(ImagesCase):
     """Small, ordinary databases whose dumps are hard to load. Rehearsals are on by default."""
 
-    def deploy_postgres(self, *args: str, mount: str = "/var/lib/postgresql/data") -> None:
+    def deploy_postgres(self, *args: str, mount: str = "/var/lib/postgresql/data", has_user: bool = False) -> None:
         add_postgres(self.engine, "localhost/database:1", Path(ROOT, "build/pg-cron"))
+        if has_user:
+            self.engine.run("run", "--name=step", "--network=none", "localhost/database:1",
+                            "sh", "-c", "mkdir -p /var/run/postgresql && chown postgres /var/run/postgresql")
+            self.engine.run("commit", "--change=USER postgres", "--change=ENV PGDATA=/var/lib/postgresql/data/pg",
+                            "step", "localhost/database:1")
+            self.engine.run("rm", "--volumes", "step")
         self.c.start()
         variables = {"POSTGRES_USER": "the-owner", "POSTGRES_DB": "shop", "POSTGRES_PASSWORD_FILE": "/run/password",
                      "POSTGRES_INITDB_ARGS": "-E UTF8"}
@@ -356,6 +362,17 @@ class RehearsedImagesTest(ImagesCase):
         self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
         self.assertIn("/var/lib/postgresql/data is not on the job's volume",
                       self.aurora("volume backup @db/0", status=4))
+
+    def test_a_server_that_does_not_start_as_root(self) -> None:
+        self.deploy_postgres(has_user=True)
+        self.psql("create table orders as select 7 as n")
+        self.aurora("volume backup @db/0")
+        self.psql("drop table orders")
+        self.aurora(RESTORE)
+        self.assertEqual(self.psql("table orders"), "7\n")
+
+        self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
+        self.assertIn("data/pg is not on the job's volume", self.aurora("volume backup @db/0", status=4))
 
     def test_stale_grants_and_the_settings_of_mysql(self) -> None:
         self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})

@@ -230,6 +230,19 @@ class DockerTest(DumpCase):
         self.assertIn("nothing has checked", self.aurora(f"{RESTORE} --job-file", unchecked))
         self.assertIn("a row of the table", (self.files("db") / "loaded").read_text())
 
+    def test_an_image_with_a_user_is_restored(self) -> None:
+        image = self.engine.add_image("localhost/user:1", cmd=["/bin/sh"], settings=("USER 1234",))
+        dump = {"save": "cat /srv/rows", "load": "cat >/srv/rows"}
+        self.c.start()
+        for name, data, rows in (("db", backup(dump, mount="/srv"), "rows"),
+                                 ("parts", backup(dump, mounts={"main": "/srv"}), "main/rows")):
+            self.aurora(f"job run @{name}", service("trap exit TERM; sleep 9999 & wait", docker={"image": image}, data=data))
+            (self.files(name) / rows).write_text("a row of the table\n")
+            self.aurora(f"volume backup @{name}/0")
+            (self.files(name) / rows).unlink()
+            self.aurora(f"volume restore --stop --yes @{name}/0")
+            self.assertEqual((self.files(name) / rows).read_text(), "a row of the table\n")
+
     def test_a_new_image_that_is_missing_stops_nothing(self) -> None:
         command, ram = "trap exit TERM; sleep 9999 & wait", 4096 - 32
         self.deploy_container(command, "cat >/srv/rows", ram=ram)

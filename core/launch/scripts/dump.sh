@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # What saving and loading a dump have in common. It runs inside a task, and needs only a POSIX shell and
-# a few standard programs.
+# a few standard programs. The user of an image may be unable to enter the sandbox.
 
 aurora_fail() {
     echo "$*" >&2
@@ -27,16 +27,43 @@ aurora_listens() {
     return 1
 }
 
+# Prints the absolute path $1 without links, as far as this user may follow them, and with a slash at its end.
+aurora_resolve() {
+    if aurora_path=$(cd -P "$1/" 2>/dev/null && pwd -P); then
+        printf '%s/' "${aurora_path%/}"
+    else
+        case $1 in */*) aurora_resolve "${1%/*}" ;; esac
+        printf '%s/' "${1##*/}"
+    fi
+}
+
+# Prints the device of the directory $1, and its path on that device. Any user may read the table of mounts.
+aurora_locate() {
+    aurora_path=$(aurora_resolve "${1%/}") aurora_mount='' aurora_place=''
+    while read -r _ _ aurora_device aurora_root aurora_target _; do
+        aurora_target=$(aurora_unescape "${aurora_target%/}/")
+        case $aurora_path in "$aurora_target"*) ;; *) continue ;; esac
+
+        # The innermost mount counts, and of two at one place the later.
+        [ ${#aurora_target} -ge ${#aurora_mount} ] || continue
+        aurora_mount=$aurora_target
+        aurora_place=$aurora_device$(aurora_unescape "${aurora_root%/}/")${aurora_path#"$aurora_target"}
+    done </proc/self/mountinfo
+    [ -n "$aurora_place" ] && printf %s "$aurora_place"
+}
+
+# The table of mounts writes a space as \040.
+aurora_unescape() {
+    case $1 in
+    *'\040'*) printf '%s ' "${1%%\\040*}" && aurora_unescape "${1#*\\040}" ;;
+    *) printf %s "$1" ;;
+    esac
+}
+
 # Fails unless the server's directory $1 is on the job's volume. A mount may show any directory of that under any path.
-# shellcheck disable=SC3013 # dash, ash and bash have -ef
 aurora_require_volume() {
-    aurora_rest=$(cd -P "$1" 2>/dev/null && pwd -P || printf %s "${1%/}")/
-    while [ -n "$aurora_rest" ]; do
-        aurora_rest=${aurora_rest#*/}
-        for aurora_top in "$MESOS_SANDBOX/data" "$MESOS_SANDBOX"/data/* "$MESOS_SANDBOX/data/.aurora-rescued"; do
-            [ ! "$1" -ef "$aurora_top/$aurora_rest" ] || return 0
-        done
-    done
+    aurora_volume=$(aurora_locate "$MESOS_SANDBOX/data") || aurora_fail "cannot find the job's volume among its mounts"
+    case $(aurora_locate "$1") in "$aurora_volume"*) return 0 ;; esac
     aurora_fail "the server's directory ${1%/} is not on the job's volume; see 'aurora status', or mount \"data\" there"
 }
 

@@ -1,8 +1,8 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning and aurora_data
 # Checks a load with the job's own commands: after a restart, `save` must print about as much as the dump has.
 # Needs dump.sh and dump_load.sh.
 
-aurora_sizes=$MESOS_SANDBOX/data/.aurora-loaded
+aurora_sizes=$aurora_data/.aurora-loaded
 
 # Prints the size of a dump that is made now.
 aurora_measure() {

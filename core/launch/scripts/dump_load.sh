@@ -1,4 +1,4 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_data
 # Runs aurora_load in a loader, and aurora_check after its restart (core/transfer/README.md). Without Docker, it also
 # runs the job's command meanwhile.
 
@@ -65,5 +65,5 @@ aurora_report_kill() {
 }
 
 aurora_sync() {
-    sync -f "$MESOS_SANDBOX/data/" 2>/dev/null || sync
+    sync -f "$aurora_data/" 2>/dev/null || sync
 }

@@ -4,7 +4,7 @@
 # Takes the address from the server's own lock file: the default one may lead to another PostgreSQL of the host.
 aurora_find_server() {
     aurora_lock=${PGDATA-}/postmaster.pid
-    [ -r "$aurora_lock" ] || aurora_lock=$(find "$MESOS_SANDBOX/data/" -maxdepth 4 -name postmaster.pid | head -n 1)
+    [ -r "$aurora_lock" ] || aurora_lock=$(aurora_find_in_data -maxdepth 4 -name postmaster.pid | head -n 1)
     [ -r "$aurora_lock" ] || { echo "PostgreSQL is not running on the volume" >&2 && return 1; }
     { read -r aurora_pid && read -r _ && read -r _ && read -r PGPORT && read -r PGHOST &&
         read -r aurora_address; } <"$aurora_lock" || return
