@@ -92,13 +92,12 @@ class InitTest(ServerTest):
         self.server.run("md5sum --check /srv/sums")
         self.assertEqual(self.server.run("journalctl -u aurora-scheduler").stdout.count("dns-agent-loopback"), 1)
         self.assertRegex(output, r"files +passed")
-        self.assertIn("without -dlog_config_references", self.type("aurora_admin check --rollback-to=0.6.0", 1))
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertRegex(output, "Warning: .*--notify.\nWarning: .*--heartbeat")
         self.assertNotIn(".netrc", output)
         self.assertEqual(self.type(f"stat -c '%a %U' .aurora {PASSWORDS}; test ! -e .netrc"), "700 ops\n600 ops\n")
         get = f"curl -s --netrc-file {PASSWORDS} http://127.0.0.1:8081"
-        for flag in "cluster_name local", f"web_url https://{SERVER}:8443":
+        for flag in "cluster_name local", "dlog_config_references true", f"web_url https://{SERVER}:8443":
             self.assertIn(f"flag_{flag}\n", self.type(f"{get}/vars"))
         self.assertIn('"path":"/var/lib/aurora-local', self.type(f"{get}/api/v1/machine"))
         self.assertIn("401", self.server.run("aurora job list", check=False).stdout)
@@ -204,8 +203,9 @@ class InitTest(ServerTest):
         install_build(self.server)
 
         before = self.files(), self.pids()
-        refusal = self.type("sudo aurora-setup upgrade", status=1)
-        self.assertRegex(refusal, "nothing was changed.*\n.* it runs 0.9.0.* Install the packages of 0.10.0")
+        refusal = self.server.run("SUDO_USER=ops aurora-setup upgrade", check=False)
+        self.assertEqual(refusal.returncode, 1)
+        self.assertRegex(refusal.stdout, "nothing was changed.*\n.* it runs 0.9.0.* Install the packages of 0.10.0")
         self.assertEqual((self.files(), self.pids()), before)
 
     def test_trusted_proxies_reach_a_running_edge(self) -> None:
