@@ -255,14 +255,14 @@ class ServerTest(Case):
         sh("ip link add wg0 type bridge; ip link set wg0 up; ip route add 128.0.0.0/1 dev wg0")
         self.addCleanup(sh, "ip link delete wg0")
         self.machine.apply(*self.JOBS)
-        self.assertEqual("", self.machine.feed.error)
+        self.assertEqual(("", ""), (self.machine.feed.error, self.machine.feed.warning))
 
         self.machine.process.stop()
         sh("ip route add 198.19.200.0/24 dev wg0")
         self.machine.process.spawn()
         self.machine.apply(job("db", DB, *both(LOOPBACK, 5432, 31005)))
         self.assertEqual("command", call("other", DB, 5432))
-        self.until(lambda: "overlaps the route to 198.19.200.0/24" in self.machine.feed.error)
+        self.until(lambda: "overlaps the route to 198.19.200.0/24" in self.machine.feed.warning)
 
     @extended
     def test_a_firewall_that_drops_lookups_is_reported_with_its_cure(self):
@@ -273,14 +273,14 @@ class ServerTest(Case):
         sh("nft 'table inet own { chain input { type filter hook input priority 0; policy drop; iif lo accept; "
            "ct state established accept; }; }'")
         self.addCleanup(sh, "nft delete table inet own")
-        error = wait_until(lambda: self.machine.feed.error, 90, what="the firewall is reported")
-        self.assertIn("containers cannot resolve names", error)
+        warning = wait_until(lambda: self.machine.feed.warning, 90, what="the firewall is reported")
+        self.assertIn("containers cannot resolve names", warning)
 
-        for rule in error.split("`")[1::2]:
+        for rule in warning.split("`")[1::2]:
             sh(f"nft 'add rule inet own input {rule}'")
         self.assertEqual("resolver", call("other", "198.19.0.1", 53, socket.SOCK_DGRAM))
         self.assertEqual("command", call("other", WEB, 80))
-        self.until(lambda: not self.machine.feed.error)
+        self.until(lambda: not self.machine.feed.warning)
 
     def test_calls_pass_a_firewall_that_drops_input(self):
         sh("iptables -A INPUT -i docker0 -m conntrack --ctstate NEW -j DROP")

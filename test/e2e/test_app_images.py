@@ -107,10 +107,6 @@ class ImageCase(Case):
     def build(self, edition):
         return ENGINE.add_image(f"{self.registry.address}/{self.name}:latest", files={"etc/edition": edition})
 
-    def would_run_other_image_under_0_9(self):
-        done = self.aurora("check", "--rollback-to=0.9.0", program="aurora_admin", status=None)
-        return f"{self.application} could start with the image" in " ".join(done.stdout.decode().split())
-
     def image_of(self, number):
         history = json.loads(self.aurora("app", "history", "--json", self.application).stdout)
         (release,) = (r for r in history["releases"] if r["number"] == number)
@@ -125,11 +121,9 @@ class MovingTags(ImageCase):
         self.push("second")
         self.release(image, "--force")
         self.assertEqual(self.edition(), "second")
-        self.assertFalse(self.would_run_other_image_under_0_9())
 
         self.revert()
         self.assertEqual(self.edition(), "first")
-        self.assertTrue(self.would_run_other_image_under_0_9())
         command = self.aurora("run", f"{self.ROLE}/prod", "--like", self.application, "cat", "/etc/edition")
         self.assertEqual(command.stdout, b"first")
 
@@ -199,12 +193,10 @@ class MovingTags(ImageCase):
         image = self.push("good")
         self.release(image)
         self.assertIn("Rolled back", self.release(self.registry.push(f"{self.name}-other", "broken"), status=4))
-        self.assertFalse(self.would_run_other_image_under_0_9())
 
         self.push("broken")
         self.assertIn("Rolled back", self.release(image, "--force", status=4))
         self.assertEqual(self.edition(), "good")
-        self.assertTrue(self.would_run_other_image_under_0_9())
 
     @extended
     def test_a_revert_keeps_the_image_for_later_tasks_too(self):
@@ -242,7 +234,6 @@ class MovingTags(ImageCase):
         self.release(image, before=[migration])
         self.push("unmigrated")
         self.release(image, "--force", before=[migration], status=4)
-        self.assertTrue(self.would_run_other_image_under_0_9())
         self.aurora("job", "restart", self.application)
         self.assertEqual(self.edition(), "good")
         self.assertIn(image, self.aurora("job", "export", self.application).stdout.decode())

@@ -236,7 +236,8 @@ class DockerTest(DumpCase):
         self.c.start()
         for name, data, rows in (("db", backup(dump, mount="/srv"), "rows"),
                                  ("parts", backup(dump, mounts={"main": "/srv"}), "main/rows")):
-            self.aurora(f"job run @{name}", service("trap exit TERM; sleep 9999 & wait", docker={"image": image}, data=data))
+            job = service("trap exit TERM; sleep 9999 & wait", docker={"image": image}, data=data)
+            self.aurora(f"job run @{name}", job)
             (self.files(name) / rows).write_text("a row of the table\n")
             self.aurora(f"volume backup @{name}/0")
             (self.files(name) / rows).unlink()

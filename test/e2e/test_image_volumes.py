@@ -202,8 +202,8 @@ class WrapperTest(unittest.TestCase):
         for name in "mesos-agent", "mesos-executor":
             (self.dir / name).write_text("#!/bin/sh\n")
             (self.dir / name).chmod(0o755)
-        (self.dir / "settings").write_text(f"MASTER=10.0.0.1:5050 IP=10.0.0.4 MESOS_BIN={self.dir} WORK_DIR={self.dir}\n"
-                                           "AGENT_FLAGS=--agent_subsystems=\n")
+        (self.dir / "settings").write_text(f"MASTER=10.0.0.1:5050 IP=10.0.0.4 MESOS_BIN={self.dir}\n"
+                                           f"WORK_DIR={self.dir} AGENT_FLAGS=--agent_subsystems=\n")
         self.volume = self.dir / "agent/volumes/roles/aurora/db-volume"
         self.volume.mkdir(parents=True)
         self.addCleanup(lambda: [ENGINE.run("rm", "--force", "--volumes", left) for left in ENGINE.containers()])

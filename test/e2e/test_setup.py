@@ -469,7 +469,7 @@ class FilesTest(unittest.TestCase):
     def test_an_error_names_the_line_and_does_not_quote_it(self) -> None:
         for line in "PASSWORD=a (barley", "PASSWORD=a barley", "false barley":
             self.path.write_text(f"A=1\n{line}\nB=1\n")
-            with self.subTest(line), self.assertRaisesRegex(machine.Failure, r"^\S+ read \S+ on \S+: Bash stops at line 2$"):
+            with self.assertRaisesRegex(machine.Failure, r"^\S+ read \S+ on \S+: Bash stops at line 2$"):
                 settings.read(self.machine, str(self.path))
 
     def test_a_mark_decides_the_encoding_and_other_files_are_utf_8(self) -> None:
