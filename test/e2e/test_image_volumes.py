@@ -18,7 +18,7 @@ from machines import Machines
 from official_images import add_postgres
 from production import Docker
 from real_mesos import START
-from releases import build_release
+from releases import HIDES_VOLUMES, RELEASES, build_release
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import in_ci
@@ -27,7 +27,6 @@ from transfers import FLAGS, TransferCase, install_on_agents, service
 TIER = "full"
 
 ON_MESOS = "TEST_MESOS_BIN" in os.environ
-RELEASE_0_9 = "2a6c8ca1"
 ENGINE = Engine("docker")
 IMAGE = "localhost/volumes:1"
 VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
@@ -276,7 +275,7 @@ class ServerTest(Case):
         self.present = self.program.read_text()
 
     def start_under_0_9(self, command=COUNTS, **fields):
-        self.program.write_text(self.present.replace(str(self.c.build), build_release(RELEASE_0_9)))
+        self.program.write_text(self.present.replace(str(self.c.build), build_release(HIDES_VOLUMES)))
         self.c.start()
         self.deploy("db", command, docker={"image": IMAGE}, **fields)
         wait_until(lambda: inside("find /srv/db /srv-beside -name log"), DEADLINE_S)
@@ -421,9 +420,9 @@ class ServerTest(Case):
 
 @unittest.skipIf(ON_MESOS, "it is about one server")
 class PackagesTest(one_server.ServerTest):
-    def test_an_upgrade_from_0_9_names_the_database_and_loses_no_row(self):
+    def test_an_upgrade_from_0_9_through_the_last_release_names_the_database_and_loses_no_row(self):
         self.server = self.enterContext(Machines()).add("server", one_server.SERVER, debian())
-        install_build(self.server, Path(build_release(RELEASE_0_9)))
+        install_build(self.server, Path(build_release(HIDES_VOLUMES)))
         self.type("sudo aurora-setup init && aurora secret set shop/prod/db <<<barley")
         add_postgres(Docker(self.server), "localhost/postgres:17")
         self.save("db.json", json.dumps({
@@ -433,6 +432,11 @@ class PackagesTest(one_server.ServerTest):
             "stop_signal": "SIGINT", "stop": "1m", "update": {"watch": "0s"}}))
         psql = "aurora task exec shop/prod/db/0 -- psql -U postgres -Atc"
         self.type(f"aurora job run db.json && {psql} 'create table orders as select generate_series(1, 500)'")
+
+        install_build(self.server)
+        self.assertIn("Install the packages of 0.10.0", self.type("sudo aurora-setup upgrade", 1))
+        install_build(self.server, Path(build_release(RELEASES[-1])))
+        self.type("sudo aurora-setup upgrade")
 
         install_build(self.server)
         for option in "--dry-run", "":
