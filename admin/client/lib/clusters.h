@@ -36,6 +36,7 @@ struct cluster {
      * cached on disk, because an address such as a tunnel's may lead to another cluster tomorrow. */
     const char *others;
     const char *stand_in; /* the one of them that replaces scheduler_uri; NULL: none */
+    const char *release;  /* of the leader; "": it states none, like Java Aurora; NULL: not known yet */
 };
 
 /* Reads the files. main() calls it once. Fails with STATUS_CRASH if one of them is not understood. */

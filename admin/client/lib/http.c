@@ -4,6 +4,7 @@
 #include "admin/client/lib/token_ca.h"
 #include "core/base/alloc.h"
 #include "core/base/origin.h"
+#include "core/json/tree.h"
 #include "core/tokens/token_text.h"
 
 #include "build_info.h"
@@ -26,6 +27,7 @@
 #define QUIET_MS 3000
 #define HEALTH_MS 8000L
 #define STAND_IN_MS 1500L
+#define RELEASE_HEADER "Aurora-Release"
 
 /* One handle for all requests, so that they share a connection, and one for a stream that is open meanwhile. */
 static CURL *handles[2];
@@ -508,7 +510,20 @@ static void explain_required_https(const struct transfer *t, struct http_exchang
     x->is_untrusted = true;
 }
 
-void http_run(struct http_exchange *x)
+static bool is_for_leader(const struct http_exchange *x)
+{
+    return str_has_prefix(str_c(x->path), "/api");
+}
+
+static void read_release(const struct transfer *t, struct http_exchange *x)
+{
+    struct curl_header *release;
+    if (x->cluster->release || !is_for_leader(x)) return;
+    if (curl_easy_header(t->handle, RELEASE_HEADER, 0, CURLH_HEADER, -1, &release) == CURLHE_OK)
+        x->cluster->release = arena_str(&client.arena, str_c(release->value)).p;
+}
+
+static void exchange(struct http_exchange *x)
 {
     static bool warned;
     const char *base = cluster_url(x->cluster, &x->error);
@@ -546,9 +561,78 @@ void http_run(struct http_exchange *x)
     read_denial(&t, x);
     if (x->status == 200) print_note(&t);
     if (x->status == 200) learn_others(&t, x->cluster);
+    if (x->status == 200) read_release(&t, x);
 
     bool caller_has_ended_it = code == CURLE_ABORTED_BY_CALLBACK && !t.given_up;
     if (!caller_has_ended_it) prepare_retry(&t, x, base);
+}
+
+/* ---- the leader's release ---- */
+
+/* For a leader that sends no RELEASE_HEADER. Ours state their release in the description of the RPC, which a standby
+ * leaves to the leader, unlike /release. */
+static void ask_for_release(struct cluster *c)
+{
+    struct http_exchange x = { .cluster = c, .path = "/api/v1/openapi.json", .is_retried = true };
+    exchange(&x);
+    if (x.status && x.status != 503) {
+        struct arena a = { 0 };
+        const char *at, *why;
+        const struct node *root = node_parse(str_c(buf_cstr(&x.answer)), &a, &at, &why);
+        const struct node *version = node_member(node_member(root, "info"), "version");
+        c->release = version && version->kind == NODE_STRING ? arena_str(&client.arena, version->string).p : "";
+        arena_release(&a);
+    }
+    http_release(&x);
+}
+
+static bool leader_is_too_old(const struct cluster *c)
+{
+    return c->release && *c->release && strverscmp(c->release, PREVIOUS_RELEASE) < 0;
+}
+
+static void exchange_and_learn_release(struct http_exchange *x)
+{
+    exchange(x);
+    if (x->status == 200 && is_for_leader(x) && !x->cluster->release) ask_for_release(x->cluster);
+}
+
+/* Learns the release by a read. If that gets no response, it becomes the outcome of the write, and false is returned. */
+static bool read_before_write(struct http_exchange *write)
+{
+    struct http_exchange x = { .cluster = write->cluster,
+                               .path = "/api/v1/getTierConfigs",
+                               .is_retried = write->is_retried };
+    exchange_and_learn_release(&x);
+    if (!x.status) {
+        buf_adds(&write->error, buf_cstr(&x.error));
+        write->missed_leader = x.missed_leader;
+        write->is_untrusted = x.is_untrusted;
+    }
+    http_release(&x);
+    return x.status != 0;
+}
+
+void http_run(struct http_exchange *x)
+{
+    struct cluster *c = x->cluster;
+    if (x->may_write && !c->release && !read_before_write(x)) return;
+    if (!leader_is_too_old(c)) exchange_and_learn_release(x);
+    if (!leader_is_too_old(c)) return;
+
+    x->status = 0;
+    x->is_untrusted = true;
+    buf_reset(&x->answer);
+    buf_reset(&x->error);
+    buf_addf(&x->error,
+             "The leading scheduler of %s has release %s, and this client needs " PREVIOUS_RELEASE
+             " or later. Upgrade the schedulers to " PREVIOUS_RELEASE " first, using that release's client.",
+             c->name, c->release);
+}
+
+enum status http_denial_status(const struct cluster *c)
+{
+    return leader_is_too_old(c) ? STATUS_REFUSED : STATUS_AUTH;
 }
 
 void http_release(struct http_exchange *x)

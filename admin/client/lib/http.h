@@ -11,6 +11,7 @@ struct http_exchange {
     const char *content_type;
     bool has_secret; /* in the body: it follows no redirect from HTTPS to HTTP, and plain HTTP causes a warning */
     bool is_once;    /* it must not reach a scheduler twice */
+    bool may_write;  /* it must not reach a leader that is too old */
     bool is_retried; /* by the caller, if there is no response */
     /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
     bool (*on_piece)(struct str piece, void *arg);
@@ -27,10 +28,13 @@ struct http_exchange {
     struct buf error;
     bool is_explained;  /* `error` has the scheduler's plain words for a denial, although there is a status */
     bool missed_leader; /* it has reached no leader of a group, so even a write may be sent again */
-    bool is_untrusted;  /* the server's certificate cannot be verified, or it has none, so a retry is useless */
+    bool is_untrusted;  /* a retry is useless: the server has no valid certificate, or the leader is too old */
 };
 
+/* Refuses a leader of ours that is older than PREVIOUS_RELEASE: its response is dropped, and no write is sent to it. */
 void http_run(struct http_exchange *x);
+/* The exit status for an exchange that is untrusted or denied. */
+enum status http_denial_status(const struct cluster *c);
 void http_release(struct http_exchange *x);
 /* Whether a request to this URL leaves the machine unencrypted. */
 bool http_is_exposed(const char *url);

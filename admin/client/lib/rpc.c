@@ -138,7 +138,7 @@ static void warn_of_retries(const struct cluster *c, const char *why)
 static enum status status_of(const struct cluster *c, enum outcome o, enum rpc_repeat repeat, const char *why,
                              bool is_first)
 {
-    if (o == FORBIDDEN) return fail(STATUS_AUTH, "%s", why);
+    if (o == FORBIDDEN) return fail(http_denial_status(c), "%s", why);
     if (o == NONSENSE || o == NO_SUCH_METHOD) return fail(STATUS_UNKNOWN, "%s", why);
     if (o == AWAY && repeat == RPC_ONCE)
         return fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have been executed.", why);
@@ -228,6 +228,11 @@ static void take_warnings(struct api_response *r)
     r->n_details = kept;
 }
 
+static bool may_write(const struct tmethod *m)
+{
+    return strcmp(m->service, "ReadOnlyScheduler") != 0;
+}
+
 static enum status fail_without_address(const struct cluster *c)
 {
     return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
@@ -252,7 +257,8 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .is_once = repeat == RPC_ONCE,
-                                   .is_retried = repeat != RPC_ONCE,
+                                   .may_write = may_write(m),
+.is_retried = repeat != RPC_ONCE,
                                    .has_secret = method == API_METHOD_SET_SECRET };
         note("%s: %s", c->name, m->name);
         http_run(&x);
@@ -320,7 +326,8 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
                                            .body = arena_str(a, str_c(buf_cstr(&json))),
                                            .content_type = "application/json",
                                            .is_once = repeat == RPC_ONCE,
-                                           .is_retried = repeat != RPC_ONCE,
+                                           .may_write = may_write(m),
+.is_retried = repeat != RPC_ONCE,
                                            .has_secret = method == API_METHOD_SET_SECRET };
     buf_release(&json);
 
@@ -376,7 +383,7 @@ static bool is_forbidden(const struct http_exchange *x)
 
 static enum status forbidden(struct http_exchange *x)
 {
-    if (x->is_untrusted || x->is_explained) return fail(STATUS_AUTH, "%s", buf_cstr(&x->error));
+    if (x->is_untrusted || x->is_explained) return fail(http_denial_status(x->cluster), "%s", buf_cstr(&x->error));
     const char *at, *why;
     const struct node *body = node_parse(str_c(buf_cstr(&x->answer)), &client.arena, &at, &why);
     const struct node *reason = node_member(body, "error");
