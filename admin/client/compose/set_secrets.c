@@ -46,7 +46,7 @@ enum status project_set_secrets(struct project *p)
     struct api_response *r;
     struct api_list_secrets_args query = { .role = role, .environment = p->environment };
     enum status st = cluster_find(owner.cluster, &c);
-    if (!st) st = rpc_ask_strictly(c, API_METHOD_LIST_SECRETS, &query, RPC_REPEAT, &r);
+    if (!st) st = rpc_ask(c, API_METHOD_LIST_SECRETS, &query, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     const struct api_secrets_result *stored = r->result->secrets_result;
     if (!stored) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
@@ -65,7 +65,7 @@ enum status project_set_secrets(struct project *p)
             .role = role, .name = secret->name, .environment = p->environment, .bytes = bytes_of(secret)
         };
         if (!args.bytes.p) continue;
-        st = rpc_ask_strictly(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &r);
+        st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
         if (st) return fail(st, "The secret %s is not set.", secret->name.p);
         secret->state = SECRET_SET;
     }

@@ -32,7 +32,7 @@ static const char *number_text(int32_t n)
 static enum status ask(struct cluster *c, enum api_method method, const void *args, struct api_result **ret)
 {
     struct api_response *r;
-    enum status st = rpc_call(c, method, args, RPC_IF_KNOWN, &client.arena, &r);
+    enum status st = rpc_call(c, method, args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (rpc_check(r)) return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : STATUS_REFUSED;
 
@@ -40,10 +40,8 @@ static enum status ask(struct cluster *c, enum api_method method, const void *ar
     if (r->result &&
         (method == API_METHOD_GET_APPLICATION ? !!r->result->application : !!r->result->applications_result))
         return STATUS_OK;
-    (void)fail(STATUS_REFUSED, "The leading scheduler knows no applications. They need release 0.7 or later. Each job "
-                               "keeps its version and completes its update, but no release goes on; see 'aurora job "
-                               "status'.");
-    return STATUS_REFUSED;
+    (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    return STATUS_UNKNOWN;
 }
 
 static enum status fetch_application(struct cluster **ret_cluster, const struct api_application **ret)
@@ -259,7 +257,7 @@ static enum status status_of_call(enum status st)
     struct api_response *r;
     struct api_get_release_args args = { .application = &o.key.job };
     if (st != STATUS_REFUSED || cluster_find(o.key.cluster, &c)) return st;
-    if (rpc_call(c, API_METHOD_GET_RELEASE, &args, RPC_IF_KNOWN, &client.arena, &r)) return st;
+    if (rpc_call(c, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, &client.arena, &r)) return st;
     return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : st;
 }
 

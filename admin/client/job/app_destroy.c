@@ -1,5 +1,4 @@
 /* aurora app destroy */
-#include "admin/client/job/older_leader.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
@@ -175,11 +174,6 @@ static enum status destroy(void)
     if (st) return st;
     if (!app && !o.if_exists)
         return fail(STATUS_PARAMETER, "Application %s does not exist. See 'aurora app list'.", name_text());
-
-    if (app && o.with_data && job_is_production(&o.key.job))
-        st = leader_require_safety_nets(c, "making a last copy and keeping the secrets",
-                                        "Upgrade it, or leave out --with-data, and delete the data yourself.");
-    if (st) return st;
 
     /* ifExists lets a retry succeed after a lost response. */
     struct api_destroy_application_args args = { .application = &o.key.job };

@@ -139,8 +139,7 @@ static enum status publish_once(struct watcher *w)
     if (!st) st = publish_response(w, &body);
     buf_release(&body);
     if (st != STATUS_NETWORK) return st;
-    return fail(STATUS_REFUSED, "The scheduler did not return the endpoints (HTTP status %ld)%s", http,
-                http == 404 ? ": it is too old to have getJobEndpoints." : ".");
+    return fail(STATUS_REFUSED, "The scheduler did not return the endpoints (HTTP status %ld).", http);
 }
 
 /* ---- watching ---- */

@@ -44,10 +44,9 @@ static enum status fetch_plan(struct cluster *c, struct outcome *job)
 {
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_PLAN_REBALANCE, &(struct api_plan_rebalance_args){ &job->key.job },
-                             RPC_IF_KNOWN, &client.arena, &r);
+                             RPC_REPEAT, &client.arena, &r);
     if (st) return status_of_rejection(c, &job->key, st);
-    if (!r->result || !r->result->rebalance_plan)
-        return fail(STATUS_REFUSED, "The scheduler cannot rebalance jobs before release 0.7.");
+    if (!r->result->rebalance_plan) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
     job->plan = *r->result->rebalance_plan;
     return STATUS_OK;
@@ -66,7 +65,6 @@ static enum status rebalance(struct outcome *job, bool *ret_has_moved)
     struct restart_outcome outcome;
     st = rolling_rebalance_run(c, &job->key, &outcome);
     if (st) return st;
-    if (outcome.is_unsupported) return fail(STATUS_REFUSED, "An older release leads now, and cannot rebalance jobs.");
     if (outcome.job_has_stopped) return fail(STATUS_FAILED, "%s was stopped or killed.", job->key.text);
     if (outcome.gave_up) return fail(STATUS_FAILED, "No further instance is moved, because one has failed.");
     job->moved += outcome.restarted;

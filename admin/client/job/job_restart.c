@@ -1,4 +1,4 @@
-/* aurora job restart. The scheduler paces the restart, unless it is Java Aurora or a release up to 0.3.0. */
+/* aurora job restart. The scheduler paces the restart, unless it is Java Aurora. */
 #include "admin/client/job/each_job.h"
 #include "admin/client/job/rolling_restart.h"
 #include "admin/client/job/rollout.h"
@@ -317,7 +317,7 @@ static void adopt_watch_of_job(struct cluster *c, uint32_t n_instances)
     const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
     if (!status || !status->has_watch_ms) return;
 
-    /* A script may have a timeout that is made for the shorter default of Aurora and 0.4.0. */
+    /* A script may have a timeout that is made for the shorter default of Aurora. */
     bool is_default = status->watch_ms == jobspec_default_settings(&client.arena)->min_wait_in_instance_running_ms;
     if (is_default && !timeout_has_room(status->watch_ms, n_instances)) {
         warn("--timeout is short, so each instance is watched for %d s instead of %d s; --watch-secs sets the time",

@@ -286,7 +286,7 @@ static enum status plan_release(const struct job_set *set)
     const struct api_release_result *planned;
     struct api_plan_release_args args = { set->release };
     rpc_skip_warnings();
-    enum status st = release_call(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_IF_KNOWN, &planned);
+    enum status st = release_call(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_REPEAT, &planned);
     if (!st && client.json) print_json(&api_release_result_desc, planned);
     if (!st && !client.json) print_release_plan(set, planned);
     (void)fflush(stdout);
@@ -480,10 +480,8 @@ static enum status run_release(struct job_set *set)
     const struct api_release_result *started;
     struct api_start_release_args args = { set->release };
     if (o.force) set->release->call_id = new_call_id();
-    st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_IF_KNOWN, &started);
+    st = release_call(set->v->cluster, API_METHOD_START_RELEASE, &args, RPC_REPEAT, &started);
     if (st == STATUS_REFUSED) return fail(st, "No job was deployed.");
-    if (!st && o.force && started->origin == API_RELEASE_ORIGIN_UNCHANGED)
-        return fail(STATUS_REFUSED, "--force needs release 0.8 or later on the leading scheduler.");
     return st ? st : release_follow(set->v->cluster, started, GOAL_SUCCESS);
 }
 

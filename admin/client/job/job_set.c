@@ -1,7 +1,6 @@
 #include "admin/client/job/job_set.h"
 
 #include "admin/client/job/each_job.h"
-#include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -161,7 +160,7 @@ static enum status explain_denial(const struct job_set *set, const struct api_re
 {
     struct api_response *r;
     struct api_plan_release_args args = { set->release };
-    enum status st = rpc_call(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_IF_KNOWN, &client.arena, &r);
+    enum status st = rpc_call(set->v->cluster, API_METHOD_PLAN_RELEASE, &args, RPC_REPEAT, &client.arena, &r);
     (void)rpc_check(!st && r->response_code == API_RESPONSE_CODE_AUTH_FAILED ? r : of_job);
     return STATUS_REFUSED;
 }
@@ -211,7 +210,6 @@ static enum status plan_cluster(const struct job_set *set, struct set_job *first
             break;
         }
 
-        if (!j->plan->quota_taken) older_leader_add_quota(j->plan, &quota_taken);
         if (!ends_before_the_next(j, waits)) j->quota_taken = j->plan->quota_taken;
         j->plan->quota_taken = NULL;
         struct api_placement_plan *place = j->plan->placement;

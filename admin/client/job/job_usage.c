@@ -217,14 +217,14 @@ static enum status fetch(struct cluster *c, const struct api_application *app,
                          struct api_job_usage_history_result **ret)
 {
     struct api_response *r;
-    enum status st = rpc_call(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, RPC_IF_KNOWN, &client.arena, &r);
+    enum status st = rpc_call(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
     if (!st) st = rpc_check(r);
     if (st) return st;
 
     struct api_job_usage_history_result *h = *ret = r->result ? r->result->job_usage_history_result : NULL;
     if (!h) {
-        (void)fail(STATUS_REFUSED, "The leading scheduler keeps no history of usage. That needs release 0.9 or later.");
-        return STATUS_REFUSED;
+        (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+        return STATUS_UNKNOWN;
     }
 
     uint32_t n = 0;

@@ -219,8 +219,8 @@ static enum status take_release(const struct api_response *r, const struct api_r
 {
     *ret = r->result ? r->result->release_result : NULL;
     if (*ret && (*ret)->release && (*ret)->release->application) return STATUS_OK;
-    (void)fail(STATUS_REFUSED, "The leading scheduler knows no applications. They need release 0.7 or later.");
-    return STATUS_REFUSED;
+    (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    return STATUS_UNKNOWN;
 }
 
 enum status release_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
@@ -242,7 +242,7 @@ static enum status look(struct follower *f, const struct api_release *started, s
     THRIFT_SET(&args, number, started->number);
     struct api_response *response;
     const struct api_release_result *now = NULL;
-    enum status st = rpc_call(f->cluster, API_METHOD_GET_RELEASE, &args, RPC_IF_KNOWN, a, &response);
+    enum status st = rpc_call(f->cluster, API_METHOD_GET_RELEASE, &args, RPC_REPEAT, a, &response);
     if (!st) st = rpc_check(response);
     if (!st) st = take_release(response, &now);
     if (st) return st;
@@ -338,20 +338,6 @@ static enum status confirm_data_jobs(struct cluster *c, struct api_revert_applic
     return STATUS_OK;
 }
 
-static enum status call_revert(struct cluster *c, const struct api_revert_application_args *args,
-                               const struct api_release_result **ret)
-{
-    if (!args->keep_data_jobs && !args->full_watch)
-        return release_call(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, ret);
-
-    /* An older scheduler must reject the call, and not ignore the argument. */
-    struct api_response *r;
-    enum status st = rpc_ask_strictly(c, API_METHOD_REVERT_APPLICATION, args, RPC_ONCE, &r);
-    if (st) return st;
-    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
-    return take_release(r, ret);
-}
-
 static enum status preview_revert(struct cluster *c, const struct api_revert_application_args *args)
 {
     enum status st = rpc_try(c, API_METHOD_REVERT_APPLICATION, args);
@@ -390,7 +376,7 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     if (!st) st = rpc_wait_ready(c);
     if (!st && options.dry_run) return preview_revert(c, &args);
     if (!st && !options.yes && !options.keep_data_jobs && user_can_be_asked()) st = confirm_data_jobs(c, &args);
-    if (!st) st = call_revert(c, &args, &started);
+    if (!st) st = release_call(c, API_METHOD_REVERT_APPLICATION, &args, RPC_ONCE, &started);
     if (st) return st;
 
     if (!client.json) printf("Reverting to release %d.\n", started->release->reverts_to);

@@ -115,7 +115,7 @@ static enum status send_call(struct follower *f, struct arena *a, struct api_res
 {
     if (!f->args.settings) {
         struct api_rebalance_job_args args = { f->args.job, f->args.restart_id };
-        return rpc_call(f->cluster, API_METHOD_REBALANCE_JOB, &args, RPC_IF_KNOWN, a, ret);
+        return rpc_call(f->cluster, API_METHOD_REBALANCE_JOB, &args, RPC_REPEAT, a, ret);
     }
 
     int64_t left_us = timeout_left_us();
@@ -157,10 +157,7 @@ static enum status follow(struct follower *f, struct arena *a, bool *ret_done)
         if (str_eq(status->restarts[i].id, f->args.restart_id)) r = &status->restarts[i];
     if (!r)
         return fail(STATUS_REFUSED, "The leading scheduler does not know the restart, so some instances may not have "
-                                    "been restarted. Is it Java Aurora, or an older release?");
-
-    if (!f->args.settings && !r->is_rebalance)
-        return fail(STATUS_REFUSED, "An older release has taken over, and moves no further instance.");
+                                    "been restarted. Is it Java Aurora?");
 
     print_progress(f, r);
     if (r->state == API_RESTART_STATE_RUNNING) {

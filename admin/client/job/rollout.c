@@ -1,6 +1,5 @@
 #include "admin/client/job/rollout.h"
 
-#include "admin/client/job/older_leader.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/line_diff.h"
 #include "admin/client/lib/output.h"
@@ -56,7 +55,6 @@ void rollout_warn_of_lost_order(uint32_t n_jobs)
 struct outcome {
     const char *message; /* NULL: there is no outcome yet */
     bool failed;
-    bool is_rolling_back;
     const struct api_job_status_result *status;
     const struct api_task_exit *exit; /* of the task whose output is shown */
 };
@@ -117,7 +115,6 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
         update_show_progress(&progress.text, d);
 
     enum api_job_update_status state = d->update->summary->state->status;
-    o->is_rolling_back = state == API_JOB_UPDATE_STATUS_ROLLING_BACK;
     if (o->status->awaits_promotion && update_is_active(state)) {
         if (output_is_terminal() && !output_is_for_people()) printf("\n");
         o->message = arena_strf(a,
@@ -332,13 +329,6 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool
     return st;
 }
 
-static void judge_deadline(struct stall *stall, struct arena *a, struct outcome *o)
-{
-    o->message = o->status->overdue.p;
-    if (!o->message) o->message = older_leader_overdue(stall, o->status, o->is_rolling_back, a);
-    o->failed = o->message != NULL;
-}
-
 enum status rollout_follow(const struct rollout *r)
 {
     static const char *const actions[] = { [API_DEPLOY_ACTION_NONE] = "No changes to",
@@ -355,7 +345,6 @@ enum status rollout_follow(const struct rollout *r)
 
     enum status st = STATUS_OK;
     bool is_over = false;
-    struct stall stall = { .cluster = r->cluster, .deadline_ms = r->deadline_ms };
     int64_t next_report_ms = 0;
     for (struct wait w = { 0 }; !st && !is_over && wait_round(&w);) {
         struct arena a = { 0 };
@@ -365,7 +354,10 @@ enum status rollout_follow(const struct rollout *r)
         bool reports = wait_elapsed_ms(&w) >= next_report_ms || timeout_left_us() <= 0;
         if (reports) next_report_ms = wait_elapsed_ms(&w) + REPORT_MS;
         st = poll_outcome(r, wait_elapsed_ms(&w), reports, &a, &o);
-        if (!st && !o.message && !r->stops_job && (reports || o.status->overdue.p)) judge_deadline(&stall, &a, &o);
+        if (!st && !o.message && !r->stops_job && o.status->overdue.p) {
+            o.message = o.status->overdue.p;
+            o.failed = true;
+        }
         if (!st) w.pause_ms = wait_prompt_ms(REPORT_MS, o.status->active);
         is_over = o.message != NULL;
         if (!st && is_over) st = print_outcome(r, &o);

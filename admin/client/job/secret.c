@@ -42,19 +42,11 @@ static enum status settle_environment(const struct verb *verb)
     return STATUS_OK;
 }
 
-/* An older scheduler must not skip the environment, and act on the secret of the whole role. */
-static enum status ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
-                       struct api_response **ret)
-{
-    if (o.environment) return rpc_ask_strictly(c, method, args, repeat, ret);
-    return rpc_ask(c, method, args, repeat, &client.arena, ret);
-}
-
 static enum status fetch_secrets(struct cluster *c, const char *role, struct api_secrets_result *ret)
 {
     struct api_response *r;
     struct api_list_secrets_args args = { .role = str_c(role), .environment = str_c(o.environment) };
-    enum status st = ask(c, API_METHOD_LIST_SECRETS, &args, RPC_REPEAT, &r);
+    enum status st = rpc_ask(c, API_METHOD_LIST_SECRETS, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (!r->result->secrets_result) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
     *ret = *r->result->secrets_result;
@@ -95,7 +87,7 @@ static enum status set(void)
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
-    if (!st) st = ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &r);
+    if (!st) st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
 
     warn_of_hashes(args.bytes);
@@ -313,7 +305,7 @@ static enum status restore(void)
                                             .environment = str_c(o.environment) };
     struct api_response *r;
     st = cluster_find(o.secret.cluster, &c);
-    if (!st) st = ask(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE, &r);
+    if (!st) st = rpc_ask(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
 
     if (client.json)
@@ -350,7 +342,7 @@ static enum status delete_secret(void)
     enum status st = settle_environment(&secret_delete);
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
-    if (!st) st = ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &r);
+    if (!st) st = rpc_ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
 
     if (client.json)

@@ -102,22 +102,6 @@ static void show_progress(struct transfer_watch *w, const struct api_volume_tran
 
 /* ---------------- asking the leader ---------------- */
 
-/* A leader of release 0.6.0 knows no earlier transfer. The volumes tell whether it was completed. */
-static void infer_outcome(struct api_volume_transfer *t, const struct api_volumes_result *r)
-{
-    struct str target_id = t->target_id.p ? t->target_id : t->id;
-    for (uint32_t i = 0; i < r->n_volumes; i++) {
-        const struct api_persistent_volume *v = &r->volumes[i];
-        if (!str_eq(v->id, target_id) || v->spare || v->state != API_VOLUME_STATE_READY) continue;
-        t->phase = API_TRANSFER_PHASE_SUCCEEDED;
-        t->target_id = v->id;
-        t->target_host = v->host;
-        return;
-    }
-    t->phase = API_TRANSFER_PHASE_FAILED;
-    t->message = STR("the scheduler has restarted, or another one has taken over");
-}
-
 static enum status look(struct transfer_watch *w)
 {
     struct arena a = { 0 };
@@ -144,8 +128,8 @@ static enum status look(struct transfer_watch *w)
     for (uint32_t i = 0; i < all->n_transfers; i++)
         if (str_eq(all->transfers[i].id, w->transfer.id)) now = &all->transfers[i];
     if (!now) {
-        now = thrift_clone(&api_volume_transfer_desc, &w->transfer, &a);
-        infer_outcome(now, all);
+        arena_release(&a);
+        return fail(STATUS_UNKNOWN, "The scheduler no longer lists the transfer. See 'aurora volume list'.");
     }
     w->has_target = false;
     for (uint32_t i = 0; i < all->n_volumes; i++)
@@ -163,11 +147,7 @@ enum status transfer_watch_begin(struct transfer_watch *w, enum api_method metho
 {
     struct api_response *r;
     enum status st = rpc_wait_ready(w->cluster);
-
-    /* An older scheduler must not skip `rehearse` and restore the copy, or skip `copyId` and export the volume. */
-    bool is_strict = w->is_rehearsal || w->is_download;
-    if (!st && is_strict) st = rpc_ask_strictly(w->cluster, method, args, RPC_ONCE, &r);
-    if (!st && !is_strict) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
+    if (!st) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
     if (!r->result || !r->result->volumes_result || !r->result->volumes_result->n_transfers)
         return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");

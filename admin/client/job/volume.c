@@ -1,5 +1,4 @@
 /* aurora volume list and delete */
-#include "admin/client/job/older_leader.h"
 #include "admin/client/job/backup_ages.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
@@ -251,8 +250,6 @@ static enum status delete_of_directory(void)
     if (o.with_data && !o.id) args.volume_id = STR("current");
     THRIFT_SET(&args, shared, true);
     enum status st = cluster_find(o.key.cluster, &c);
-    if (!st && !o.with_data && !o.id)
-        st = leader_require_safety_nets(c, "keeping the files as a spare", "--with-data deletes them for good.");
     if (!st) st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
     if (st) return st;
 

@@ -8,8 +8,7 @@
 
 #define SHARED_OPTION(watch) FLAG("shared", 0, &(watch).is_shared, "the key is ROLE/ENV/NAME of a shared directory")
 
-/* Sets `instance` and `shared` in the arguments of a call. An earlier release skips `shared`, and rejects the
- * number. */
+/* Sets `instance` and `shared` in the arguments of a call. */
 #define TARGET_SET(args, w)                                                                                            \
     do {                                                                                                               \
         (args)->shared = (args)->has_shared = (w)->is_shared;                                                          \

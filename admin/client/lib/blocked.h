@@ -6,7 +6,7 @@
 
 extern const struct option blocked_options[];
 
-/* Except for a drain, a request has the field evenIfBlocked only if this is true: older leaders do not know it. */
+/* Except for a drain, a request has the field evenIfBlocked only if this is true: Java Aurora does not know it. */
 bool goes_ahead_if_blocked(void);
 /* As if the option had been given. */
 void go_ahead_if_blocked(void);

@@ -1,4 +1,4 @@
-/* Shows why a job waits or fails, from the scheduler's getJobStatus and explain. A Java scheduler or an older release
+/* Shows why a job waits or fails, from the scheduler's getJobStatus and explain. A Java scheduler
  * lacks these methods, so nothing here makes a subcommand fail. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_DIAGNOSIS_H
 #define AURORA_ADMIN_CLIENT_LIB_DIAGNOSIS_H

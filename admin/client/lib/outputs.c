@@ -105,24 +105,6 @@ static int64_t byte_count(const struct node *piece, const char *name)
     return field ? (int64_t)field->number : 0;
 }
 
-enum status output_gap_of_older_leader(struct cluster *c, const char *path, int64_t *ret_resume)
-{
-    struct arena a = { 0 };
-    const struct node *piece;
-    const char *why;
-    const char *mark_path = arena_strf(&a, "%s&offset=%d&length=%d", path, OUTPUT_HEAD_BYTES, OUTPUT_MARK_BYTES).p;
-    enum status st = ask(c, mark_path, &a, &piece, &why);
-    const struct node *mark = node_member(piece, "data");
-    *ret_resume = mark ? output_mark_parse(mark->string) : 0;
-
-    /* A mark that points past the end is the task's own output. */
-    if (*ret_resume) st = ask(c, arena_strf(&a, "%s&length=1", path).p, &a, &piece, &why);
-    if (piece && *ret_resume > byte_count(piece, "size")) *ret_resume = 0;
-    if (!st && !piece) st = STATUS_FAILED;
-    arena_release(&a);
-    return st;
-}
-
 static void skip_gap(struct output *o, int64_t from, int64_t resume)
 {
     /* The end of an incomplete line is gone, so the line counts as removed. */
@@ -154,7 +136,7 @@ static void pass_lines(struct output *o, struct str data, output_line_cb fn, voi
     }
 }
 
-static enum status take_piece(struct output *o, const struct node *piece, output_line_cb fn, void *arg, bool *ret_more)
+static void take_piece(struct output *o, const struct node *piece, output_line_cb fn, void *arg, bool *ret_more)
 {
     struct str data = node_member(piece, "data")->string;
     int64_t from = byte_count(piece, "offset"), next = byte_count(piece, "next"), size = byte_count(piece, "size");
@@ -163,29 +145,13 @@ static enum status take_piece(struct output *o, const struct node *piece, output
         skip_gap(o, from, next);
         if (!o->pause_at) o->pause_at = size;
         *ret_more = next < size;
-        return STATUS_OK;
-    }
-
-    int64_t resume = 0;
-    if (output_can_have_gap(str_c(o->file)) && output_needs_mark(data, from, next)) {
-        enum status st = output_gap_of_older_leader(o->cluster, o->path, &resume);
-        if (st == STATUS_FAILED) {
-            o->error = "The agent does not respond";
-            return STATUS_OK;
-        }
-        if (st) return st;
-    }
-    if (output_meets_gap(from, next, resume)) {
-        skip_gap(o, from, resume);
-        *ret_more = true;
-        return STATUS_OK;
+        return;
     }
 
     pass_lines(o, data, fn, arg);
     o->removed += byte_count(piece, "removedBefore");
     *ret_more = next < size && next != o->next;
     o->next = next;
-    return STATUS_OK;
 }
 
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more)

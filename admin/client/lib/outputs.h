@@ -49,9 +49,4 @@ void output_end(struct output *o, output_line_cb fn, void *arg);
  * they begin inside a traceback, its head comes first. */
 void output_tail(struct cluster *c, struct str task_id, const char *sidecar, unsigned n_lines, struct buf *out);
 
-/* A leader before 0.6.0 serves the mark and the zeros of trimmed output as data. Call this after reading data for which
- * output_needs_mark() holds. *ret_resume: the end of the gap; 0 if there is none, or if the leader handles it.
- * Returns STATUS_FAILED without a message if the agent does not tell. */
-enum status output_gap_of_older_leader(struct cluster *c, const char *path, int64_t *ret_resume);
-
 #endif

@@ -71,7 +71,7 @@ static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct 
     if (x->is_explained && x->status != 200) return FORBIDDEN;
     if (x->status == 401 && x->cluster->token) {
         buf_addf(&x->error,
-                 "%s did not take the token: HTTP status 401. Tokens need release 0.7, and a proxy must pass the "
+                 "%s did not take the token: HTTP status 401. Java Aurora has no tokens, and a proxy must pass the "
                  "header Authorization on.",
                  x->cluster->url);
         return FORBIDDEN;
@@ -91,7 +91,7 @@ static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct 
     struct str body = { buf_cstr(&x->answer), (uint32_t)x->answer.len };
     int err = read_answer(body, a, ret);
     if (err == ERR_UNSUPPORTED) {
-        buf_addf(&x->error, "%s cannot execute this call. Is it Java Aurora, or an older release?", x->cluster->url);
+        buf_addf(&x->error, RPC_UNKNOWN_CALL, x->cluster->url);
         return NO_SUCH_METHOD;
     }
     if (err) {
@@ -258,7 +258,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .is_once = repeat == RPC_ONCE,
                                    .may_write = may_write(m),
-.is_retried = repeat != RPC_ONCE,
+                                   .is_retried = repeat != RPC_ONCE,
                                    .has_secret = method == API_METHOD_SET_SECRET };
         note("%s: %s", c->name, m->name);
         http_run(&x);
@@ -312,8 +312,7 @@ enum status rpc_ask(struct cluster *c, enum api_method method, const void *args,
 }
 
 /* *ret stays NULL if the scheduler lacks the route or the method. */
-static enum status ask_on_v1(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
-                             struct api_response **ret)
+static enum status ask_on_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
 {
     struct arena *a = &client.arena;
     const struct tmethod *m = &api_methods[method];
@@ -325,10 +324,8 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
                                            .path = arena_strf(a, "/api/v1/%s", m->name).p,
                                            .body = arena_str(a, str_c(buf_cstr(&json))),
                                            .content_type = "application/json",
-                                           .is_once = repeat == RPC_ONCE,
-                                           .may_write = may_write(m),
-.is_retried = repeat != RPC_ONCE,
-                                           .has_secret = method == API_METHOD_SET_SECRET };
+                                           .is_once = true,
+                                           .may_write = may_write(m) };
     buf_release(&json);
 
     for (struct wait w = retries; wait_round(&w);) {
@@ -345,7 +342,7 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
             if (!(*ret)->result) (*ret)->result = ARENA_NEW(a, struct api_result);
             return rpc_check(*ret);
         }
-        enum status st = status_of(c, o, repeat, why.p, w.rounds == 1);
+        enum status st = status_of(c, o, RPC_ONCE, why.p, w.rounds == 1);
         cluster_forget_url(c);
         if (st) return st;
     }
@@ -354,19 +351,9 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
 
 enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
 {
-    enum status st = ask_on_v1(c, method, args, RPC_ONCE, ret);
+    enum status st = ask_on_v1(c, method, args, ret);
     if (st || *ret) return st;
     return rpc_ask(c, method, args, RPC_ONCE, &client.arena, ret);
-}
-
-enum status rpc_ask_strictly(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
-                             struct api_response **ret)
-{
-    enum status st = ask_on_v1(c, method, args, repeat, ret);
-    if (st) return st;
-    if (!*ret) return fail(STATUS_UNKNOWN, "%s has no /api/v1/%s.", c->url, api_methods[method].name);
-    take_warnings(*ret);
-    return STATUS_OK;
 }
 
 enum status rpc_wait_ready(struct cluster *c)

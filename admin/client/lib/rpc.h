@@ -18,8 +18,11 @@
 #include "api.gen.h"
 
 /* RPC_ONCE: for a call that must not happen twice. If its fate is unknown, the result is STATUS_NETWORK.
- * RPC_IF_KNOWN: as RPC_REPEAT, but a scheduler that lacks the method counts as responding OK, without a result. */
+ * RPC_IF_KNOWN: as RPC_REPEAT, but Java Aurora, if it lacks the method, counts as responding OK, without a result. */
 enum rpc_repeat { RPC_ONCE, RPC_REPEAT, RPC_IF_KNOWN };
+
+/* The message for a scheduler that lacks a method or a route. It takes the scheduler's URL. */
+#define RPC_UNKNOWN_CALL "%s cannot execute this call. Is it Java Aurora?"
 
 /* args is the struct of the method's arguments. Returns STATUS_OK if there is an answer, also
  * one that refuses. The answer lives in the arena. */
@@ -33,9 +36,6 @@ enum status rpc_ask(struct cluster *c, enum api_method method, const void *args,
 /* As rpc_ask() with RPC_ONCE, but on /api/v1, where some of Aurora's methods report more. A scheduler without that
  * route is called on /api. The answer lives in client.arena. */
 enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret);
-/* As rpc_ask(), but only on /api/v1, where a scheduler rejects an argument that it does not know. */
-enum status rpc_ask_strictly(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
-                             struct api_response **ret);
 /* Asks whether the scheduler would accept this call, for --dry-run. Nothing changes. If it would not, prints the reason
  * and returns STATUS_REFUSED. A Java scheduler cannot say, which counts as a yes. */
 enum status rpc_try(struct cluster *c, enum api_method method, const void *args);

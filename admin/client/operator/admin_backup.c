@@ -47,7 +47,7 @@ static enum status ask_v1(enum api_method method, const void *args, struct api_r
     return st ? st : rpc_ask_v1(c, method, args, ret);
 }
 
-/* Aurora and releases before 0.6.0 respond with OK even if they have written nothing. */
+/* Java Aurora responds with OK even if it has written nothing. */
 static enum status guess_newest(struct str *ret)
 {
     struct api_list_backups_result all;

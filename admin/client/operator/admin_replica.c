@@ -48,9 +48,7 @@ static void print_summary(const struct api_replica_group *g)
         printf("The group has %s", plural((uint64_t)(g->places - g->vacancies), "voter"));
     if (g->vacancies) printf(" and %s", plural((uint64_t)g->vacancies, "vacant place"));
     printf("; quorum %d, epoch %lld, feature level %d.\n", g->quorum, (long long)g->epoch, g->features);
-    if (g->older_members)
-        printf("Not listed: %s of Java Aurora or a release up to 0.2.0.\n",
-               plural((uint64_t)g->older_members, "scheduler"));
+    if (g->older_members) printf("Not listed: %s of Java Aurora.\n", plural((uint64_t)g->older_members, "scheduler"));
 }
 
 /* ---- list ---- */
@@ -140,8 +138,7 @@ static enum status find_replica(const char *name, enum replica_kind kind, const 
         buf_release(&why);
         if (!err) return STATUS_OK;
         if ((*ret_group)->older_members) {
-            say("The group cannot be changed while it has schedulers of Java Aurora or a release up to 0.2.0; upgrade "
-                "them first.");
+            say("The group cannot be changed while it has schedulers of Java Aurora; upgrade them first.");
             return STATUS_REFUSED;
         }
         if (err != ERR_NOT_FOUND || kind != REPLICA_KIND_NEWCOMER) break;
@@ -260,41 +257,21 @@ const struct verb replica_remove = {
 
 /* ---- replace ---- */
 
-/* A leader of release 0.3.0 rejects its own replacement, so that takes an addition and a removal. If that was
- * interrupted, the new replica is the latest voter of a group of even size. */
-static bool needs_two_calls(const struct api_replica_group *g, uint32_t old_id, uint32_t new_id)
-{
-    const struct api_replica *old = replica_with_id(g, old_id), *new = replica_with_id(g, new_id);
-    if (!old || !old->voter || old == new || g->open) return false;
-    if (!new || !new->voter) return old->leads;
-    return g->places % 2 == 0 && new - g->replicas == g->places - 1;
-}
-
-static enum status replace_voter(uint32_t old_id, uint32_t new_id, bool in_two_calls, struct api_response **ret)
-{
-    struct api_replace_replica_args args = { replica_id_text(old_id, &client.arena),
-                                             replica_id_text(new_id, &client.arena) };
-    if (!in_two_calls) return call_group(API_METHOD_REPLACE_REPLICA, &args, ret);
-    enum status st = add_voter(new_id, ret);
-    return st ? st : remove_voter(old_id, ret);
-}
-
-/* A rejection is final unless the newcomer has another id now (see add_replica()), or a failover has made the old
- * replica the leader. */
+/* A rejection is final unless the newcomer has another id now (see add_replica()). */
 static enum status replace_with_retries(uint32_t old_id)
 {
     struct api_response *r = NULL;
     uint32_t new_id = 0;
-    bool in_two_calls = false;
     enum status st = STATUS_REFUSED;
     while (st == STATUS_REFUSED) {
         const struct api_replica_group *g;
         uint32_t rejected_id = new_id;
         st = find_replica(new_name, REPLICA_KIND_NEWCOMER, &g, &new_id);
         if (st) return st;
-        if (r && new_id == rejected_id && (in_two_calls || !needs_two_calls(g, old_id, new_id))) return rpc_check(r);
-        in_two_calls = needs_two_calls(g, old_id, new_id);
-        st = replace_voter(old_id, new_id, in_two_calls, &r);
+        if (r && new_id == rejected_id) return rpc_check(r);
+        struct api_replace_replica_args args = { replica_id_text(old_id, &client.arena),
+                                                 replica_id_text(new_id, &client.arena) };
+        st = call_group(API_METHOD_REPLACE_REPLICA, &args, &r);
     }
     if (st) return st;
     struct str done =

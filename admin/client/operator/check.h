@@ -38,7 +38,7 @@ struct check_agent {
     const char *id, *host, *program, *version;
     const char *selector; /* the value of a constraint "host" that matches it */
     const char *problem;  /* why its flags were not read, or "" */
-    const char *access;   /* to a read without a login: "open", "closed" or "unknown"; "" from an older release */
+    const char *access;   /* to a read without a login: "open", "closed" or "unknown" */
     bool is_active, is_dedicated;
     struct check_cell *cells; /* one for each feature; equal agents share them until they are probed */
 };

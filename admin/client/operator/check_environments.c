@@ -6,12 +6,12 @@
 
 enum { MOST_SHOWN = 50 };
 
-/* NULL if the call fails, or the scheduler is too old for it. */
+/* NULL if the call fails. */
 static const struct api_result *ask(const struct check *c, enum api_method method, const void *args)
 {
     struct api_response *r;
     struct arena *a = &client.arena;
-    if (rpc_call(c->cluster, method, args, RPC_IF_KNOWN, a, &r) || !r) return NULL;
+    if (rpc_call(c->cluster, method, args, RPC_REPEAT, a, &r) || !r) return NULL;
     return r->response_code == API_RESPONSE_CODE_OK ? r->result : NULL;
 }
 

@@ -110,8 +110,7 @@ static const struct node *fetch_report(struct check *c, const char *inquiry)
             "The scheduler denied access (HTTP status %ld). Check its credentials in ~/.aurora/passwords or ~/.netrc.",
             page.status);
     else
-        check_add_finding(c, LEVEL_UNKNOWN, NULL,
-                          "The scheduler has no check (HTTP status %ld). Is it Java Aurora, or an older release?",
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler has no check (HTTP status %ld). Is it Java Aurora?",
                           page.status);
     return NULL;
 }
@@ -294,12 +293,6 @@ void check_read_problems(struct check *c, const struct hosts *only)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The leader's problems cannot be read (HTTP status %ld).",
                           page.status);
     for (const struct node *n = check_first(status, "problems"); n; n = n->next) read_problem(c, n, only);
-
-    /* A leader up to 0.5.0 has no list. */
-    if (!node_member(status, "problems") && check_number(c->voters, "reachable") < check_number(c->voters, "places"))
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "Only %.0f of %.0f voters can be reached. See 'aurora_admin replica list'.",
-                          check_number(c->voters, "reachable"), check_number(c->voters, "places"));
     if (only->n) return;
 
     if (check_number(status, "omittedProblems") > 0)

@@ -173,10 +173,6 @@ static void judge_volumes(struct check *c, const struct server *s)
 
 static void judge_server(struct check *c, const struct node *report, const char *given)
 {
-    if (!node_member(report, "servers")) {
-        check_add_finding(c, LEVEL_UNKNOWN, NULL, "--may-stop needs a leader of version 0.8.0 or later.");
-        return;
-    }
     if (check_number(report, "registered") == 0) {
         check_add_finding(c, LEVEL_CRITICAL, NULL, "masters: the leader is not connected to one.");
         return;

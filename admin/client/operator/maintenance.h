@@ -31,7 +31,7 @@ struct pinned_count {
     const struct api_pinned_instance *instances; /* all */
     bool needs_consent;                          /* the drain would wait for one of them */
 };
-/* Warns of the instances that no other host can run. An older scheduler reports none. */
+/* Warns of the instances that no other host can run. Java Aurora reports none. */
 struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
 /* NULL if the host is unknown. */
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);

@@ -20,7 +20,7 @@ static const struct option options[] = {
 
 struct overview {
     struct cluster *cluster;
-    const struct node *replicas, *voters, *agents; /* of /api/v1/cluster; older releases have no voters */
+    const struct node *replicas, *voters, *agents; /* of /api/v1/cluster */
     struct api_cluster_status_result *status;
 };
 
@@ -81,17 +81,6 @@ static void print_replicas(const struct node *replicas)
     table_print(&table);
 }
 
-/* The table has only the replicas that are registered, so a voter that has been down for a while is not in it. A
- * leader up to 0.5.0 does not list that as a problem. */
-static void print_missing_voters(const struct node *voters)
-{
-    double places = number_of(voters, "places"), reachable = number_of(voters, "reachable");
-    double quorum = number_of(voters, "quorum");
-    if (reachable >= places) return;
-    printf("\nOnly %.0f of %.0f voters can be reached, and a write needs %.0f. See 'aurora_admin replica list'.\n",
-           reachable, places, quorum);
-}
-
 enum { TERMINAL_TIMEOUT_SECS = 5, MAX_TIMEOUT_SECS = 86400 };
 
 static double timeout_secs = -1; /* -1: not given */
@@ -150,7 +139,6 @@ static enum status show_status(void)
     if (n_absent) printf(" (%d inactive)", n_absent);
     printf("\n");
     if (node_count(o.replicas) > 1 || !output_is_for_people()) print_replicas(o.replicas);
-    if (o.voters && !o.status->has_problems) print_missing_voters(o.voters);
     troubles_print(o.cluster, o.status);
     return STATUS_OK;
 }

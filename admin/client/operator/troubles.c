@@ -176,8 +176,7 @@ static void gather_troubles(const struct report *o, struct map *subjects)
         add_trouble(subjects, subject_text(o, p), label.p, p->reason);
     }
 
-    /* A job's state is shown only if it has no problem: after a single crash, while a canary awaits its promotion, or
-     * under a leader up to 0.5.0, which has no list of problems. */
+    /* A job's state is shown only if it has no problem: after a single crash, or while a canary awaits its promotion. */
     for (uint32_t i = 0; i < s->n_attention; i++) {
         const struct api_job_attention *a = &s->attention[i];
         const char *job = job_text(o->cluster->name, a->job);
@@ -196,7 +195,7 @@ static void print_list(const struct report *o)
     struct map subjects = { 0 };
     gather_troubles(o, &subjects);
     if (!subjects.first) {
-        printf("\n%s\n", o->status->has_problems ? "No problems." : "No job needs attention.");
+        printf("\nNo problems.\n");
         return;
     }
 

@@ -6,7 +6,6 @@
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
-#include "core/launch/output_gap.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -27,7 +26,7 @@ enum status proxy_check_release(struct cluster *c)
     enum status st = rpc_get(c, "/api/v1/exec/input", &body, &http);
     buf_release(&body);
     if (st || http == HTTP_METHOD_NOT_ALLOWED) return st;
-    return fail(STATUS_UNKNOWN, "%s cannot execute this command. Is it Java Aurora, or an older release?", c->url);
+    return fail(STATUS_UNKNOWN, RPC_UNKNOWN_CALL, c->url);
 }
 
 bool task_has_sandbox(const struct api_scheduled_task *t)
@@ -90,39 +89,12 @@ struct transfer {
     enum status stopped; /* why the client has ended it */
 };
 
-static enum status check_suspect_data(struct download *d)
-{
-    struct arena a = { 0 };
-    int64_t resume;
-    const char *path = output_path("output", d->task_id, d->sidecar, "file", d->file, &a);
-    enum status st = output_gap_of_older_leader(d->cluster, path, &resume);
-    arena_release(&a);
-    if (st == STATUS_FAILED && !d->quiet) return fail(st, "The agent does not respond.");
-    if (st || !output_meets_gap(d->suspect_from, d->suspect_to, resume)) return st;
-
-    d->gap = (struct download_gap){ .bytes = resume - d->suspect_from, .end = resume, .was_passed_on = true };
-    return STATUS_FAILED;
-}
-
 static bool on_piece(struct str piece, void *transfer)
 {
     struct transfer *t = transfer;
     struct download *d = t->d;
-    int64_t end = d->offset + piece.n;
-
-    /* Only the check after the transfer is conclusive. This one saves reading a gap of any size. */
-    if (end > OUTPUT_HEAD_BYTES && output_can_have_gap(str_c(d->file)) && output_needs_mark(piece, d->offset, end)) {
-        bool is_first = !d->suspect_to;
-        d->suspect_to = end;
-        if (is_first) {
-            d->suspect_from = d->offset;
-            t->stopped = check_suspect_data(d);
-        }
-    }
-    if (t->stopped) return false;
-
     if (!d->on_data(piece, d->arg)) t->stopped = STATUS_CRASH;
-    d->offset = end;
+    d->offset += piece.n;
     return !t->stopped;
 }
 
@@ -155,8 +127,6 @@ enum status proxy_download(struct download *d)
                                    .only_success = true,
                                    .arg = &t };
         http_run(&x);
-        if (!t.stopped && d->suspect_to) t.stopped = check_suspect_data(d);
-        if (!t.stopped || d->gap.bytes) d->suspect_from = d->suspect_to = 0;
 
         bool is_transient = !x.status || x.status == 429 || x.status == 503;
         failures = d->offset > from ? 0 : failures + 1;

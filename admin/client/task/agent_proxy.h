@@ -8,7 +8,7 @@
 /* A command that a signal has ended has this exit status plus the signal's number, as in a shell. */
 enum { STATUS_SIGNAL_BASE = 128 };
 
-/* Fails unless the scheduler has the routes that are new in release 0.3.0. An older one ignores their parameters. */
+/* Fails if the scheduler lacks the routes to agents, as Java Aurora does. */
 enum status proxy_check_release(struct cluster *c);
 
 enum task_choice {
@@ -41,10 +41,7 @@ struct download {
     struct download_gap {
         int64_t bytes; /* 0: the last call has met no gap */
         int64_t end;
-        bool was_passed_on; /* a leader before 0.6.0 may have served some of it as data */
     } gap;
-    /* The data that such a leader may have read from a gap, until they are checked. Both 0: there are none. */
-    int64_t suspect_from, suspect_to;
 };
 /* Reads the file up to its present end. A transfer that breaks is resumed. If trimming has removed a part of what it
  * should read, it sets `gap` and returns STATUS_FAILED without a message. */

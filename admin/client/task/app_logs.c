@@ -25,7 +25,7 @@ static const struct api_application *find_application(const struct api_applicati
 static enum status add_jobs(const struct api_response *r)
 {
     if (!r->result || !r->result->applications_result)
-        return fail(STATUS_REFUSED, "This scheduler has no applications. They need release 0.7.0.");
+        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
     const struct api_application *app = find_application(r->result->applications_result);
     if (!app) return fail(STATUS_PARAMETER, "Application %s was not found. See 'aurora app list'.", application.text);
 
@@ -41,7 +41,7 @@ static enum status select_jobs(void)
     struct arena a = { 0 };
     struct api_list_applications_args args = { .role = application.job.role };
     struct api_response *r;
-    enum status st = rpc_call(cluster, API_METHOD_LIST_APPLICATIONS, &args, RPC_IF_KNOWN, &a, &r);
+    enum status st = rpc_call(cluster, API_METHOD_LIST_APPLICATIONS, &args, RPC_REPEAT, &a, &r);
     if (!st) st = rpc_check(r);
     if (!st) st = add_jobs(r);
     arena_release(&a);

@@ -177,7 +177,7 @@ static int compare_origins(const void *a, const void *b)
     return str_cmp(((const struct api_task_origin *)a)->task_id, ((const struct api_task_origin *)b)->task_id);
 }
 
-/* With its tasks sorted by id. NULL if the scheduler does not tell, as before 0.7.0. */
+/* With its tasks sorted by id. NULL if the scheduler does not tell. */
 static const struct api_task_history_result *history_of(struct look *l)
 {
     if (l->has_asked) return l->history;

@@ -1,7 +1,6 @@
 #include "admin/client/task/one_off_job.h"
 
 #include "admin/client/compose/item.h"
-#include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/http.h"
@@ -162,10 +161,9 @@ static enum status read_like(struct cluster *c, const struct one_off *job, const
     rpc_resume_warnings(NULL);
     if (st) return st;
 
-    /* The export omits an owner that the job only keeps, and a new job would get another. An older leader gives
-     * every job to its role, and rejects the field. */
+    /* The export omits an owner that the job only keeps, and a new job would get another. */
     const struct launch_plan *plan = launch_plan_make(description->task_config, &client.arena);
-    *ret_owned_by_role = plan->kind == LAUNCH_DOCKER && plan->owner == OWNER_ROLE && !leader_is_older(c);
+    *ret_owned_by_role = plan->kind == LAUNCH_DOCKER && plan->owner == OWNER_ROLE;
 
     struct buf text = { 0 };
     const char *at, *why;

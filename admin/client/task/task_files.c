@@ -135,18 +135,11 @@ static enum status download_kept_output(struct download *d)
     if (o.whole)
         return fail(STATUS_FAILED, "%s: at least %lld bytes of output were removed. A task with more disk keeps more.",
                     d->file, removed);
-    if (d->gap.was_passed_on)
-        return fail(
-            STATUS_FAILED,
-            "%lld bytes of output were removed. For the rest, use 'aurora task logs --all', or upgrade the schedulers.",
-            removed);
 
     warn("%s: at least %lld bytes of output were removed; a line marks the place. A task with more disk keeps more.",
          d->file, removed);
     d->skips_gaps = true;
-    enum status st = proxy_download(d);
-    if (d->gap.bytes) return fail(st, "An older scheduler has become the leader. Use 'aurora task logs --all'.");
-    return st;
+    return proxy_download(d);
 }
 
 static enum status download_file(void)
