@@ -50,23 +50,6 @@ static struct str config_references_state(const struct page *p)
     return STR("off");
 }
 
-/* Lists the settings with which version 0.7.0 would not start. */
-static void write_settings_of_0_8(struct page *p)
-{
-    static const char *const new_flags[] = { "data_disk_marker", "job_addresses",       "reject_unplaceable_jobs",
-                                             "web_url",          "closed_environments", "allowed_host_ports" };
-    const struct settings *s = p->view->settings;
-    json_begin_array_field(p->out, "settingsOf08");
-    for (enum flag_id id = 0; s->flags && id < FLAG_COUNT; id++)
-        for (size_t i = 0; s->flags->v[id].given && i < sizeof(new_flags) / sizeof(*new_flags); i++)
-            if (strcmp(flag_name(id), new_flags[i]) == 0) json_add_string_element(p->out, str_c(new_flags[i]));
-
-    bool has_heartbeat = false;
-    for (uint32_t i = 0; i < s->notify.n; i++) has_heartbeat |= s->notify.receivers[i].format == NOTIFY_HEARTBEAT;
-    if (has_heartbeat) json_add_string_element(p->out, STR("heartbeat"));
-    json_end_array(p->out);
-}
-
 void page_release(struct page *p)
 {
     uint32_t disabled = disabled_features(p);
@@ -77,7 +60,6 @@ void page_release(struct page *p)
     json_add_string_field(p->out, "access", str_c(access_name(access)));
     json_add_string_field(p->out, "https", https_state(p));
     json_add_string_field(p->out, "configReferences", config_references_state(p));
-    write_settings_of_0_8(p);
     json_add_name(p->out, STR("off"));
     buf_addc(p->out, '{');
     for (enum agent_feature_id id = 0; id < N_FEATURES; id++)

@@ -55,10 +55,9 @@ struct finding {
 
 struct check_scheduler {
     const char *address;
-    const char *release;                /* "": unknown */
-    const char *access;                 /* as that of an agent */
-    const char *config_references;      /* as in /release; "": unknown */
-    const struct node *settings_of_0_8; /* the first element of that list in /release; NULL: none */
+    const char *release;           /* "": unknown */
+    const char *access;            /* as that of an agent */
+    const char *config_references; /* as in /release; "": unknown */
 };
 
 struct check {

@@ -133,9 +133,8 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
     other.others = other.stand_in = NULL;
     struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
     const char *release = page.status == 200 ? check_string(page.root, "release") : "";
-    c->schedulers[c->n_schedulers++] =
-        (struct check_scheduler){ origin, release, check_string(page.root, "access"),
-                                  check_string(page.root, "configReferences"), check_first(page.root, "settingsOf08") };
+    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access"),
+                                                                 check_string(page.root, "configReferences") };
 
     /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
     if (!*release && page.status != 404) {
@@ -156,8 +155,7 @@ static void read_schedulers(struct check *c, const struct node *report)
     c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
     c->schedulers[c->n_schedulers++] =
         (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
-                                  check_string(leader, "access"), check_string(leader, "configReferences"),
-                                  check_first(leader, "settingsOf08") };
+                                  check_string(leader, "access"), check_string(leader, "configReferences") };
 
     const char *scheme = cluster_scheme_of_others(c->cluster, node_member(report, "others"));
     for (const struct node *other = check_first(report, "others"); other; other = other->next)
