@@ -127,9 +127,6 @@ A token, which takes precedence over other logins.
 .B AURORA_CONFIG_ROOT
 The directory of clusters.json. Default: /etc/aurora.
 .TP
-.B AURORA_LAYOUT
-"terminal" gives a pipe the shorter text that a terminal gets. "script" gives a terminal the stable text of a pipe.
-.TP
 .B NO_COLOR
 If set, output has no colours.
 .SH FILES

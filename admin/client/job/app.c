@@ -73,11 +73,10 @@ static int compare_keys(const void *a, const void *b)
                           ((const struct api_application *)b)->key);
 }
 
-/* Programs that watch for "degraded" must still find an application that is down. */
 static const char *state_text(const struct api_application *app)
 {
     if (app->destroying) return "destroying";
-    if (app->is_down && output_is_for_people()) return "down";
+    if (app->is_down) return "down";
     return enum_words(&api_application_state_enum, app->state);
 }
 

@@ -42,7 +42,7 @@ struct listing {
 static const char *availability_text(const struct api_job_status_result *s)
 {
     /* Between its runs, a job lacks no instance. */
-    if (!s->is_service && !s->active && output_is_for_people()) return "-";
+    if (!s->is_service && !s->active) return "-";
     return arena_strf(&client.arena, "%d/%d", s->available, s->wanted).p;
 }
 

@@ -11,8 +11,7 @@
 #include <stdlib.h>
 
 /* A service that fails again and again has many old tasks; people want the newest. */
-#define ENDED_SHOWN 10
-#define ENDED_SHOWN_TO_PEOPLE 3
+#define ENDED_SHOWN 3
 #define JOBS_SUGGESTED 3
 
 static struct job_pattern pattern;
@@ -130,7 +129,7 @@ static const char *message_text(struct str message)
     static const char anonymous[] = " by " ANONYMOUS_USER;
     if (!message.p) return "";
     const char *at = strstr(message.p, anonymous);
-    if (!at || !output_is_for_people()) return message.p;
+    if (!at) return message.p;
     return arena_strf(&client.arena, "%.*s by a user%s", (int)(at - message.p), message.p, at + strlen(anonymous)).p;
 }
 
@@ -159,17 +158,17 @@ static int by_end(const void *a, const void *b)
 /* Active tasks by instance, others by time. The headings are those of Aurora's client. */
 static void print_some(const struct tasks *l, bool active, reasons all)
 {
-    uint32_t n = 0, most = output_is_for_people() ? ENDED_SHOWN_TO_PEOPLE : ENDED_SHOWN;
+    uint32_t n = 0;
     struct table_out t = { .colour_column = 1 };
     if (!active && l->n) qsort(l->v, l->n, sizeof(*l->v), by_end);
     table_row(&t, "INSTANCE", "STATE", "FOR", "HOST", "MESSAGE", NULL);
     for (uint32_t i = 0; i < l->n; i++) {
         if (status_is_active(l->v[i].status) != active) continue;
-        if (active || n < most) add_row(&t, &l->v[i], all);
+        if (active || n < ENDED_SHOWN) add_row(&t, &l->v[i], all);
         n++;
     }
     printf("%s tasks (%u):%s\n", active ? "Active" : "Inactive", n,
-           !active && n > most ? " the newest; --json has all" : "");
+           !active && n > ENDED_SHOWN ? " the newest; --json has all" : "");
     if (n)
         table_print(&t);
     else
@@ -265,23 +264,14 @@ static void print_tasks(const struct found_job *job, const struct tasks *l, cons
     add_coloured(&head, BOLD, job->text);
     print_buf(&head);
 
-    /* People get the verdict and its cause first, and the past last. */
-    if (status && output_is_for_people()) {
+    /* The verdict and its cause come first, and the past last. Java Aurora gives no status. */
+    if (status) {
         print_verdict(job->cluster, status);
         print_cause(job->cluster, status);
-        print_some(l, true, find_reasons(job, l, a));
-        print_details(status, a);
-        print_some(l, false, NULL);
-        return;
     }
-
-    /* Scripts may depend on the lists coming first, and on the verdict coming last. */
     print_some(l, true, find_reasons(job, l, a));
+    if (status) print_details(status, a);
     print_some(l, false, NULL);
-    if (!status) return;
-    print_details(status, a);
-    print_cause(job->cluster, status);
-    print_verdict(job->cluster, status);
 }
 
 /* ---- the verb ---- */
@@ -344,10 +334,9 @@ static enum status nothing_found(void)
 static enum status only_runs_found(struct cluster *c, const struct api_job_status_result *status)
 {
     if (!client.json) {
-        if (output_is_for_people()) print_verdict(c, status);
+        print_verdict(c, status);
         print_details(status, &client.arena);
         print_cause(c, status);
-        if (!output_is_for_people()) print_verdict(c, status);
         return fail(STATUS_PARAMETER, "Found no tasks of %s\nThe job exists; with --allow-no-tasks this is no error.",
                     pattern_text());
     }

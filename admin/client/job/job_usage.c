@@ -66,16 +66,15 @@ static const char *minute_text(int64_t ms)
     return arena_strf(&client.arena, "%.16s", time_text(ms)).p;
 }
 
-/* People get the limit that `task top` shows. Programs read the job's own, which is also all that 0.9 tells. */
+/* The limit that `task top` shows, if the scheduler knows it. */
 static int64_t shown_limit_mb(int64_t ram_limit_mb, int64_t enforced_ram_mb)
 {
-    return output_is_for_people() && enforced_ram_mb ? enforced_ram_mb : ram_limit_mb;
+    return enforced_ram_mb ? enforced_ram_mb : ram_limit_mb;
 }
 
 static void add_heading(struct table_out *table, const char *first, const char *last)
 {
-    const char *limit = output_is_for_people() ? "LIMIT" : "RAM";
-    table_row(table, first, "CPUS", "PEAK", "MEMORY", limit, "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", last,
+    table_row(table, first, "CPUS", "PEAK", "MEMORY", "LIMIT", "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", last,
               NULL);
 }
 
@@ -99,31 +98,27 @@ static const char *notes_text(const struct api_usage_row *r)
 
 /* ---- tables ---- */
 
-/* `aurora run` and the probes of `aurora_admin check` give each of their jobs a new name, and remove it. Programs may
- * add up the rows, so they get all. */
+/* `aurora run` and the probes of `aurora_admin check` give each of their jobs a new name, and remove it. */
 static bool is_left_out(const struct api_job_usage *j)
 {
     const char *name = arena_str(&client.arena, j->job->name).p;
-    if (!output_is_for_people() || j->has_ram_limit_mb || strcmp(pattern.name, "*") != 0) return false;
+    if (j->has_ram_limit_mb || strcmp(pattern.name, "*") != 0) return false;
     return fnmatch("run-" HEX4 HEX4 HEX4, name, 0) == 0 || fnmatch("check-" HEX4 HEX4 "-[0-9]*", name, 0) == 0;
 }
 
-/* A terminal would cut the last column off, so people get the advice below the table. */
-static void print_jobs(const struct cluster *c, const struct api_job_usage_history_result *h)
+/* A terminal would cut the last column off, so the advice is below the table. */
+static void print_jobs(const struct api_job_usage_history_result *h)
 {
     struct table_out table = { 0 };
-    bool has_column = !output_is_for_people();
     uint32_t n_left_out = 0;
-    add_heading(&table, "JOB", has_column ? "ADVICE" : NULL);
+    add_heading(&table, "JOB", NULL);
     for (const struct api_job_usage *j = h->jobs; j < h->jobs + h->n_jobs; j++) {
         if (is_left_out(j)) {
             n_left_out++;
             continue;
         }
-        const char *advice = j->advice.n ? one_line(j->advice) : "-";
-        const char *name = has_column ? job_text(c->name, j->job) : job_key_text(j->job, &client.arena).p;
-        add_row(&table, name, j->total, shown_limit_mb(j->ram_limit_mb, j->enforced_ram_mb),
-                has_column ? advice : NULL);
+        add_row(&table, job_key_text(j->job, &client.arena).p, j->total,
+                shown_limit_mb(j->ram_limit_mb, j->enforced_ram_mb), NULL);
     }
     table_print(&table);
     (void)fflush(stdout);
@@ -176,7 +171,7 @@ static void say_gaps(const struct api_job_usage_history_result *h)
     const struct api_usage_gap *gap = h->gaps, *end = h->gaps + h->n_gaps;
 
     /* Nothing has gone wrong before the first row. */
-    if (gap < end && gap->start_ms <= h->begins_ms && output_is_for_people()) {
+    if (gap < end && gap->start_ms <= h->begins_ms) {
         say("The history begins at %s.", minute_text(gap->end_ms > h->begins_ms ? gap->end_ms : h->begins_ms));
         gap++;
     }
@@ -186,10 +181,7 @@ static void say_gaps(const struct api_job_usage_history_result *h)
     for (gap += n_earlier; gap < end; gap++)
         say("No history from %s to %s.", gap_end_text(gap->start_ms), gap_end_text(gap->end_ms));
     if (n_earlier) say("--json also has %s.", plural(n_earlier, "earlier gap"));
-    if (output_is_for_people())
-        say("No scheduler was leading then, or its files are out of reach.");
-    else
-        say("This scheduler was not leading then, or could not keep its files.");
+    say("No scheduler was leading then, or its files are out of reach.");
 }
 
 /* ---- the call ---- */
@@ -274,13 +266,13 @@ static enum status run(void)
     if (h->n_rows)
         print_intervals(h);
     else if (h->n_jobs)
-        print_jobs(c, h);
+        print_jobs(h);
     else
         say("Nothing is recorded of such a job since %s.", minute_text(h->since_ms));
 
     (void)fflush(stdout);
     if (h->n_rows) say_extremes(h);
-    if (h->n_rows || output_is_for_people()) say_advice(h);
+    say_advice(h);
     say_gaps(h);
     return STATUS_OK;
 }
@@ -291,7 +283,7 @@ const struct verb job_usage = {
     .description =
         "It prints a line for each job, or for a single job a line for every five minutes. CPUS is the mean of all "
         "instances together while they ran, and PEAK their highest sample. MEMORY is the peak of one instance. LIMIT "
-        "is where it would be killed, as in 'task top'; a pipe gets RAM instead, the limit in the job file. TIME is "
+        "is where it would be killed, as in 'task top'. TIME is "
         "the mean response time, and KILLS counts kills for memory. A dash is a figure that is not known. Advice "
         "follows from all 14 days, and changes nothing.",
     .options = options,

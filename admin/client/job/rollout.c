@@ -109,14 +109,10 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     const struct api_job_update_details *d;
     enum status st = update_details(r->cluster, r->applied->update, a, &d);
     if (st || !d) return st ? st : fail(STATUS_PARAMETER, "Job update not found.");
-    if (output_is_for_people())
-        print_step(&progress.text, d);
-    else
-        update_show_progress(&progress.text, d);
+    if (!client.json) print_step(&progress.text, d);
 
     enum api_job_update_status state = d->update->summary->state->status;
     if (o->status->awaits_promotion && update_is_active(state)) {
-        if (output_is_terminal() && !output_is_for_people()) printf("\n");
         o->message = arena_strf(a,
                                 "The canaries are running. Continue with 'aurora update promote %s', or undo with "
                                 "'aurora update rollback %s'.",
@@ -243,7 +239,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         diagnosis_add_json(&out, r->cluster, o->status, o->exit);
         json_end_object(&out);
     } else {
-        if (o->exit && !o->failed && output_is_for_people())
+        if (o->exit && !o->failed)
             diagnosis_add_output(&out, r->cluster, o->exit);
         else
             diagnosis_add_exit(&out, r->cluster, o->exit);
@@ -283,7 +279,7 @@ enum status rollout_report_late_failure(const struct rollout *r, const struct ap
 static bool wait_is_worth_a_line(const struct api_job_status_result *s)
 {
     enum { QUIET_TROUBLE_MS = 3000 }; /* every new task is pending for a moment */
-    if (!output_is_for_people() || client.verbose || timeout_left_us() <= 0) return true;
+    if (client.json || client.verbose || timeout_left_us() <= 0) return true;
     if (s->state == API_JOB_STATE_FAILING) return true;
 
     struct str cause = s->update_waiting_for.n ? s->update_waiting_for : s->summary;

@@ -18,11 +18,8 @@ static struct {
     bool force, replace;
 } o;
 
-/* For standard output, where scripts get the words of earlier releases. */
 static const char *secret_text(void)
 {
-    if (o.environment && !output_is_for_people())
-        return arena_strf(&client.arena, "%s/%s of the environment %s", o.secret.role, o.secret.name, o.environment).p;
     struct str environment = o.environment ? str_c(o.environment) : (struct str){ 0 };
     return secret_path(str_c(o.secret.role), environment, str_c(o.secret.name), &client.arena);
 }
@@ -145,11 +142,8 @@ static void print_secrets(const struct api_secrets_result *all)
     struct table_out table = { 0 };
     table_row(&table, "SECRET", "SET", "BY", "KEY", "USED BY", NULL);
     for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++) {
-        const char *name = path_of(s);
-        if (s->environment.p && !output_is_for_people())
-            name = one_line(arena_strf(&client.arena, "%s/%s@%s", s->role.p, s->name.p, s->environment.p));
         const char *key = arena_strf(&client.arena, "%s%s", one_line(s->key_id), s->readable ? "" : " (missing)").p;
-        table_row(&table, name, time_text(s->changed_ms), user_text(s->user), key, s->n_jobs ? jobs_text(s) : "-",
+        table_row(&table, path_of(s), time_text(s->changed_ms), user_text(s->user), key, s->n_jobs ? jobs_text(s) : "-",
                   NULL);
         n_unreadable += !s->readable;
     }

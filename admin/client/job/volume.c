@@ -58,7 +58,7 @@ static const char *state_text(const struct api_volumes_result *all, const struct
     if (v->state == API_VOLUME_STATE_DELETING) return "deleting";
     if (v->task_id.p) return "in use";
     if (v->other_role) return "other role";
-    if (v->spare) return v->not_offered && output_is_for_people() ? "spare, not offered" : "spare";
+    if (v->spare) return v->not_offered ? "spare, not offered" : "spare";
     if (v->not_offered) return "not offered";
 
     /* Beside a spare, "unused" would look like the one to delete. */
@@ -295,7 +295,7 @@ static enum status delete_volumes(void)
                    size_text(v->size_mb), v->spare ? ", the spare " : "", v->spare ? one_line(v->id) : "");
     }
     if (!st && client.json) print_json(&api_volumes_result_desc, &chosen);
-    if (!st && !client.json && !o.dry_run && output_is_for_people())
+    if (!st && !client.json && !o.dry_run)
         say("Its agent removes the files. Keep that running while 'aurora volume list' says \"deleting\".");
     return st;
 }

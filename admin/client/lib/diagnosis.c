@@ -63,7 +63,7 @@ void diagnosis_add_line(struct buf *out, const char *label, struct str text)
     struct buf line = { 0 };
     add_one_line(&line, text);
     buf_adds(out, label);
-    if (text.n && output_is_for_people() && output_width())
+    if (text.n && output_width())
         add_wrapped(out, buf_cstr(&line), indent, indent, output_width());
     else
         buf_addf(out, "%s\n", buf_cstr(&line));

@@ -19,19 +19,6 @@ bool output_is_terminal(void)
     return isatty(STDOUT_FILENO) && !client.json && term && strcmp(term, "dumb") != 0;
 }
 
-bool output_is_for_people(void)
-{
-    static bool has_warned;
-    const char *layout = getenv("AURORA_LAYOUT");
-    if (client.json) return false;
-    if (layout && strcmp(layout, "terminal") == 0) return true;
-    if (layout && strcmp(layout, "script") == 0) return false;
-
-    if (layout && *layout && !has_warned) warn("AURORA_LAYOUT must be terminal or script (got '%s')", layout);
-    has_warned = true;
-    return output_is_terminal();
-}
-
 bool output_has_colours(void)
 {
     static int known = -1;
@@ -87,7 +74,7 @@ const char *one_line(struct str text)
 
 const char *user_text(struct str user)
 {
-    if (str_eq(user, STR(ANONYMOUS_USER)) && output_is_for_people()) return "-";
+    if (str_eq(user, STR(ANONYMOUS_USER))) return "-";
     return one_line(user);
 }
 
@@ -194,7 +181,7 @@ void table_print(struct table_out *t)
         unsigned n = columns_of(t->cells[i]);
         if (widths[i % t->n_columns] < n) widths[i % t->n_columns] = n;
     }
-    unsigned room = room_of_last_column(widths, t->n_columns, output_width());
+    unsigned room = isatty(STDOUT_FILENO) ? room_of_last_column(widths, t->n_columns, output_width()) : 0;
     struct buf out = { 0 };
     for (uint32_t i = 0; i < t->n_cells; i++) {
         uint32_t column = i % t->n_columns;

@@ -9,9 +9,6 @@ enum colour { PLAIN, BOLD, DIM, RED, GREEN, YELLOW, BLUE };
 
 /* Whether a line on standard output can be written anew. */
 bool output_is_terminal(void);
-/* Whether the text is laid out for people: at a terminal, unless $AURORA_LAYOUT decides. Otherwise it must keep the
- * lines and columns of earlier releases. */
-bool output_is_for_people(void);
 /* Whether standard output is a terminal that shows colours. $NO_COLOR turns them off. */
 bool output_has_colours(void);
 /* The columns of the terminal: $COLUMNS, or what it says itself, or 80. Of a pipe: $COLUMNS or 0 for no limit. */
@@ -24,7 +21,7 @@ void add_one_line(struct buf *out, struct str text);
 const char *one_line(struct str text);
 /* What Aurora records as the user if there are no logins. */
 #define ANONYMOUS_USER "UNSECURE"
-/* For a column. People get "-" for ANONYMOUS_USER. */
+/* For a column. It has "-" for ANONYMOUS_USER. */
 const char *user_text(struct str user);
 /* Appends the text in this colour, if there are colours. */
 void add_coloured(struct buf *out, enum colour c, const char *text);

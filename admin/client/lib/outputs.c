@@ -166,7 +166,7 @@ enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *re
     const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next");
     *ret_more = false;
     if (!why || !o->error || strcmp(why, o->error) != 0) o->error = why ? arena_str(&client.arena, str_c(why)).p : NULL;
-    if (!st && data && data->kind == NODE_STRING && next) st = take_piece(o, piece, fn, arg, ret_more);
+    if (!st && data && data->kind == NODE_STRING && next) take_piece(o, piece, fn, arg, ret_more);
     arena_release(&a);
 
     /* A reader that has met a gap may never reach the end, and other files are waiting. */
@@ -234,7 +234,7 @@ enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb 
     if (!n_lines) buf_reset(&o->line);
 
     /* People are not warned of a gap that lies before the lines that they asked for. */
-    if (has_more && output_is_for_people()) o->removed = 0;
+    if (has_more && !client.json) o->removed = 0;
     for (struct str rest = { buf_cstr(&text) + from, (uint32_t)(text.len - from) }; rest.n;)
         fn(o, str_cut(&rest, '\n'), arg);
     buf_release(&text);

@@ -51,12 +51,11 @@ static int read_answer(struct str body, struct arena *a, struct api_response **r
     return err;
 }
 
-/* The plain words for a denial become the last message of its response. People get only these; scripts may look for
- * Aurora's text. */
+/* The plain words for a denial replace Aurora's text. In any other response they become the last message. */
 static void add_explanation(struct http_exchange *x, struct api_response *r, struct arena *a)
 {
     if (!x->is_explained) return;
-    if (output_is_for_people() && r->response_code == API_RESPONSE_CODE_AUTH_FAILED) r->n_details = 0;
+    if (r->response_code == API_RESPONSE_CODE_AUTH_FAILED) r->n_details = 0;
     struct api_response_detail *more = ARENA_ARRAY(a, struct api_response_detail, r->n_details + 1);
     if (r->n_details) memcpy(more, r->details, r->n_details * sizeof(*more));
     more[r->n_details++].message = arena_str(a, str_c(buf_cstr(&x->error)));

@@ -217,10 +217,10 @@ static void print_table(const struct sla_effects *l, bool only_unsafe)
     table_print(&t);
 }
 
-/* People get a table, scripts the lines of Aurora's client. */
+/* Scripts written for Aurora's client read these lines, so only a terminal gets a table. */
 void sla_print(const struct sla_effects *l, bool only_unsafe)
 {
-    if (output_is_for_people()) {
+    if (output_is_terminal()) {
         if (l->n) print_table(l, only_unsafe);
         return;
     }

@@ -73,8 +73,8 @@ static void print_replicas(const struct node *replicas)
         const char *state = "unknown";
         if (reachable && reachable->kind == NODE_BOOL) state = reachable->number > 0 ? "follower" : "unreachable";
 
-        /* People get the name that `replica list` shows. Scripts keep the address. */
-        bool is_named = output_is_for_people() && *string_of(r, "name");
+        /* The name that `replica list` shows, if the replica has one. */
+        bool is_named = *string_of(r, "name");
         table_row(&table, string_of(r, is_named ? "name" : "address"), number_of(r, "self") > 0 ? "leader" : state,
                   behind && behind->kind == NODE_NUMBER ? arena_str(&client.arena, behind->source).p : "-", NULL);
     }
@@ -101,7 +101,7 @@ static const struct option status_options[] = {
 static enum status fetch_in_time(struct overview *o)
 {
     double seconds = timeout_secs;
-    if (seconds < 0 && output_is_for_people()) seconds = TERMINAL_TIMEOUT_SECS;
+    if (seconds < 0 && output_is_terminal()) seconds = TERMINAL_TIMEOUT_SECS;
     timeout_start(seconds, 0,
                   "No scheduler responds. Check that one runs, and its address in AURORA_URL or "
                   "clusters.json. Tasks keep running without it.");
@@ -138,7 +138,7 @@ static enum status show_status(void)
            plural(node_count(o.agents), "agent"));
     if (n_absent) printf(" (%d inactive)", n_absent);
     printf("\n");
-    if (node_count(o.replicas) > 1 || !output_is_for_people()) print_replicas(o.replicas);
+    if (node_count(o.replicas) > 1) print_replicas(o.replicas);
     troubles_print(o.cluster, o.status);
     return STATUS_OK;
 }
@@ -173,7 +173,7 @@ static const char *usage_text(const struct node *agent, const char *resource)
 {
     const struct node *used = node_member(node_member(agent, "used"), resource);
     const struct node *total = node_member(node_member(agent, "total"), resource);
-    if (strcmp(resource, "cpus") == 0 && total && total->number >= UNLIMITED_CPUS && output_is_for_people())
+    if (strcmp(resource, "cpus") == 0 && total && total->number >= UNLIMITED_CPUS)
         return arena_strf(&client.arena, "%s (weights)", amount_text(used, resource, false)).p;
 
     bool in_gb = used && total && total->number > 0 && fmod(used->number, 1024) == 0 && fmod(total->number, 1024) == 0;
@@ -184,13 +184,8 @@ static const char *usage_text(const struct node *agent, const char *resource)
 static void print_agents(const struct overview *o)
 {
     struct table_out table = { 0 };
-
-    /* Scripts keep the headings of earlier releases. */
-    if (output_is_for_people())
-        table_row(&table, "HOST", "STATE", "TASKS", "CPUS REQUESTED", "RAM REQUESTED", "DISK REQUESTED",
-                  "MESOS MAINTENANCE", NULL);
-    else
-        table_row(&table, "HOST", "STATE", "TASKS", "CPUS USED", "RAM USED", "DISK USED", "MESOS MAINTENANCE", NULL);
+    table_row(&table, "HOST", "STATE", "TASKS", "CPUS REQUESTED", "RAM REQUESTED", "DISK REQUESTED",
+              "MESOS MAINTENANCE", NULL);
     for (const struct node *a = o->agents->first; a; a = a->next) {
         const char *state = string_of(a, "mode");
         if (strcmp(state, "NONE") == 0) state = number_of(a, "active") > 0 ? "ACTIVE" : "INACTIVE";

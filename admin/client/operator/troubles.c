@@ -61,81 +61,6 @@ static void print_end_of_failed_runs(const struct report *o)
     }
 }
 
-/* ---- the tables of release 0.6.0, which scripts read ---- */
-
-static void print_problems(const struct report *o)
-{
-    if (!o->status->n_problems) return;
-    struct table_out table = { 0 };
-    printf("\nProblems:\n");
-    table_row(&table, "KIND", "OF", "AGE", "REASON", NULL);
-    for (uint32_t i = 0; i < o->status->n_problems; i++) {
-        const struct api_problem *p = &o->status->problems[i];
-        table_row(&table, one_line(p->kind), subject_text(o, p), age_text(p->since_ms), one_line(p->reason), NULL);
-    }
-    table_print(&table);
-    if (o->status->omitted_problems) printf("... and %d more.\n", o->status->omitted_problems);
-    print_failed_releases(o);
-}
-
-static bool names_a_job(const struct api_cluster_status_result *status)
-{
-    for (uint32_t i = 0; i < status->n_problems; i++)
-        if (status->problems[i].job) return true;
-    return status->n_notices && status->notices[0].job;
-}
-
-/* Each explanation costs the scheduler a look at all agents. */
-enum { EXPLAINED_JOBS = 5 };
-
-static void print_advice(const struct report *o)
-{
-    uint32_t n_explained = 0;
-    for (const struct api_job_attention *a = o->status->attention; a < o->status->attention + o->status->n_attention;
-         a++) {
-        if (a->reason_code != API_JOB_REASON_PENDING || n_explained++ >= EXPLAINED_JOBS) continue;
-
-        struct buf why = { 0 };
-        const struct api_job_status_result *status =
-            diagnosis_fetch(o->cluster, &(struct job_key){ .job = *a->job }, &client.arena);
-        if (status) diagnosis_add_pending(&why, o->cluster, status);
-        if (why.len) printf("\n%s\n%s", job_text(o->cluster->name, a->job), buf_cstr(&why));
-        buf_release(&why);
-    }
-    print_end_of_failed_runs(o);
-}
-
-static void print_attention(const struct report *o)
-{
-    if (!o->status->n_attention) {
-        if (!names_a_job(o->status)) printf("\nNo job needs attention.\n");
-        return;
-    }
-    struct table_out table = { 0 };
-    printf("\nJobs that need attention:\n");
-    table_row(&table, "JOB", "STATE", "REASON", NULL);
-    for (uint32_t i = 0; i < o->status->n_attention; i++) {
-        const struct api_job_attention *a = &o->status->attention[i];
-        table_row(&table, job_text(o->cluster->name, a->job), tenum_name(&api_job_state_enum, (int32_t)a->state),
-                  a->reason.p ? a->reason.p : "", NULL);
-    }
-    table_print(&table);
-    if (o->status->omitted) printf("... and %d more.\n", o->status->omitted);
-    print_advice(o);
-}
-
-static void print_notices(const struct report *o)
-{
-    if (o->status->n_notices) printf("\nNotices:\n");
-    for (uint32_t i = 0; i < o->status->n_notices; i++) {
-        const struct api_cluster_notice *notice = &o->status->notices[i];
-        if (notice->job) printf("%s: ", job_text(o->cluster->name, notice->job));
-        printf("%s\n", one_line(notice->message));
-    }
-}
-
-/* ---- one list, for people ---- */
-
 /* A job, a machine or the cluster, with all that is wrong with it. */
 struct subject {
     struct map_link link;
@@ -230,12 +155,6 @@ void troubles_print(struct cluster *c, const struct api_cluster_status_result *s
 {
     struct report report = { .cluster = c, .status = status };
     fetch_failed_releases(&report);
-    if (output_is_for_people()) {
-        print_list(&report);
-    } else {
-        print_problems(&report);
-        print_attention(&report);
-        print_notices(&report);
-    }
+    print_list(&report);
     print_data_without_backup(c);
 }

@@ -144,11 +144,10 @@ static void add_row(struct table_out *table, const char *instance, const struct 
               one_line(string_of(entry, "host")), data_text(entry), NULL);
 }
 
-/* Programs read one row for each instance, so only a terminal gets these. */
 static void add_process_rows(struct table_out *table, const struct node *entry)
 {
     const struct node *processes = node_member(entry, "processes");
-    if (!processes || !output_is_for_people()) return;
+    if (!processes) return;
     for (const struct node *process = processes->first; process; process = process->next) {
         struct str sidecar = string_of(process, "sidecar");
         const char *name = "  main process";
