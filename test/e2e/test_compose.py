@@ -119,7 +119,7 @@ class Example(TaskClientTest):
             "aurora job import --key shop/test docs/examples/compose/compose.yaml | tee t.yaml", **password
         )
         self.assertNotIn("sesame", jobs)
-        self.assertIn("Secret shop/test/test-db-password is missing", self.type("aurora job plan t.yaml 2>&1"))
+        self.assertIn("Secret shop/test/compose-db-password is missing", self.type("aurora job plan t.yaml 2>&1"))
 
         (command,) = re.findall(r"^#   (aurora .*)", jobs, re.M)
         self.type(command, **password)

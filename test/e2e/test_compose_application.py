@@ -675,11 +675,12 @@ class Application(TaskClientTest):
         self.run_import()
         self.assertIn("code starts empty, and hides the image's files", self.notes)
 
-    def test_a_key_alone_points_to_it(self):
-        self.write(db=DB)
-        done = self.aurora("job", "import", "--key=shop/prod", str(self.dir / "compose.yaml"))
-        for text in done.stdout, done.stderr:
-            self.assertRegex(text.decode(), r'(?s)would replace these jobs.*--application.*"routes".*"backup"')
+    def test_a_key_gives_the_same_jobs(self):
+        self.dir /= "site"
+        self.dir.mkdir()
+        self.write(db=DB, web={"ports": [3000]})
+        done = self.aurora("job", "import", "--key=shop/prod", f"--host={HOST}", str(self.dir / "compose.yaml"))
+        self.assertEqual((done.stdout.decode(), done.stderr.decode()), (self.run_import(f"--host={HOST}"), self.notes))
 
 
 if __name__ == "__main__":

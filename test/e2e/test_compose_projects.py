@@ -1,4 +1,4 @@
-"""`aurora job import` of projects with several files, and what becomes of their data. No scheduler takes part."""
+"""`aurora job import`: the fields of a file, projects with several, and their data. No scheduler takes part."""
 
 import collections
 import json
@@ -6,31 +6,502 @@ import os
 import random
 import re
 import tempfile
+import textwrap
 import unittest
 from pathlib import Path
 
 from command_line import run_aurora
 
 Mount = collections.namedtuple("Mount", "source target is_writable")
+PASSWORD = "open-sesame"
 
 
 class Case(unittest.TestCase):
     def setUp(self):
-        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()), "My.Shop")
+        self.dir.mkdir()
+        self.shell, self.options = {}, ()
 
     def write(self, files):
         for name, content in files.items():
             (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.dir / name).write_text(content if isinstance(content, str) else json.dumps(content, indent=1))
+            text = content if isinstance(content, str | bytes) else json.dumps(content, indent=1)
+            (self.dir / name).write_bytes(text if isinstance(text, bytes) else text.encode())
+
+    def aurora(self, *words, **options):
+        return run_aurora(*words, env={"HOME": str(self.dir)} | self.shell, cwd=self.dir,
+                          build=os.path.abspath(os.environ["BUILD"]), **options)
 
     def run_import(self, *words, **options):
-        return run_aurora("job", "import", *words, env={"HOME": str(self.dir)}, cwd=self.dir,
-                          build=os.path.abspath(os.environ["BUILD"]), **options)
+        return self.aurora("job", "import", *words, **options)
 
     def jobs(self, *words, **options):
         done = self.run_import("--json", *words, **options)
         self.notes = done.stderr
-        return {job["job"].split("/")[-1]: job for job in json.loads(done.stdout)}
+        return {job["job"].split("/")[-1]: job for job in json.loads(done.stdout)["jobs"]}
+
+
+class Fields(Case):
+    """What each part of one file becomes. The client must accept every job file that it prints."""
+
+    def run_file(self, *options, status=0):
+        return self.run_import("--key=shop/prod", *self.options, *options, "compose.yaml", status=status)
+
+    def services(self, compose, **files):
+        """The jobs by name. Sets self.text and self.notes."""
+        self.write({"compose.yaml": textwrap.dedent(compose), **files})
+        self.text = self.run_file().stdout
+        self.aurora("job", "inspect", "-", input=self.text)
+        return self.jobs("--key=shop/prod", *self.options, "compose.yaml")
+
+    def job(self, fields, top="", **files):
+        """Of the service `a`, whose fields start in line 4."""
+        fields = textwrap.indent(textwrap.dedent(fields).strip("\n"), "    ")
+        return self.services(f"services:\n  a:\n    image: a\n{fields}\n{textwrap.dedent(top)}", **files)["a"]
+
+    def assert_noted(self, *patterns):
+        for pattern in patterns:
+            self.assertRegex(self.notes, f"(?m)^compose.yaml:{pattern}")
+
+    def secret(self, name):
+        return self.run_file("--print-secret", name).stdout.removesuffix("\n")
+
+    def test_a_name_that_depends_on_another_mount(self):
+        job = self.job("volumes: [./a:/srv/db, ./b:/opt/db]")
+        self.assertEqual(job["data"]["mounts"], {"db": "/opt/db", "db-2": "/srv/db"})
+        self.assert_noted('4: /srv/db is stored as "db-2"')
+
+    def test_a_service_without_restart_among_others(self):
+        self.services("services:\n  seed: {image: a}\n  web: {image: a, ports: [80]}\n  work: {image: a, restart: always}")
+        self.assertEqual(re.findall(r"(\d+): the job is restarted .*false\"\n", self.notes), ["2"])
+
+    def test_other_ways_to_turn_passwords_off(self):
+        self.shell = {"POSTGRES_HOST_AUTH_METHOD": "trust"}
+        for fields, is_open in (("env_file: vars", True), ("environment: [POSTGRES_HOST_AUTH_METHOD]", True),
+                                ("environment: [MYSQL_ALLOW_EMPTY_PASSWORD=1]", True),
+                                ("environment: [ALLOW_EMPTY_PASSWORD=no]", False)):
+            self.job(fields, vars="POSTGRES_HOST_AUTH_METHOD=trust")
+            self.assertEqual("asks for no password" in self.notes, is_open, fields)
+
+    def test_other_subcommands_point_to_it(self):
+        self.write({"compose.yaml": "name: shop\nservices:\n  web: {image: a}"})
+        for verb in ("plan", "run", "inspect"):
+            error = self.aurora("job", verb, "compose.yaml", status=3).stderr
+            self.assertRegex(error, "is a Docker Compose file.*\n  aurora job import --application .*compose.yaml")
+
+    def test_commands(self):
+        for fields, entrypoint, args in (
+            (r"""command: sh -c "printf 'a\tb' \"$$X\" >y" ''""", None, ["sh", "-c", "printf 'a\\tb' \"$X\" >y", ""]),
+            (
+                "command: --rule=Label(`a`,b) a\\ b ^/(sys|dev)($|/)",
+                None,
+                ["--rule=Label(`a`,b)", "a b", "^/(sys|dev)($|/)"],
+            ),
+            ("command: |\n  run \\\n    --fast\n  100%", None, ["run", "--fast", "100%"]),
+            ("command: [a b, 1.10, no, '0755']", None, ["a b", "1.10", "no", "0755"]),
+            ("entrypoint: /init -v\ncommand: x", ["/init", "-v"], ["x"]),
+            ("entrypoint: []\ncommand: x y", ["x", "y"], None),
+            ("entrypoint: ['']\ncommand: [x]", ["x"], None),
+            ("entrypoint: null\ncommand: null", None, None),
+        ):
+            job = self.job(fields)
+            self.assertEqual((job.get("entrypoint"), job.get("args")), (entrypoint, args), fields)
+            self.assertNotRegex(self.notes, "compose.yaml:[45]:")
+
+        self.job("command: a && b %host%")
+        self.assert_noted("4: no shell reads", "4: %host% is a placeholder")
+
+    def test_values_arrive_as_they_are(self):
+        values = ["", " ", "true", "no", "null", "~", "1e3", "0x1f", "010", "1_000", "12:30", "10s", "-", "- a", "--"]
+        values += ["a: b", "a #b", "[a]", "a, b", "*a", "'", '"\\', "50%", "%secret:x%", "a  b", "x" * 300, "é€😀"]
+        values += ["\t", "a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n b\n\nc\n", "\x1b[2J\x7f\x85\u2028\ufeff"]
+        values += ["\ta\nb", "a\n\tb\n\t\ncd", "a\nb\t"]
+        env = {f"V{i}": value for i, value in enumerate(values)} | {"a.b": "c", "no": "y"}
+        words = json.dumps(env, ensure_ascii=False)
+        words = re.sub("[\x7f\x85\u2028\ufeff]", lambda m: f"\\u{ord(m[0]):04x}", words)
+        self.assertEqual(self.job(f"environment: {words}")["env"], env)
+        self.assertNotRegex(self.text, "[\x1b\x7f\x85]")
+
+    def test_interpolation(self):
+        self.shell = {"BOTH": "shell", "EMPTY": ""}
+        job = self.job(
+            """
+            environment:
+              - A=$BOTH ${FILE} $$FILE ${EMPTY:-a}${EMPTY-b} ${UNSET:-${FILE}} ${COMPOSE_PROJECT_NAME}
+              - B=${UNSET}
+              - FILE
+              - UNSET
+            ports: ["${PORT}:80"]
+            """,
+            top="name: named",
+            **{".env": b"\xef\xbb\xbfBOTH=file\r\nexport FILE='f'\r\nPORT=5434   # a comment\r\n"},
+        )
+        self.assertEqual(job["env"], {"A": "shell f $FILE a f named", "B": "", "FILE": "f"})
+        self.assertEqual(list(job["ports"].values()), [{"host": 5434, "container": 80}])
+        self.assert_noted("6: variable UNSET is not set")
+
+    def test_passwords_from_outside_become_secrets(self):
+        self.shell = {"API_TOKEN": f"{PASSWORD} 'a' $b"}
+        job = self.job(
+            """
+            environment:
+              POSTGRES_PASSWORD: ${PG}
+              URL: postgres://u:${PG}@db/%20
+              ODD: "%host% ${PG}"
+              API_TOKEN:
+              DERIVED: ${DERIVED}
+              ALLOW_EMPTY_PASSWORD: ${ALLOW}
+              OWN_PASSWORD: public
+            healthcheck: {test: [CMD, ping, "-p${PG}"]}
+            """,
+            **{".env": f"PG={PASSWORD}-1\nALLOW=yes\nX_KEY={PASSWORD}-2\nDERIVED=?k=$X_KEY"},
+        )
+        self.assertNotIn("sesame", self.text + self.notes)
+        url = {"template": "postgres://u:%secret:myshop-pg%@db/%20"}
+        self.assertEqual(job["env"], {"URL": url, "ALLOW_EMPTY_PASSWORD": "yes", "OWN_PASSWORD": "public"})
+        self.assertEqual(job["health"]["command"], 'ping -p"$CHECK_PG"')
+        self.assertEqual(
+            {variable: self.secret(name) for variable, name in job["secrets"].items()},
+            {
+                "POSTGRES_PASSWORD": f"{PASSWORD}-1",
+                "CHECK_PG": f"{PASSWORD}-1",
+                "ODD": f"%host% {PASSWORD}-1",
+                "API_TOKEN": self.shell["API_TOKEN"],
+                "DERIVED": f"?k={PASSWORD}-2",
+            },
+        )
+        self.assertEqual(set(re.findall(r"\| aurora secret set shop/prod/(\S+)", self.notes)),
+                         set(job["secrets"].values()))
+        self.assert_noted("2: readers of the job see the passwords")
+
+    def test_a_password_that_no_secret_can_hold_is_kept_with_a_note(self):
+        self.shell = {"REDIS_PASSWORD": PASSWORD}
+        job = self.job("command: --requirepass $REDIS_PASSWORD\nhealthcheck: {test: \"a '$REDIS_PASSWORD'\"}")
+        self.assertEqual(job["args"], ["--requirepass", PASSWORD])
+        self.assertEqual(job["health"]["command"], "a ''\"$CHECK_REDIS_PASSWORD\"''")
+        self.assert_noted("4: the job file now has a password")
+        self.assertNotIn("sesame", self.notes)
+
+    def test_a_password_is_followed_through_files(self):
+        self.shell = {"DB_PASSWORD": "pw1", "API_TOKEN": PASSWORD, "BUILT": f"a/{PASSWORD}", "APP": "pw1-shop"}
+        dotenv = "X_SECRET=pw2\nHALF=u:$X_SECRET\nFULL=$HALF@db\nPG=pw3\nLATE=u:$PG\nRAW=pw4\nDSN='host=a password=x'"
+        lines = ("A=u:${DB_PASSWORD}@db", "B=$FULL", "C=$LATE", "D=x$RAW", "D_PASSWORD=$RAW", "E_PASS=pw5", "E=$E_PASS",
+                 "E=$E$E", "BUILT", "NAME=$APP", "CACHE_KEY=$APP-1", "HAS=${DB_PASSWORD:+set}")
+        job = self.job("env_file: a.env\nenvironment: {PG_PASSWORD: $PG, F: $FULL, G: $DSN, LATE: null}",
+                       **{".env": dotenv, "a.env": "\n".join(lines)})
+        self.assertEqual(job["env"], {"NAME": "pw1-shop", "HAS": "set"})
+        self.assertEqual([self.secret(job["secrets"][name]) for name in "AF"], ["u:pw1@db", "u:pw2@db"])
+
+    def test_hide_passwords(self):
+        self.options, self.shell = ("--hide-passwords",), {"A_PASSWORD": "other"}
+        job = self.job(f"environment: {{DB_PASSWORD: {PASSWORD}, A: b}}\nvolumes: [./app.yml:/app.yml]",
+                       **{"app.yml": f"password: {PASSWORD}"})
+        self.assertEqual((job["env"], self.secret(job["secrets"]["DB_PASSWORD"])), ({"A": "b"}, PASSWORD))
+        self.assertEqual([file.get("text") for file in job["files"].values()], ["%secret:myshop-app-yml%"])
+        self.assertIn("--print-secret myshop-a-db-password --hide-passwords", self.notes)
+        self.write({"compose.yaml": "services: {a: {image: a, command: $A_PASSWORD}}"})
+        self.assertIn("no secret can stand", self.run_file(status=3).stderr)
+
+    def test_env_file(self):
+        files = {"a.env": "A=1", "b.env": f"DB_PASSWORD={PASSWORD}", "c.env": "A=${TAG}\nTAG", "raw": "A='$x' #"}
+        job = self.job("env_file: [a.env, {path: b.env}, {path: none, required: false}]", **files)
+        self.assertEqual(job["env_file"], ["a.env", {"secret": "myshop-b-env"}])
+        self.assertIn("aurora secret set shop/prod/myshop-b-env --file b.env", self.notes)
+
+        self.shell = {"TAG": "2"}
+        job = self.job("env_file: [a.env, b.env, c.env]\nenvironment: {TAG: 3}")
+        self.assertEqual((job.get("env_file"), job["env"]), (None, {"A": "2", "TAG": "3"}))
+        self.assertEqual(self.secret(job["secrets"]["DB_PASSWORD"]), PASSWORD)
+        self.assertEqual(self.job("env_file: [{path: raw, format: raw}]")["env"], {"A": "'$x' #"})
+
+    def test_health_checks(self):
+        for check, command in (("test: [CMD, a, b c, it's]", ["a", "b c", "it's"]),
+                               ("test: [CMD-SHELL, a $$(b) || exit 1]", "a $(b) || exit 1"),
+                               ("test: [NONE], interval: 1s", None), ("test: a, disable: true", None)):
+            self.assertEqual(self.job(f"healthcheck: {{{check}}}").get("health", {}).get("command"), command)
+        health = self.job("healthcheck: {test: a, interval: 1m30s, timeout: 500ms, retries: 1, start_period: 9m}")["health"]
+        self.assertEqual((health["timeout"], health["grace"]), ("0.5s", "630s"))
+        self.job("healthcheck: {interval: 1s}")
+        self.assert_noted("4: not translated: healthcheck")
+
+    def test_init_and_stop_signal(self):
+        job = self.job("init: true\nstop_signal: SIGINT")
+        self.assertEqual((job["docker"], job["stop_signal"]), ({"image": "a", "init": True}, "SIGINT"))
+        self.assertEqual(self.job("stop_signal: 2")["docker"]["parameters"], ["stop-signal=2"])
+
+    def test_what_two_services_mount_is_shared(self):
+        jobs = self.services("""
+            services:
+              app: {image: a, volumes: [data:/app/up, own:/app, ./var/static:/static, /cache]}
+              web: {image: a, volumes: ["data:/srv/up:ro", "./var/static/:/srv/static:ro"]}
+              tool: {image: a, volumes: [/out]}
+              copy: {image: a, volumes_from: ["tool:ro"]}
+            """)
+        self.assertEqual({name: job["storage"] for name, job in jobs.items()}, {
+            "app": {"myshop-data": "/app/up", "myshop-var-static": "/static"},
+            "web": {"myshop-data": "/srv/up:ro", "myshop-var-static": "/srv/static:ro"},
+            "tool": {"myshop-tool-out": "/out"},
+            "copy": {"myshop-tool-out": "/out:ro"}})
+        self.assertEqual(jobs["app"]["data"]["mounts"], {"own": "/app"})
+        self.assertNotIn("no longer shared", self.notes)
+
+    def test_ports(self):
+        job = self.job("""
+            ports:
+              - 3000
+              - 22:22
+              - 127.0.0.1:5000-5001:6000-6001
+              - "[::1]:53:53/udp"
+              - {target: 443, published: "8443", mode: host}
+              - 9:9/sctp
+            expose: [7000, 22]
+            """)
+        self.assertEqual(
+            [tuple(port.values()) for port in job["ports"].values()],
+            [(3000,), (22,), (6000,), (6001,), (53, "udp"), (443,), (7000,)],
+        )
+        self.assert_noted("10: not translated")
+        self.assertEqual(len(self.job("ports: [1000-1099]")["ports"]), 100)
+        self.assertNotIn("not translated", self.notes)
+        self.job("ports: [1000-1100]")
+        self.assert_noted("4: not translated: ports beyond")
+
+    def test_volumes(self):
+        self.options = ["--no-storage"]
+        jobs = self.services(
+            """
+            services:
+              a:
+                image: a
+                volumes:
+                  - one:/one/inner
+                  - one:/one/
+                  - {type: volume, source: two, target: /two, volume: {subpath: x}}
+                  - ./missing:/state
+                  - /anonymous
+                  - /etc/localtime:/etc/localtime:ro
+                  - ./conf:/etc/conf:ro
+                  - {type: bind, source: ./run.sh, target: /data}
+                  - ./run.sh:/one/run.sh
+                  - ./binary:/binary
+                  - ./key.pem:/key.pem
+              b: {build: conf, volumes: [one:/one, ./conf:/src]}
+            volumes: {one: ~, two: {external: true}}
+            """,
+            **{
+                "conf/a": "",
+                "conf/d/a": "",
+                "run.sh": "",
+                "binary": b"\0",
+                "key.pem": f"PRIVATE KEY-----\n{PASSWORD}\n",
+            },
+        )
+        self.assertEqual(jobs["a"]["data"]["mounts"], {"one": "/one", "state": "/state", "two": "/two"})
+        self.assertEqual(jobs["b"]["data"]["mounts"], {"one": "/one"})
+        self.assertEqual(jobs["a"]["volumes"], ["/etc/localtime:/etc/localtime:ro"])
+        self.assertEqual(
+            {file["mount"]: file.get("from", file.get("text")) for file in jobs["a"]["files"].values()},
+            {
+                "/data": "run.sh",
+                "/etc/conf/a": "conf/a",
+                "/etc/conf/d/a": "conf/d/a",
+                "/key.pem": "%secret:myshop-key-pem%\n",
+            },
+        )
+        self.assert_noted(
+            "8: not translated: volumes.volume.subpath",
+            "10: .* anonymous",
+            "14: .* outside the job's volume",
+            "15: .* no readable text",
+            "17: .* sharing the volume one with a",
+            "17: .* directory ./conf",
+            "8: the data in /two is not copied",
+        )
+
+    def test_paths_are_those_from_the_job_file(self):
+        self.job("volumes: [./a.conf:/a.conf]", **{"a.conf": "a"})
+        for directory, path in ((self.dir, "a.conf"), (self.dir.parent, "My.Shop/a.conf")):
+            with open(directory / "jobs.yaml", "wb") as output:
+                self.run_import(str(self.dir / "compose.yaml"), stdout=output)
+            self.assertIn(f"from: {path}}}", (directory / "jobs.yaml").read_text())
+            self.aurora("job", "inspect", str(directory / "jobs.yaml"))
+
+    def test_secrets_and_configs(self):
+        self.shell = {"VALUE": PASSWORD}
+        job = self.job(
+            "secrets: [file, {source: shell, target: other, mode: 0400}, stored]\nconfigs: [{source: c, target: /c}]",
+            top="""
+            secrets: {file: {file: it's.txt}, shell: {environment: VALUE}, stored: {external: true, name: tls}}
+            configs: {c: {content: "a\\nb ${VALUE}"}, unused: {file: unused}}
+            """,
+            **{"it's.txt": PASSWORD},
+        )
+        self.assertEqual(
+            {file["mount"]: file["text"] for file in job["files"].values() if "secrets" in file["mount"]},
+            {
+                "/run/secrets/file": "%secret:myshop-file%",
+                "/run/secrets/other": "%secret:myshop-value%",
+                "/run/secrets/stored": "%secret:tls%",
+            },
+        )
+        self.assertEqual(job["files"]["c"]["text"], "a\nb %secret:myshop-value%")
+        self.assertRegex(self.notes, r"secret set shop/prod/myshop-file --file 'it'\\''s.txt'\n")
+        self.assertIn("  aurora secret set shop/prod/tls\n", self.notes)
+        self.assertEqual(re.findall(r"(\d+): not translated: (\S+):", self.notes), [("4", "secrets.mode")])
+
+    def test_mounted_files_with_passwords(self):
+        files = {"pw.txt": PASSWORD, "aws/credentials": f"[default]\naws_secret_access_key = {PASSWORD}\n"}
+        files |= {"app.yml": f"db:\n  password: {PASSWORD}\n", "plain.conf": "key = a\n# password: b\nlisten 80;\n"}
+        mounts = "./pw.txt:/run/secrets/pw:ro, ./aws:/app/.aws:ro, ./app.yml:/app.yml, ./plain.conf:/plain.conf"
+        job = self.job(f"volumes: [{mounts}]", **files)
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-pw-txt%")
+        self.assertEqual(re.findall(r"see the password in (\S+);", self.notes), ["app.yml:2", "aws/credentials:2"])
+        self.assertNotIn(PASSWORD, self.text + self.notes)
+
+    def test_a_mounted_file_in_var_run_secrets(self):
+        job = self.job("volumes: [./pw.txt:/var/run/secrets/pw:ro]", **{"pw.txt": PASSWORD})
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-pw-txt%")
+
+    def test_anchors_and_extends(self):
+        jobs = self.services(
+            """
+            x-common: &common {image: a, environment: {A: 1}}
+            services:
+              a: {<<: *common, x-note: a}
+              b:
+                extends: {file: base/base.yaml, service: middle}
+                environment: [B=own]
+                command: [own]
+                ports: [81:81]
+                volumes: [own:/data]
+            """,
+            **{
+                "base/base.yaml": textwrap.dedent("""
+                services:
+                  base: {image: b, environment: {A: 1, B: 2}, command: [base], ports: [80:80], env_file: b.env}
+                  middle: {extends: base, volumes: [./b.env:/data], cgroup: host}
+                """),
+                "base/b.env": "C=1",
+            },
+        )
+        self.assertEqual(jobs["a"]["env"], {"A": "1"})
+        b = jobs["b"]
+        self.assertEqual((b["env"], b["args"], b["env_file"]), ({"A": "1", "B": "own"}, ["own"], ["base/b.env"]))
+        self.assertEqual((len(b["ports"]), b["data"]["mounts"], b.get("files")), (2, {"own": "/data"}, None))
+        self.assertRegex(self.notes, r"(?m)^base/base.yaml:4: not translated: cgroup: ")
+
+    def test_order_profiles_and_names(self):
+        compose = """
+            services:
+              Web.Front: {image: a, depends_on: {my_db: {condition: service_healthy}, gone: {required: false}}}
+              my_db: {image: a, expose: [1], depends_on: {migrate: {condition: service_completed_successfully}}}
+              migrate: {image: a, profiles: [tools], restart: "on-failure:3"}
+              debug: {image: a, profiles: [debug]}
+            """
+        jobs = self.services(compose)
+        self.assertEqual(list(jobs), ["migrate", "my_db", "web-front"])
+        self.assertIs(jobs["migrate"]["service"], False)
+        self.assert_noted('3: service "Web.Front" is the job and the host "web-front"', "6: .*COMPOSE_PROFILES=debug")
+        self.assertIn("debug", self.services(compose, **{".env": "COMPOSE_PROFILES=a,debug"}))
+
+    def test_settings_and_what_has_no_equivalent(self):
+        job = self.job(
+            """
+            deploy:
+              replicas: 2
+              resources: {limits: {cpus: "1.5", memory: 1.5G, pids: 1}, reservations: {memory: 268435456}}
+              placement: {constraints: [a]}
+            pull_policy: always
+            stop_grace_period: 1m
+            user: "1:2"
+            init: true
+            privileged: false
+            ulimits: {nofile: {soft: 1, hard: 2}}
+            extra_hosts: ["a:10.0.0.1", b=10.0.0.2]
+            imgae: a
+            "bad\\e[2J\\nfield": a
+            network_mode: service:b
+            networks: {n: {aliases: [b]}}
+            labels: [a=b]
+            """,
+            top="include: [b.yaml]\nnetworks: {n: null}",
+            **{"compose.override.yml": ""},
+        )
+        self.assertEqual(
+            [job[name] for name in ("instances", "ram", "limits", "pull", "stop", "metadata")],
+            [2, "256 MB", {"cpus": 1.5, "ram": "1536 MB"}, "always", "60s", {"a": "b"}],
+        )
+        self.assertEqual(
+            job["docker"]["parameters"],
+            ["user=1:2", "ulimit=nofile=1:2", "add-host=a:10.0.0.1", "add-host=b:10.0.0.2"],
+        )
+        self.assertEqual(
+            sorted(
+                re.findall(r"(?m)^compose.yaml:(\d+): not translated: (\S+): \w", self.notes), key=lambda n: int(n[0])
+            ),
+            [
+                ("1", "compose.override.yml"),
+                ("6", "deploy.resources.limits.pids"),
+                ("7", "deploy.placement"),
+                ("15", "imgae"),
+                ("16", "bad?[2J?field"),
+                ("17", "network_mode"),
+                ("20", "include"),
+            ],
+        )
+
+    def test_only_what_does_not_listen_runs_once(self):
+        jobs = self.services("""
+            services:
+              migrate: {image: postgres, command: psql -h api, restart: "no"}
+              web: {image: a, restart: "no", ports: [80]}
+              api: {image: a, restart: "no"}
+              db: {image: postgres, restart: "no"}
+            """)
+        self.assertEqual([name for name, job in jobs.items() if job.get("service") is False], ["migrate"])
+        self.assert_noted("3: each release waits for the end of migrate")
+
+    def test_notes_are_true_and_come_once_with_losses_first(self):
+        self.services("""
+            services:
+              shop: {image: a, privileged: true, environment: {SSH_KEY: /a/path, API_KEY: /Ab3/x}}
+              db: {image: postgres, environment: [POSTGRES_DB=shop, POSTGRES_USER=shop], volumes: [v:/v]}
+              last: {image: a, privileged: true, volumes: [/scratch]}
+            volumes: {v: {driver: local, name: myshop_v}}
+            """)
+        self.assertRegex(self.notes, "differences:\ncompose.yaml:5: writes to /scratch are lost")
+        self.assertNotRegex(self.notes, "not translated|uses this service")
+        self.assertEqual(re.findall("-allow_docker_parameters(.*)", self.notes), [" (also for last)"])
+        self.assert_noted("3: readers of the job see the passwords")
+        self.assertEqual(self.jobs("--data-size=9GB", "compose.yaml")["db"]["data"]["size"], "9GB")
+
+    def test_errors_have_a_line_and_no_output(self):
+        self.shell = {"DB_PASSWORD": PASSWORD}
+        for compose, error in (
+            ("- job: a/b/c", '1: a Compose file must have "services"'),
+            ("services:\n  a:", '2: service "a" is empty'),
+            ("services:\n  a: {user: a}", '2: .* must have "image" or "build"'),
+            ("services:\n  a: {image: a}\n  a: {image: b}", '3: "a" appears twice'),
+            ("services:\n  a.b: {image: a}\n  a-b: {image: a}", "3: .* rename one"),
+            ("services:\n  a: {image: a, depends_on: [a]}", "2: .* cycle"),
+            ("services:\n  a: {image: a, depends_on: [b]}", '2: there is no service "b"'),
+            ("services:\n  a: {extends: a}", "2: .* cycle"),
+            ("services:\n  a: {image: '${TAG:?set it}'}", "2: variable TAG is required: set it"),
+            ("services:\n  a: {image: '${TAG'}", "2: .* write [$][$]"),
+            ('services:\n  a: {image: a, command: "a \'b"}', "2: .* closing quote"),
+            ("services:\n  a: {image: a, ports: [65536]}", "2: a port must be"),
+            ("services:\n  a: {image: a, ports: [$DB_PASSWORD]}", "2: a port must be"),
+            ("services:\n  a: {image: a, ports: 80}", '2: "ports" must be a list'),
+            ("services:\n  a: {image: a, volumes: ['a:b']}", "2: .* absolute path"),
+            ("services:\n  a: {image: a, secrets: [b]}", '2: .* one of the "secrets"'),
+            ("services:\n  a: {image: a, env_file: none}", "2: .*No such file"),
+            ("services:\n  a: {image: a, healthcheck: {test: [curl]}}", "2: .* must start with CMD"),
+            ("services:\n" + "".join(f"  s{i}: {{image: a}}\n" for i in range(201)), "1: .* at most 200 services"),
+        ):
+            self.write({"compose.yaml": compose})
+            done = self.run_file(status=3)
+            self.assertRegex(done.stderr, f"^compose.yaml:{error}[^\n]*\n$")
+            self.assertEqual((done.stdout, "sesame" in done.stderr), ("", False))
 
 
 class Merging(Case):
@@ -42,7 +513,7 @@ class Merging(Case):
         return job | job["docker"]
 
     def test_the_rules_of_the_specification(self):
-        secret = {"s": {"mount": "/run/secrets/s", "text": "%secret:devel-t%", "template": True}}
+        secret = {"s": {"mount": "/run/secrets/s", "text": "%secret:myshop-t%", "template": True}}
         for first, second, field, expected in (
             ("command: [a]", "command: [b]", "args", ["b"]),
             ("command: [a]", "command: null", "args", None),
@@ -50,7 +521,7 @@ class Merging(Case):
             ("environment: [A=1, B=1, C=1]", "environment: {B: 2, C: !reset null}", "env", {"A": "1", "B": "2"}),
             ("environment: [A=1]", "environment: !override [B=2]", "env", {"B": "2"}),
             ("ports: [80]", "ports: !reset []", "ports", None),
-            ("ports: [80]", "ports: [{target: 80}]", "ports", {"http": {"container": 80}}),
+            ("ports: [80]", "ports: [{target: 80}]", "ports", {"tcp80": {"container": 80}}),
             ("env_file: x", "env_file: [./x, y]", "env_file", ["x", "y"]),
             ("cap_drop: [A]", "cap_drop: [A, B]", "parameters", ["cap-drop=A", "cap-drop=B"]),
             ("sysctls: [a=1, b=1]", "sysctls: {a: 2}", "parameters", ["sysctl=a=2", "sysctl=b=1"]),
@@ -97,7 +568,7 @@ class Merging(Case):
     def test_a_file_may_be_included_twice(self):
         self.write({"a": {"include": ["b", "c"]}, "b": {"include": ["./c"]},
                     "c": {"services": {"c": {"image": "c", "ports": [80], "volumes": ["v:/v"]}}}})
-        self.assertEqual((self.jobs("a"), self.notes), (self.jobs("c"), ""))
+        self.assertEqual((self.jobs("a"), self.notes.replace("./", "")), (self.jobs("c"), self.notes))
 
     def test_cycles_and_limits(self):
         large = {"image": "a", "command": "x" * 100_000}
@@ -133,7 +604,7 @@ class Data(Case):
         volumes = [".:/app", "./data:/app/data", "./blobs:/blobs", "./src:/src", "./conf:/conf"]
         job = self.jobs("-", job={"services": {"a": {"build": ".", "volumes": volumes}}})["a"]
         self.assertEqual(job["data"]["mounts"], {"data-2": "/app/data", "blobs": "/blobs"})
-        self.assertEqual(re.findall(r"writes to (\S+) are lost", self.notes), ["/app", "/conf", "/src"])
+        self.assertEqual(re.findall(r"(\S+) is not mounted", self.notes), ["/app", "/conf", "/src"])
 
     def spell(self, rng, mount):
         source, target = mount.source, mount.target + rng.choice(["", "/"])
@@ -179,6 +650,8 @@ class Data(Case):
         paths |= {path.split(":")[0]: "storage" for path in job.get("storage", {}).values()}
         innermost = max((path for path in paths if contains(path, mount.target)), key=len, default="")
         losses = " ".join(re.findall(rf"(?m)^\w+:\d+: (?:writes to|the data in) {mount.target} ([^:]*)", self.notes))
+        if f" {mount.target} is not mounted: " in self.notes:
+            losses += " lost"
         if name := self.shared_name(jobs, mount):
             self.assertLessEqual({o.source for o in others if self.shared_name(jobs, o) == name}, {mount.source})
             others = [o for o in others if self.shared_name(jobs, o) != name]
@@ -188,6 +661,8 @@ class Data(Case):
             self.assertRegex(losses, "lost", mount)
         elif is_shared or (mount.source and "instances" in job and not name):
             self.assertRegex(losses, "lost|no longer shared", mount)
+        elif mount.source in ("./new", "./new/in"):  # they do not exist, so there is nothing to copy
+            self.assertNotIn("no longer shared", losses, mount)
         elif mount.source not in (None, "v", "w"):
             self.assertRegex(losses, "lost|not copied", mount)
         else:
@@ -203,6 +678,7 @@ class Data(Case):
                         self.check_mount(jobs, jobs[name], mount, [other for _, other in mounts if other is not mount])
 
     def test_a_path_is_never_taken_for_a_named_volume(self):
+        self.write({"media/a": "\0"})
         for source in ("/mnt/media", "./media", "~/media", "my/media", "bound"):
             volume = {"type": "volume", "source": "${MEDIA}", "target": "/m", "volume": {}}
             self.write({".env": f"MEDIA={source}", "main": {
@@ -229,7 +705,7 @@ class Addresses(Case):
 
     def test_a_url_implies_its_port(self):
         jobs = self.services(proxy={"command": "--to http://front/"}, front={})
-        self.assertEqual(jobs["front"]["ports"]["http"]["host"], 80)
+        self.assertEqual(list(jobs["front"]["ports"].values()), [{"container": 80}])
 
     def test_services_that_name_each_other(self):
         names = {"environment": {"A": "web:80", "B": "db:1", "C": "api:2"}}

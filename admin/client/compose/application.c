@@ -1,4 +1,4 @@
-/* What --application adds to the jobs, so that they run as one release. */
+/* What the jobs need in order to run as one release. */
 #include "admin/client/compose/sites.h"
 
 #include "core/jobspec/bindings.h"
@@ -20,9 +20,9 @@ static bool ends_with_migration(const struct service *s)
 }
 
 /* Many files let a migration run beside the services, and never say that it ends. */
-static bool seems_to_be_migration(const struct project *p, const struct service *s)
+static bool seems_to_be_migration(const struct service *s)
 {
-    const struct item *restart = restart_policy(p, s);
+    const struct item *restart = restart_policy(s);
     if (restart && is_listed(restart->text, "always unless-stopped any")) return false;
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->job, STR("health")))) return false;
     if (item_find(s->job, STR("instances"))->kind != ITEM_NULL) return false;
@@ -35,7 +35,7 @@ void application_prepare(struct project *p)
 {
     for (p->current = p->services; p->current; p->current = p->current->next) {
         struct service *s = p->current;
-        if (s->is_batch || !seems_to_be_migration(p, s)) continue;
+        if (s->is_batch || !seems_to_be_migration(s)) continue;
         s->is_batch = true;
         note_add(p, s->from, "each release waits for the end of %s; if it has none, remove \"service: false\"",
                  s->job_name.p);
@@ -51,14 +51,14 @@ void application_prepare(struct project *p)
 
 /* Compose restarts a client until its database listens. A release needs a check to wait for that, and to keep visitors
  * on the old version until the new one listens. */
-static void add_check_of_port(const struct project *p, struct service *s)
+static void add_check_of_port(struct service *s)
 {
     if (s->is_batch || item_first(item_find(s->job, STR("health")))) return;
     const struct port *port = s->ports->v, *end = port + s->ports->n;
     while (port < end && !port->is_routed) port++;
 
     /* With several ports, the database may not listen on its usual one. */
-    if (port == end && service_is_backend(s) && s->ports->n == 1 && s->ports->v->container == known_port(p, s))
+    if (port == end && service_is_backend(s) && s->ports->n == 1 && s->ports->v->container == known_port(s))
         port = s->ports->v;
     if (port == end) return;
 
@@ -135,7 +135,7 @@ void application_finish(struct project *p)
             project_error(p, s->from, "an application must have at most %d jobs", LIMIT_RELEASE_JOBS);
         if (s->caddyfile) replace_caddyfile(p, s);
         if (s->socket_check) check_database_over_tcp(p, s);
-        add_check_of_port(p, s);
+        add_check_of_port(s);
         avoid_second_writer(p, s);
         translate_backup(p, s);
         EACH_ITEM (field, s->job)

@@ -213,7 +213,6 @@ static void load_all(struct project *p)
 {
     memset(&p->used, 0, sizeof(p->used));
     p->notes = p->last_note = NULL;
-    p->not_needed = item_new(ITEM_MAP);
 
     struct scope *scope = scope_new(p, NULL, directory_of(p->path));
     load_dotenv(scope);

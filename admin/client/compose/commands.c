@@ -75,7 +75,7 @@ static void add_words(struct project *p, struct service *s, const struct item *f
 
     EACH_ITEM (word, words) {
         /* These words name a program or its subcommand, even if a service has the same name. */
-        bool is_program = p->application && is_listed(word->text, "worker celery beat sidekiq cron");
+        bool is_program = is_listed(word->text, "worker celery beat sidekiq cron");
         if (!is_program) service_mention(s, word->text, arena_strf(&client.arena, "\"%s\"", field).p);
 
         struct placeholder found;
@@ -211,7 +211,7 @@ static bool can_do_without_shell(const struct item *test)
 void translate_check_command(struct project *p, struct service *s, const struct item *test)
 {
     struct item *health = item_find(s->job, STR("health"));
-    if (p->application && can_do_without_shell(test)) {
+    if (can_do_without_shell(test)) {
         struct item *words = item_field(health, STR("command"), ITEM_LIST);
         for (const struct item *word = test->first->next; word; word = word->next)
             item_add_element(words, ITEM_TEXT, text_of(p, word));
@@ -264,27 +264,27 @@ static void translate_health(struct project *p, struct service *s)
 
     struct item *health = item_field(s->job, STR("health"), ITEM_MAP);
     item_field(health, STR("command"), ITEM_NULL);
-    if (p->application && may_check_temporary_server(s, test))
+    if (may_check_temporary_server(s, test))
         s->socket_check = test;
     else
         translate_check_command(p, s, test);
 
     double every = check_seconds(p, check, "interval", CHECK_EVERY_SECS);
-    job_set_duration(health, "every", p->application ? fmin(every, MOST_EVERY_SECS) : every);
+    job_set_duration(health, "every", fmin(every, MOST_EVERY_SECS));
     job_set_duration(health, "timeout", check_seconds(p, check, "timeout", CHECK_TIMEOUT_SECS));
 
     /* Compose waits for the retries before it gives up on a start, and never restarts an unhealthy container. */
     double grace = check_seconds(p, check, "start_period", 0) + (double)attempts * every;
-    if (p->application) grace = fmax(grace, FIRST_START_SECS);
+    grace = fmax(grace, FIRST_START_SECS);
     job_set_duration(health, "grace", fmin(fmax(grace, LEAST_GRACE_SECS), MOST_GRACE_SECS));
     item_set_text(health, "failures", STR("unlimited"));
-    if (p->application && attempts > 1) item_set_number(health, "unavailable_after", (double)attempts);
+    if (attempts > 1) item_set_number(health, "unavailable_after", (double)attempts);
 
     if (p->has_noted_checks) return;
     p->has_noted_checks = true;
-    note_add(p, check, "unlike in Compose, a job gets no requests or calls before its check passes, and %s",
-             p->application ? "after \"retries\" failures in a row"
-                            : "after a failure; see \"health.unavailable_after\"");
+    note_add(p, check,
+             "unlike in Compose, a job gets no requests or calls before its check passes, and after \"retries\" "
+             "failures in a row");
 }
 
 void translate_commands(struct project *p, struct service *s)

@@ -61,15 +61,15 @@ static bool parse_size(const char *text, void *to, struct buf *why)
 
 static const struct option import_options[] = {
     VALUE("application", 0, "[CLUSTER/]ROLE/ENV/NAME", parse_application, &o.application,
-          "write an application, with routes and backups; it may have {{name}}"),
+          "the key of the application; it may have {{name}}"),
     VALUE("host", 0, "[SERVICE[:PORT]=]NAME", parse_host, &o.hosts,
           "a route to the web service, or to this one; it may be repeated, and have a path or {{name}} (default: the "
           "hosts of the project's proxy)"),
     FLAG("set-secrets", 0, &o.set_secrets,
          "set the secrets that the application's environment lacks, instead of printing the commands"),
     VALUE("key", 0, "[CLUSTER/]ROLE/ENV", parse_key, &o.key,
-          "without --application, the start of each job's key (default: the project's name as the role, "
-          "and " DEFAULT_ENVIRONMENT ")"),
+          "as --application, with the name of the file's directory (default: the project's name as the "
+          "role, and " DEFAULT_ENVIRONMENT ")"),
     VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
           "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
     FLAG("hide-passwords", 0, &o.hide_passwords,
@@ -142,14 +142,12 @@ static enum status print_jobs(const struct project *p)
 /* Sets o.key to the start of --application. */
 static enum status check_application(void)
 {
-    if (!o.application && (o.hosts.n || o.set_secrets))
-        return usage_error(&job_import, "--host and --set-secrets require --application");
+    if (o.set_secrets && o.secret) return usage_error(&job_import, "--set-secrets excludes --print-secret");
     if (!o.application) return STATUS_OK;
 
     const char *key = arena_str(&client.arena, (struct str){ o.application, directory_of(o.application).n - 1 }).p;
     if (o.key && strcmp(o.key, key) != 0)
         return usage_error(&job_import, "--application names the role and the environment; remove --key");
-    if (o.set_secrets && o.secret) return usage_error(&job_import, "--set-secrets excludes --print-secret");
     if (o.set_secrets && strstr(key, "{{"))
         return usage_error(&job_import,
                            "--set-secrets needs a role and an environment without {{name}} (got %s); import once more "
@@ -173,7 +171,6 @@ static enum status run_import(void)
                           .data_size = o.data_size,
                           .lacks_storage = o.no_storage,
                           .hides_passwords = o.hide_passwords,
-                          .has_key = o.key != NULL,
                           .hosts = o.hosts,
                           .middlewares.kind = ITEM_MAP,
                           .left_out.kind = ITEM_MAP,
@@ -181,7 +178,9 @@ static enum status run_import(void)
                           .name = name_of_directory(o.file),
                           .environment = STR(DEFAULT_ENVIRONMENT) };
     if (o.key) p.environment = path_last_name(str_c(o.key));
-    if (o.application) p.application = path_last_name(str_c(o.application)).p;
+
+    /* Secrets get the application's name while the files are read, so the project's own name comes too late. */
+    p.application = o.application ? path_last_name(str_c(o.application)).p : p.name.p;
 
     project_load(&p);
     if (p.status) return p.status;
@@ -196,9 +195,9 @@ const struct verb job_import = {
     .name = "import",
     .summary = "Print a Docker Compose file as a job file",
     .description =
-        "Each service becomes a job. What has no equivalent is listed with its line and an alternative, in "
-        "comments and on standard error. Passwords from .env and the shell become secrets. Only --set-secrets contacts "
-        "the scheduler.",
+        "Each service becomes a job of one application, with routes and backups. What has no equivalent is listed "
+        "with its line and an alternative, in comments and on standard error. Passwords from .env and the shell become "
+        "secrets. Only --set-secrets contacts the scheduler.",
     .options = import_options,
     .run = run_import,
 };

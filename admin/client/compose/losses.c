@@ -10,7 +10,7 @@
 static void note_dropped(struct project *p, const struct service *s, const struct mount *m)
 {
     assert(m->why);
-    if (p->application && m->kind == MOUNT_PATH)
+    if (m->kind == MOUNT_PATH)
         note_action(p, m->at, "%s is not mounted: %s", m->target.p, m->why);
     else if (m->is_read_only)
         note_untranslated(p, m->at, "%s", m->why);
@@ -22,22 +22,8 @@ static void note_dropped(struct project *p, const struct service *s, const struc
 
 static void note_agent_path(struct project *p, const struct mount *m)
 {
-    if (p->application) {
-        if (!host_path_is_harmless(m->source, m->is_read_only))
-            note_action(p, m->at, "add %s to the scheduler's -allowed_host_paths, or remove the mount", m->source.p);
-        return;
-    }
-
-    const char *rule = "is now a path of whichever agent runs the task; that requires -allowed_host_paths or "
-                       "-allow_container_volumes";
-    if (host_path_is_harmless(m->source, m->is_read_only)) rule = "is now a path of whichever agent runs the task";
-    if (str_eq(path_last_name(m->source), STR("docker.sock")))
-        note_add(p, m->at, "Docker's socket gives root on the agent, and shows only its containers, without labels");
-    if (m->is_read_only)
-        note_add(p, m->at, "%s %s", m->source.p, rule);
-    else
-        note_loss(p, NOTE_LOSS, m->at, "the data in %s is lost when the task moves: %s %s", m->target.p, m->source.p,
-                  rule);
+    if (!host_path_is_harmless(m->source, m->is_read_only))
+        note_action(p, m->at, "add %s to the scheduler's -allowed_host_paths, or remove the mount", m->source.p);
 }
 
 static void note_not_copied(struct project *p, const struct mount *m, const char *successor)
@@ -45,10 +31,10 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
     if (m->kind != MOUNT_PATH && !m->is_external) return;
 
     /* A directory of the project that does not exist yet has nothing to copy. */
-    if (p->application && str_has_prefix(m->source, ".") && access(m->storage.p, F_OK) != 0) return;
+    if (str_has_prefix(m->source, ".") && access(m->storage.p, F_OK) != 0) return;
 
     /* A program cannot start without its settings. */
-    if (p->application && str_has_prefix(m->source, ".") && str_has_prefix(m->target, "/etc/")) {
+    if (str_has_prefix(m->source, ".") && str_has_prefix(m->target, "/etc/")) {
         note_action(p, m->at,
                     "the settings in %s are not copied, and %s starts empty; put them into the image or into "
                     "\"files\", or use `aurora volume import`",
@@ -65,21 +51,13 @@ static void note_not_copied(struct project *p, const struct mount *m, const char
 static void note_storage(struct project *p, const struct service *s, const struct mount *m)
 {
     note_not_copied(p, m, "a shared directory");
-    note_detail(
-        p, m->at,
-        "%s is now in \"storage\", which requires the scheduler's -shared_storage, and gets no files from the image",
-        m->source.p);
 
     /* Docker fills a new volume from the first image that mounts it. That gives a web server a program's files. */
     bool has_pages = m->kind == MOUNT_NAMED && !str_has_prefix(m->target, "/etc/") && !strstr(m->target.p, "certbot");
-    if (p->application && has_pages && service_has_image(s, "nginx caddy httpd"))
+    if (has_pages && service_has_image(s, "nginx caddy httpd"))
         note_add(p, m->at,
                  "%s starts empty, and hides the image's files; let the program copy its files there at each start",
                  m->source.p);
-    if (service_is_database(s) && !m->is_read_only)
-        note_detail(p, m->at,
-                    "after a network partition, two tasks may write %s; keep a database's own files in \"data\"",
-                    m->target.p);
 }
 
 static void note_fate(struct project *p, const struct service *s, const struct mount *m)
@@ -90,9 +68,6 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         break;
     case FATE_DATA:
         note_not_copied(p, m, "a volume of the job");
-        if (m->kind == MOUNT_PATH && !p->data_size && !service_is_database(s))
-            note_detail(p, m->at, "%s must fit into the job's volume of 1 GB; raise \"data.size\", or use --data-size",
-                        m->source.p);
         if (m->is_read_only)
             note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
         break;
@@ -101,7 +76,7 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         break;
     case FATE_FILES:
         /* Programs only read their settings and scripts in these directories. */
-        if (p->application && (strstr(m->target.p, "/etc/") || str_has_prefix(m->target, "/docker-entrypoint"))) break;
+        if (strstr(m->target.p, "/etc/") || str_has_prefix(m->target, "/docker-entrypoint")) break;
         if (!m->is_read_only)
             note_loss(
                 p, NOTE_READ_ONLY, m->at,
@@ -173,13 +148,9 @@ static void note_database(struct project *p, const struct service *s)
     bool has_storage = false;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         has_storage |= !m->is_read_only && m->fate != FATE_FILES;
-    if (!has_storage && (service_listens(p, s) || (p->application && is_depended_on(p, s))))
+    if (!has_storage && (service_listens(p, s) || is_depended_on(p, s)))
         note_loss(p, NOTE_LOSS, s->from,
                   "writes to the database are lost at each restart: it has no volume; add \"data\"");
-
-    if (!item_first(item_find(s->job, STR("data")))) return;
-    if (!p->data_size) note_detail(p, s->from, "the database gets 1 GB; raise \"data.size\", or use --data-size");
-    note_detail(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
 }
 
 /* Any other Redis may be a cache. */
@@ -200,6 +171,6 @@ void note_losses(struct project *p, const struct service *s)
         note_sharing(p, s, m);
     }
 
-    bool has_queues = p->application && (service_is_rabbitmq(s) || is_durable_redis(s));
+    bool has_queues = service_is_rabbitmq(s) || is_durable_redis(s);
     if ((service_is_database(s) || has_queues) && !s->is_batch) note_database(p, s);
 }

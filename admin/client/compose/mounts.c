@@ -298,10 +298,7 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
     }
 
     mount->fate = FATE_DATA;
-    if (outer) {
-        note_detail(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
-        return;
-    }
+    if (outer) return;
 
     /* An earlier import may have given the usual name to this path, and the files stay with the name. */
     const char *chosen = free_name(m->data, name), *usual = free_name(NULL, name);
@@ -337,14 +334,12 @@ static void write_data(const struct mounter *m)
     if (!m->data->first) return;
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
     struct item *size = item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
-    if (m->p->application && !m->p->data_size)
-        size->comment = "a guess; raise it as the data grows, or a restore will not fit";
-    data->comment = "starts empty; \"tier: preferred\" (needs quota) prevents preemption";
-    if (m->p->application) data->comment = STARTS_EMPTY;
+    if (!m->p->data_size) size->comment = "a guess; raise it as the data grows, or a restore will not fit";
+    data->comment = STARTS_EMPTY;
 
     /* Every user of a container may write the directories of `mounts`. A server such as Apache needs that, whereas the
      * image of a database sets the owner itself. */
-    bool needs_mounts = m->p->application && !service_is_backend(m->s);
+    bool needs_mounts = !service_is_backend(m->s);
 
     /* An import without `storage` has kept these files in a subdirectory, beside those that are shared now. */
     if (!needs_mounts && item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
@@ -353,7 +348,7 @@ static void write_data(const struct mounter *m)
     }
 
     struct item *mounts = item_field(data, STR("mounts"), ITEM_MAP);
-    if (m->p->application) mounts->comment = "`volume import` expects a directory for each name";
+    mounts->comment = "`volume import` expects a directory for each name";
     EACH_ITEM (directory, m->data) item_append(mounts, item_copy(directory));
 }
 
@@ -377,16 +372,14 @@ static enum local_use choose_use(const struct mounter *m, const struct mount *mo
     bool exists = stat(path, &st) == 0;
     if (exists && !S_ISDIR(st.st_mode)) return USE_FILE;
 
-    if (m->p->application) {
-        /* A volume in place of a missing file would be a directory. */
-        if (!exists && name_ends_in(mount->target, file_endings)) return USE_MISSING_FILE;
+    /* A volume in place of a missing file would be a directory. */
+    if (!exists && name_ends_in(mount->target, file_endings)) return USE_MISSING_FILE;
 
-        /* A directory outside the project is data, however little this machine has in it. */
-        if (path[0] == '/' && !mount->is_read_only && !path_is_in_project(m->p, path)) return USE_DATA;
+    /* A directory outside the project is data, however little this machine has in it. */
+    if (path[0] == '/' && !mount->is_read_only && !path_is_in_project(m->p, path)) return USE_DATA;
 
-        /* So is one at /data, which may have only its settings before the first start. */
-        if (is_mounted_as_data(mount)) return USE_DATA;
-    }
+    /* So is one at /data, which may have only its settings before the first start. */
+    if (is_mounted_as_data(mount)) return USE_DATA;
 
     size_t bytes = m->file_bytes;
     bool is_small = !exists || list_directory(path, "", 0, files, &bytes);
@@ -407,7 +400,7 @@ static const char *local_path(const struct mount *mount)
 static bool is_path_of_agent(const struct project *p, const struct mount *mount)
 {
     if (!str_has_prefix(mount->source, "/") || path_is_in_project(p, local_path(mount))) return false;
-    if (!p->application || mount->source.n == 1) return true;
+    if (mount->source.n == 1) return true;
 
     struct str source = clean_target(mount->source);
     for (struct str rest = str_c(system_paths); rest.n;)
@@ -425,7 +418,7 @@ static void identify_mount(const struct mounter *m, struct mount *mount)
     if (mount->kind != MOUNT_PATH) return;
 
     /* The packaged settings allow the machine's time zone only read-only. */
-    if (m->p->application && host_path_is_harmless(mount->source, true)) mount->is_read_only = true;
+    if (host_path_is_harmless(mount->source, true)) mount->is_read_only = true;
 
     const char *path = local_path(mount);
     struct item files = { .kind = ITEM_LIST };
@@ -438,7 +431,7 @@ enum pass { PASS_DATA, PASS_FILES }; /* a file must know the volume's paths, to 
 static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
 {
     const char *path = local_path(mount);
-    if (m->p->application && name_ends_in(mount->source, "/docker.sock")) {
+    if (name_ends_in(mount->source, "/docker.sock")) {
         mount->why = "Docker's socket would give root on the agent; turn off what needs it";
         return;
     }
@@ -629,7 +622,7 @@ static void read_volumes(const struct mounter *m)
     }
     m->s->mounts = mounts;
     m->s->n_mounts = n;
-    if (m->p->application) keep_database_files(m->s);
+    keep_database_files(m->s);
     count_mounts(m->p, m->s, n);
     for (uint32_t i = 0; i < m->s->n_mounts && !m->p->status; i++) identify_mount(m, &mounts[i]);
 }
@@ -772,8 +765,13 @@ void translate_mounts(struct project *p, struct service *s)
 static void add_text(struct item *texts, struct str target, const char *path)
 {
     struct str text = read_small_text(path);
-    if (str_has_prefix(text, "\xef\xbb\xbf")) text = text_after(text, 3);
-    if (text.p) item_set_text(texts, target.p, text);
+    if (!text.p) return;
+
+    struct buf content = { 0 };
+    uint32_t line;
+    buf_add_str(&content, text);
+    if (!textfile_decode(&content, &line)) item_set_text(texts, target.p, keep_text(&content));
+    buf_release(&content);
 }
 
 struct item *mounted_texts(struct project *p, const struct service *s, const char *directory)

@@ -163,10 +163,10 @@ static enum call call_by(const struct service *user, const struct item *mention,
 }
 
 /* A check that calls its own container by an alias would fail for ever. Only its addresses count as mentions. */
-static void mention_check(struct project *p, struct service *s)
+static void mention_check(struct service *s)
 {
     const struct item *command = item_find(item_find(s->job, STR("health")), STR("command"));
-    if (!command || !p->application) return;
+    if (!command) return;
 
     struct str rest = command_line(command), previous = STR("");
     for (struct str word; (word = next_word(&rest, " \t\n\"'=")).n; previous = word) {
@@ -232,7 +232,7 @@ static void note_calls(struct project *p, struct service *user, const struct ser
          mention = mention == last ? NULL : mention->next) {
         enum call call = call_by(user, mention, s, name);
         if (call == CALL_NONE) continue;
-        if (p->application && user != s) mention_new_name(user, mention->text, name, s->host);
+        if (user != s) mention_new_name(user, mention->text, name, s->host);
         if (!mention->comment) continue;
 
         is_noted = true;
@@ -273,10 +273,10 @@ static void adopt_alias(struct project *p, struct service *s)
 
 void settle_names(struct project *p)
 {
-    for (struct service *s = p->services; s; s = s->next) mention_check(p, s);
+    for (struct service *s = p->services; s; s = s->next) mention_check(s);
 
     for (struct service *s = p->services; s; s = s->next) {
-        if (p->application) adopt_alias(p, s);
+        adopt_alias(p, s);
         s->last_written_name = s->names->last;
     }
 
@@ -286,15 +286,13 @@ void settle_names(struct project *p)
                 EACH_ITEM (mention, user->mentions) collect_derived_names(p, s, name->name, mention->text);
     }
 
-    /* Without --application, check_other_names() reports the names that the file itself gives. */
     for (const struct service *s = p->services; s; s = s->next) {
-        const struct item *first = p->application ? s->names->first : s->last_written_name->next;
-        for (const struct item *name = first; name; name = name->next)
+        for (const struct item *name = s->names->first; name; name = name->next)
             for (struct service *user = p->services; user; user = user->next)
                 if (!leads_to_job(p, user, s, name->name)) note_calls(p, user, s, name->name);
     }
 
-    for (p->current = p->services; p->current && p->application; p->current = p->current->next)
+    for (p->current = p->services; p->current; p->current = p->current->next)
         EACH_ITEM (link, item_find(p->current->from, STR("external_links")))
             note_action(p, link, "external_links: no job has the name in \"%.*s\"; let %s call another host",
                         STR_ARG(link->text), p->current->from->name.p);

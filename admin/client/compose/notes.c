@@ -17,7 +17,6 @@ static const struct {
 } alternatives[] = {
     { "volumes.driver",
       "a volume is a directory of one agent; mount other storage on the agents, and use \"volumes\"" },
-    { "volumes.external", "the job gets a new, empty volume; copy the data into it" },
     { "volumes", "a mount has no options" },
     { "secrets", "a secret is a file that every user of the container can read" },
     { "configs", "a config is a file that every user of the container can read; \"files\" has \"mode\"" },
@@ -100,16 +99,7 @@ void note_action(struct project *p, const struct item *at, const char *fmt, ...)
     va_start(ap, fmt);
     add(p, at, "", fmt, ap);
     va_end(ap);
-    if (p->application) p->last_note->rank = NOTE_ACTION;
-}
-
-void note_detail(struct project *p, const struct item *at, const char *fmt, ...)
-{
-    if (p->application) return;
-    va_list ap;
-    va_start(ap, fmt);
-    add(p, at, "", fmt, ap);
-    va_end(ap);
+    p->last_note->rank = NOTE_ACTION;
 }
 
 /* The entries of a list are new items once it has become a map, so compare their lines. */
@@ -157,13 +147,6 @@ void note_untranslated(struct project *p, const struct item *at, const char *fmt
     va_end(ap);
 }
 
-void note_not_needed(struct project *p, struct item *field)
-{
-    if (!field) return;
-    item_skip(field);
-    if (!p->application) item_field(p->not_needed, field->name, ITEM_NULL);
-}
-
 static const char *advice_for(const struct project *p, struct str path)
 {
     for (size_t i = 0; i < sizeof(alternatives) / sizeof(*alternatives); i++)
@@ -183,10 +166,10 @@ static void report_unread(struct project *p, struct item *field, struct str path
     if (field->kind == ITEM_NULL && !is_listed(path, not_needed)) return;
 
     /* losses.c has said that such a volume starts empty. */
-    if (p->application && is_listed(path, "volumes.external volumes.driver_opts depends_on.restart")) return;
+    if (is_listed(path, "volumes.external volumes.driver_opts depends_on.restart")) return;
 
     if (is_listed(path, not_needed))
-        note_not_needed(p, field);
+        item_skip(field);
     else
         note_untranslated(p, field, "%s: %s", path.p, advice_for(p, path));
 }

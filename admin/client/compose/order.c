@@ -8,7 +8,6 @@ struct order {
     struct service *services[LIMIT_COMPOSE_SERVICES];
     bool follows[LIMIT_COMPOSE_SERVICES][LIMIT_COMPOSE_SERVICES]; /* directly or not; it has no cycle */
     bool is_placed[LIMIT_COMPOSE_SERVICES];
-    bool is_release;
     uint32_t n;
     struct service **end; /* of the new list */
 };
@@ -30,7 +29,7 @@ static bool is_later_step(const struct service *user, const struct service *used
 static enum reason reason_to_follow(const struct order *o, uint32_t user, uint32_t used)
 {
     if (service_depends_on(o->services[user], o->services[used])) return DEPENDS_ON_IT;
-    if (o->is_release && is_later_step(o->services[user], o->services[used])) return IS_LATER_STEP;
+    if (is_later_step(o->services[user], o->services[used])) return IS_LATER_STEP;
     if (!service_uses(o->services[user], o->services[used])) return NO_REASON;
     if (service_is_backend(o->services[used]) && !service_is_backend(o->services[user])) return NAMES_A_BACKEND;
 
@@ -64,7 +63,6 @@ static void place(struct order *o, uint32_t index)
 void order_by_use(struct project *p)
 {
     struct order *o = ARENA_NEW(&client.arena, struct order);
-    o->is_release = p->application != NULL;
     for (struct service *s = p->services; s; s = s->next) {
         assert(o->n < LIMIT_COMPOSE_SERVICES);
         o->services[o->n++] = s;

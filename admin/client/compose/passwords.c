@@ -93,11 +93,11 @@ struct compose_secret *secret_named(const struct project *p, struct str name)
     return secret;
 }
 
-/* "prod-db-password" for DB_PASSWORD. */
+/* "site-db-password" for DB_PASSWORD in the application "site". */
 static void give_name(const struct project *p, struct compose_secret *secret, struct str wanted)
 {
     struct buf text = { 0 };
-    buf_addf(&text, "%s-", p->application ? with_sample_values(str_c(p->application)).p : p->environment.p);
+    buf_addf(&text, "%s-", with_sample_values(str_c(p->application)).p);
     for (uint32_t i = 0; i < wanted.n && text.len < MAX_NAME_BYTES; i++) {
         if (isalnum((unsigned char)wanted.p[i]))
             buf_addc(&text, (char)tolower((unsigned char)wanted.p[i]));

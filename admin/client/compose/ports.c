@@ -1,7 +1,7 @@
 /* `ports` and `expose`, and the ports on which other services reach this one.
  *
- * Compose gives each service an address of its own, with all ports open to the others. A job must list them. An
- * application relies on the addresses of jobs; otherwise each port that others use is the same port of the agent. */
+ * Compose gives each service an address of its own, with all ports open to the others. A job must list them. Other
+ * jobs reach them at its address. */
 #include "admin/client/compose/sites.h"
 #include "core/base/text.h"
 
@@ -29,10 +29,6 @@ static const struct known_port {
     { "prometheus", 9090 },
     { "grafana", 3000 },
     { "nginx httpd", 80 },
-};
-
-/* Only for applications, where a further port takes none of the agent. */
-static const struct known_port further_ports[] = {
     { "pgvecto-rs pgautoupgrade timescaledb-ha", 5432 },
     { "mysql-server percona-server", 3306 },
     { "dragonfly redict", 6379 },
@@ -111,7 +107,7 @@ static struct str field_text(struct project *p, const struct item *map, const ch
 static struct mapping read_mapping(struct project *p, const struct item *entry)
 {
     if (entry->kind == ITEM_MAP) {
-        note_not_needed(p, item_find(entry, STR("name")));
+        item_skip(item_find(entry, STR("name")));
         return (struct mapping){ field_text(p, entry, "host_ip"), field_text(p, entry, "published"),
                                  field_text(p, entry, "target"), field_text(p, entry, "protocol") };
     }
@@ -142,9 +138,6 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
     enum port_reach reach = REACH_NETWORK;
     if (m.address.n && !is_listed(m.address, "0.0.0.0 :: [::]")) reach = REACH_ONE_ADDRESS;
     if (str_has_prefix(m.address, "127.") || is_listed(m.address, "::1 [::1]")) reach = REACH_MACHINE;
-    if (reach != REACH_NETWORK)
-        note_detail(list->p, entry, "Compose opened this port only on %.*s; it is now open on the agent's network",
-                    STR_ARG(m.address));
 
     /* A range for one port of the container lets Docker choose. */
     if (!extra && host.last > host.first) host.first = 0;
@@ -169,14 +162,6 @@ struct port_list *published_ports(struct project *p, struct service *s)
 
 /* ---------------- ports for the other services ---------------- */
 
-static void add_private_port(struct port_list *list, struct port port, const char *reason)
-{
-    if (!list->p->application) port.host = port.container;
-    if (add_port(list, port))
-        note_detail(list->p, port.at, "port %u, which Compose kept private, is now open on the agent's network: %s",
-                    port.host, reason);
-}
-
 static void add_exposed(struct port_list *list, const struct item *entry)
 {
     struct str protocol = text_of(list->p, entry);
@@ -186,8 +171,7 @@ static void add_exposed(struct port_list *list, const struct item *entry)
         return;
     }
     for (int64_t port = range.first; port <= range.last; port++)
-        add_private_port(list, (struct port){ entry, 0, (uint16_t)port, .is_udp = is_listed(protocol, "udp UDP") },
-                         "it is exposed");
+        add_port(list, (struct port){ entry, 0, (uint16_t)port, .is_udp = is_listed(protocol, "udp UDP") });
 }
 
 /* Adds the ports to which Traefik forwarded plain TCP or UDP, since other services may call them too. */
@@ -211,32 +195,28 @@ uint16_t leading_port(struct str text)
 }
 
 /* Adds each PORT of "service:PORT" in the text. False if it has none. */
-static bool add_mentioned(struct port_list *list, struct str text, const char *reason)
+static bool add_mentioned(struct port_list *list, struct str text)
 {
     struct str host = list->s->host;
     bool has_port = false;
     for (const char *at; (at = find_host(text, host));) {
         text = (struct str){ at + host.n, (uint32_t)(text.p + text.n - at) - host.n };
         uint16_t port = str_has_prefix(text, ":") ? leading_port((struct str){ text.p + 1, text.n - 1 }) : 0;
-        if (port) add_private_port(list, (struct port){ .at = list->s->from, .container = port }, reason);
+        if (port) add_port(list, (struct port){ .at = list->s->from, .container = port });
         has_port |= port != 0;
     }
     return has_port;
 }
 
-uint16_t known_port(const struct project *p, const struct service *s)
+uint16_t known_port(const struct service *s)
 {
-    for (size_t i = 0; i < sizeof(known_ports) / sizeof(*known_ports); i++)
-        if (service_has_image(s, known_ports[i].images)) return known_ports[i].port;
-    if (!p->application) return 0;
-
     /* The images of PHP have tags for FastCGI. */
     const struct item *image = item_find(s->from, STR("image"));
     const char *tag = image && image->text.p ? strrchr(image->text.p, ':') : NULL;
     if (tag && strstr(tag, "fpm")) return 9000;
 
-    for (size_t i = 0; i < sizeof(further_ports) / sizeof(*further_ports); i++)
-        if (service_has_image(s, further_ports[i].images)) return further_ports[i].port;
+    for (size_t i = 0; i < sizeof(known_ports) / sizeof(*known_ports); i++)
+        if (service_has_image(s, known_ports[i].images)) return known_ports[i].port;
     return 0;
 }
 
@@ -257,7 +237,7 @@ bool service_listens(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->from, STR("expose")))) return true;
     if (service_is_mentioned(p, s) || service_has_site(p, s)) return true;
-    return !has_own_program(s) && (known_port(p, s) || built_port(s));
+    return !has_own_program(s) && (known_port(s) || built_port(s));
 }
 
 /* The port that a URL of the service without one implies, or 0. */
@@ -271,17 +251,16 @@ static uint16_t scheme_port(const struct service *user, const struct service *s)
 static void add_ports_for(struct port_list *list, const struct service *user)
 {
     const struct service *s = list->s;
-    const char *reason = arena_strf(&client.arena, "%s uses it", user->job_name.p).p;
     bool is_named = false;
-    EACH_ITEM (mention, user->mentions) is_named |= add_mentioned(list, mention->text, reason);
+    EACH_ITEM (mention, user->mentions) is_named |= add_mentioned(list, mention->text);
     if (is_named || item_first(item_find(s->from, STR("expose")))) return;
 
-    uint16_t port = known_port(list->p, s);
+    uint16_t port = known_port(s);
     if (!port) port = built_port(s);
     if (!port && list->n == 1 && !list->v[0].is_udp) port = list->v[0].container;
     if (!port && !list->n) port = scheme_port(user, s);
     if (port)
-        add_private_port(list, (struct port){ .at = s->from, .container = port }, reason);
+        add_port(list, (struct port){ .at = s->from, .container = port });
     else if (!list->n && !list->unserved)
         list->unserved = user;
 }
@@ -310,7 +289,7 @@ static void add_own_ports(struct port_list *list)
         if (!port) port = port_after(word, "0.0.0.0: --port=");
     const struct item *program = item_first(item_find(s->job, STR("args")));
     if (!has_own_program(s) || (program && name_ends_in(program->text, "-server postgres mysqld mongod memcached"))) {
-        if (!port) port = known_port(list->p, s);
+        if (!port) port = known_port(s);
         if (!port) port = leading_port(service_variable(s, "PORT"));
         if (!port) port = built_port(s);
     }
@@ -329,20 +308,8 @@ struct port *require_port(struct service *s, uint16_t container)
 
 /* ---------------- the field ---------------- */
 
-static struct str name_of(const struct port *port, const struct item *ports)
-{
-    struct str name = { 0 };
-    if (port->container == 80 || port->container == 8080) name = STR("http");
-    if (port->container == 443) name = STR("https");
-    if (name.p && !port->is_udp && !item_find(ports, name)) return name;
-
-    const char *protocol = port->is_udp ? "udp" : "tcp";
-    if (!port->host) return arena_strf(&client.arena, "%s%u_any", protocol, port->container);
-    return arena_strf(&client.arena, "%s%u", protocol, port->host);
-}
-
 /* Two entries for one port of the container get the same name, unless they are fixed. */
-static struct str name_in_application(const struct port_list *list, const struct port *port)
+static struct str name_of(const struct port_list *list, const struct port *port)
 {
     const char *protocol = port->is_udp ? "udp" : "tcp";
     if (port->host) return arena_strf(&client.arena, "%s%u_fixed", protocol, port->host);
@@ -367,13 +334,13 @@ static void note_conflicts(const struct port_list *list, const struct port *port
     }
 }
 
-void write_ports(struct project *p, struct service *s)
+void write_ports(struct service *s)
 {
     struct port_list *list = s->ports;
     struct item *ports = item_field(list->s->job, STR("ports"), ITEM_MAP);
     const struct port *fixed = NULL;
     for (struct port *port = list->v; port < list->v + list->n; port++) {
-        port->name = p->application ? name_in_application(list, port) : name_of(port, ports);
+        port->name = name_of(list, port);
         struct item *written = item_field(ports, port->name, ITEM_MAP);
         if (port->host) item_set_number(written, "host", port->host);
         item_set_number(written, "container", port->container);
@@ -392,8 +359,8 @@ void read_ports(struct project *p, struct service *s)
     const struct item *mode = item_take(s->from, "network_mode");
     if (item_is(mode, "host")) {
         /* A job without mapped ports is on the agent's network. */
-        note_not_needed(p, item_find(s->from, STR("ports")));
-        note_not_needed(p, item_find(s->from, STR("expose")));
+        item_skip(item_find(s->from, STR("ports")));
+        item_skip(item_find(s->from, STR("expose")));
         note_add(p, mode, "the job shares the agent's network; reserve its ports as \"ports: {NAME: {host: NUMBER}}\"");
         return;
     }
@@ -404,14 +371,14 @@ void read_ports(struct project *p, struct service *s)
     EACH_ITEM (entry, expect(p, item_take(s->from, "expose"), ITEM_LIST)) add_exposed(list, entry);
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(list, user);
-    if (p->application && !s->is_batch) add_own_ports(list);
-    if (p->application) add_stream_ports(list);
-    if (p->application && (list->n || service_has_site(p, s))) return;
+    if (!s->is_batch) add_own_ports(list);
+    add_stream_ports(list);
+    if (list->n || service_has_site(p, s)) return;
 
     /* Others wait for a worker, but do not call it. */
-    if (p->application && has_word(s->job_name, worker_names) && !service_is_mentioned(p, s)) return;
+    if (has_word(s->job_name, worker_names) && !service_is_mentioned(p, s)) return;
 
-    if (p->application && !list->unserved && !s->is_batch) {
+    if (!list->unserved && !s->is_batch) {
         const char *text = "the file names no port of this service; if others call it, add that to \"expose\"";
         if (has_word(s->job_name, "api backend gateway server websocket ws"))
             note_action(p, s->from, "%s", text);
@@ -421,9 +388,4 @@ void read_ports(struct project *p, struct service *s)
     if (list->unserved && !s->is_batch)
         note_action(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
                     list->unserved->job_name.p);
-    if (!list->n && known_port(p, s) && !s->is_batch)
-        note_detail(
-            p, s->from,
-            "without ports, the job listens on the agent's network; if another service uses it, add %u to \"expose\"",
-            known_port(p, s));
 }

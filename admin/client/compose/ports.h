@@ -1,4 +1,4 @@
-/* The ports of a service. ports.c finds them; for an application, publishing.c decides which stay fixed. */
+/* The ports of a service. ports.c finds them; publishing.c decides which stay fixed. */
 #ifndef AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
 #define AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
 
@@ -36,7 +36,7 @@ uint16_t leading_port(struct str text);
 /* ports.c: only those in the service's `ports`. */
 struct port_list *published_ports(struct project *p, struct service *s);
 /* ports.c: the usual port of the service's image, or 0. */
-uint16_t known_port(const struct project *p, const struct service *s);
+uint16_t known_port(const struct service *s);
 /* ports.c: the entry for this TCP port of the container, which is added if it is new. */
 struct port *require_port(struct service *s, uint16_t container);
 

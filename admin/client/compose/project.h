@@ -48,7 +48,6 @@ struct service {
     enum service_order order;
     struct service *next; /* in the job file */
 
-    /* In an application: */
     struct item *labels;   /* see labels_of() */
     const char *guard;     /* the settings of its proxy that may keep visitors out; NULL: none */
     struct service *front; /* the Traefik that gets its routes, on front_port; NULL: none */
@@ -92,8 +91,7 @@ struct project {
     struct str name;
     struct str key; /* [cluster/]role/environment */
     struct str environment;
-    bool has_key;            /* --key */
-    const char *application; /* the last part of --application; NULL without that option */
+    const char *application; /* the last part of its key */
     struct texts hosts;      /* --host */
     enum status status;
 
@@ -111,10 +109,8 @@ struct project {
     struct map origins; /* of the variables that files build from others: passwords.c */
     struct compose_note *notes, *last_note;
     bool has_noted_checks;
-    struct item *not_needed; /* the names of such fields */
-    struct item shared;      /* the names in `storage`, each with its mount.storage */
+    struct item shared; /* the names in `storage`, each with its mount.storage */
 
-    /* In an application: */
     struct site *sites;      /* sites.h */
     bool has_label_reader;   /* the proxy that the labels are for is in the project */
     struct site *barriers;   /* hosts that a proxy guards, whichever service has them */
@@ -220,7 +216,7 @@ void translate_mounts(struct project *p, struct service *s);
 /* These need the other fields of all jobs. */
 void translate_lifecycle(struct project *p, struct service *s);
 void read_ports(struct project *p, struct service *s);
-void write_ports(struct project *p, struct service *s);
+void write_ports(struct service *s);
 void translate_backup(struct project *p, struct service *s);
 void note_losses(struct project *p, const struct service *s);
 /* ports.c: whether anything suggests that it accepts connections. */
@@ -232,7 +228,7 @@ void translate_check_command(struct project *p, struct service *s, const struct 
 /* commands.c: appends a part of a word, in quotes if a shell needs them. */
 void add_shell_text(struct buf *out, struct str text);
 /* settings.c: `restart`, or the condition in deploy.restart_policy, which wins. NULL: it has neither. */
-struct item *restart_policy(const struct project *p, const struct service *s);
+struct item *restart_policy(const struct service *s);
 /* settings.c: makes it a batch job if it is never restarted and accepts no connections. */
 void check_single_run(struct project *p, struct service *s);
 /* settings.c: adds to docker.parameters. */
@@ -297,8 +293,6 @@ struct item *expect(struct project *p, struct item *item, enum item_kind kind);
 void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The same for what an application needs before it runs, which is shown first. */
 void note_action(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-/* The same for what needs no action in an application, whose notes omit it. */
-void note_detail(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Removes the notes about the service's lines. */
 void notes_remove_about(struct project *p, const struct service *s);
 /* A note about data. The text begins with what is lost. */
@@ -307,8 +301,6 @@ void note_loss(struct project *p, enum note_rank rank, const struct item *at, co
 /* Something that the job file lacks. The text says what to do instead. */
 void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* A field that jobs do without. It may be NULL. */
-void note_not_needed(struct project *p, struct item *field);
 /* Reports the fields in `parent`, at any depth, that have not been read. */
 void notes_add_unread(struct project *p, const struct item *parent, struct str prefix);
 

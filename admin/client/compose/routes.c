@@ -393,7 +393,7 @@ void translate_routes(struct project *p)
     for (p->current = p->services; p->current; p->current = p->current->next) configure_traefik(p, p->current);
     for (p->current = p->services; p->current; p->current = p->current->next) {
         release_host_ports(p, p->current, has_hosts);
-        write_ports(p, p->current);
+        write_ports(p->current);
     }
     for (const struct site *route = routes; route && !p->status; route = route->next) write_route(p, route);
 }

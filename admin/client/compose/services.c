@@ -89,14 +89,11 @@ bool image_is_listed(struct str image, const char *names)
 
 bool service_is_database(const struct service *s)
 {
-    /* These count only in an application, since plain jobs must stay as version 0.7 imported them. */
-    static const char variants[] = "pgvecto-rs pgautoupgrade timescaledb-ha mysql-server percona-server";
-    if (s->from->scope->project->application && service_has_image(s, variants)) return true;
-
     return service_has_image(s,
                              "postgres postgresql postgis timescaledb pgvector mysql mariadb percona mongo mongodb "
                              "elasticsearch opensearch cassandra couchdb influxdb neo4j clickhouse clickhouse-server "
-                             "yugabyte cockroach azure-sql-edge minio");
+                             "yugabyte cockroach azure-sql-edge minio pgvecto-rs pgautoupgrade timescaledb-ha "
+                             "mysql-server percona-server");
 }
 
 bool service_is_backend(const struct service *s)
@@ -120,38 +117,6 @@ bool service_is_mentioned(const struct project *p, const struct service *s)
     for (const struct service *other = p->services; other; other = other->next)
         if (other != s && service_mentions_host(other, s->host)) return true;
     return false;
-}
-
-static void check_other_name(struct project *p, const struct service *s, const struct item *at, struct str name)
-{
-    if (!name.p || str_eq(name, s->from->name)) return;
-    for (const struct service *other = p->services; other; other = other->next)
-        if (other != s && service_mentions_host(other, name))
-            note_untranslated(p, at, "the host name \"%.*s\", which %s seems to use; write \"%s\" there", STR_ARG(name),
-                              other->job_name.p, s->job_name.p);
-}
-
-/* A job has one name, and the address of its agent. */
-static void check_other_names(struct project *p, const struct service *s)
-{
-    for (struct str fields = STR("container_name hostname"); fields.n;) {
-        const struct item *name = item_find(s->from, str_cut(&fields, ' '));
-        if (name) check_other_name(p, s, name, name->text);
-    }
-
-    EACH_ITEM (network, item_find(s->from, STR("networks"))) {
-        EACH_ITEM (field, network) {
-            if (is_listed(field->name, "aliases ipv4_address ipv6_address"))
-                note_untranslated(p, field, "networks.%s: other jobs reach this one as \"%s\"", field->name.p,
-                                  s->job_name.p);
-        }
-    }
-
-    EACH_ITEM (link, item_find(s->from, STR("links"))) {
-        struct str name = linked_service(link);
-        if (name.n < link->text.n)
-            note_untranslated(p, link, "links: a job has no alias; use the name \"%.*s\"", STR_ARG(name));
-    }
 }
 
 /* ---------------- names ---------------- */
@@ -291,25 +256,23 @@ void project_translate(struct project *p)
 {
     choose_services(p);
     for (struct service *s = p->services; s; s = s->next) collect_names(p, s);
-    if (p->application && !p->status) replace_proxies(p);
+    if (!p->status) replace_proxies(p);
 
     read_mounts(p);
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
         translate_alone(p, p->current);
     if (!p->status) settle_names(p);
-    if (p->application && !p->status) application_prepare(p);
+    if (!p->status) application_prepare(p);
     if (!p->status) order_by_use(p);
 
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next) {
         translate_lifecycle(p, p->current);
         read_ports(p, p->current);
-        if (!p->application) write_ports(p, p->current);
         note_losses(p, p->current);
-        if (!p->application) check_other_names(p, p->current);
         note_local_addresses(p, p->current);
         notes_add_unread(p, p->current->from, STR(""));
     }
-    if (p->application && !p->status) application_finish(p);
+    if (!p->status) application_finish(p);
 
     p->current = NULL;
     item_skip(item_take(p->root, "services"));

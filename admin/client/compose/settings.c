@@ -8,7 +8,6 @@
 #include <math.h>
 
 /* Compose limits nothing by default, and a job must name its resources. */
-#define DEFAULT_CPUS 0.25
 enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, GUESSED_LIMIT_FACTOR = 8, DEFAULT_STOP_SECS = 10 };
 /* Compose reserves nothing, so an application reserves little: what fits a machine there must fit it here. */
 #define SMALL_CPUS 0.1
@@ -92,7 +91,7 @@ static void translate_image(struct project *p, struct service *s)
     item_set_text(item_field(s->job, STR("docker"), ITEM_MAP), "image", name);
 
     item_skip(build);
-    if (build && p->application && strchr(name.p, '/'))
+    if (build && strchr(name.p, '/'))
         note_add(p, build, "nothing builds %s; if its registry lacks it, build and push it", name.p);
     else if (build)
         note_action(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
@@ -128,7 +127,7 @@ static void translate_resources(struct project *p, struct service *s, const stru
 
     double most_cpus = cpus_of(p, either(item_take(limits, "cpus"), item_take(s->from, "cpus")));
     double cpus = cpus_of(p, item_take(reserved, "cpus"));
-    if (cpus == 0) cpus = p->application ? SMALL_CPUS : DEFAULT_CPUS;
+    if (cpus == 0) cpus = SMALL_CPUS;
     if (most_cpus > 0) cpus = fmin(cpus, most_cpus);
     item_set_number(s->job, "cpus", cpus);
     if (most_cpus >= cpus) item_set_number(item_field(s->job, STR("limits"), ITEM_MAP), "cpus", most_cpus);
@@ -138,15 +137,13 @@ static void translate_resources(struct project *p, struct service *s, const stru
     double ram = megabytes_of(p, either(item_take(reserved, "memory"), item_take(s->from, "mem_reservation")));
     bool is_guess = most_ram == 0;
     if (is_guess) most_ram = fmax(ram, service_has_image(s, large_images) ? LARGE_RAM_MB : DEFAULT_RAM_MB);
-    if (ram == 0 && p->application) ram = small_reservation_mb(s);
-    if (ram == 0 || ram > most_ram) ram = most_ram;
+    if (ram == 0) ram = small_reservation_mb(s);
+    if (ram > most_ram) ram = most_ram;
     if (is_guess) most_ram *= GUESSED_LIMIT_FACTOR;
 
     struct item *limit = set_size(s->job, "ram", ram);
     if (most_ram > ram) limit = set_size(item_field(s->job, STR("limits"), ITEM_MAP), "ram", most_ram);
     if (is_guess) limit->comment = "a guess; a task that needs more is killed";
-    if (is_guess && (service_is_database(s) || service_has_image(s, large_images)))
-        note_detail(p, s->from, "Compose had no memory limit, so \"ram\" and \"limits.ram\" are guesses; check them");
 }
 
 static void translate_instances(struct project *p, struct service *s, const struct item *deploy)
@@ -173,12 +170,9 @@ static void translate_instances(struct project *p, struct service *s, const stru
 
 /* ---------------- the lifecycle ---------------- */
 
-struct item *restart_policy(const struct project *p, const struct service *s)
+struct item *restart_policy(const struct service *s)
 {
-    /* Plain jobs must stay as version 0.7 imported them, which read only `restart`. */
     struct item *restart = item_take(s->from, "restart");
-    if (!p->application) return restart;
-
     const struct item *policy = item_take(item_find(s->from, STR("deploy")), "restart_policy");
     const struct item *condition = item_find(policy, STR("condition"));
     if (!condition || !is_listed(condition->text, "none no on-failure any always unless-stopped")) return restart;
@@ -187,7 +181,7 @@ struct item *restart_policy(const struct project *p, const struct service *s)
 
 void check_single_run(struct project *p, struct service *s)
 {
-    const struct item *restart = restart_policy(p, s);
+    const struct item *restart = restart_policy(s);
     if (s->is_batch || (!item_is(restart, "no") && !item_is(restart, "none"))) return;
 
     /* Servers have `restart: "no"` too, and `job run` would wait for ever for the end of one. */
@@ -204,31 +198,25 @@ static bool may_run_once(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->job, STR("health"))) || service_listens(p, s)) return false;
     for (const struct service *other = p->services; other; other = other->next)
-        if (item_find(other->from, STR("restart")) || restart_policy(p, other)) return true;
+        if (item_find(other->from, STR("restart")) || restart_policy(other)) return true;
     return false;
 }
 
 void translate_lifecycle(struct project *p, struct service *s)
 {
-    struct item *grace = item_take(s->from, "stop_grace_period"), *restart = restart_policy(p, s);
+    struct item *grace = item_take(s->from, "stop_grace_period"), *restart = restart_policy(s);
     job_set_duration(s->job, "stop", grace ? duration_of(p, grace) : DEFAULT_STOP_SECS);
 
     struct str rest = restart ? text_of(p, restart) : STR("always"), policy = str_cut(&rest, ':');
-    if (!p->application) check_single_run(p, s);
 
-    int64_t retries;
+    /* A release runs each of its steps at most once, so a batch job gets no retries. */
     if (s->is_batch) {
         item_set_boolean(s->job, "service", false);
-
-        /* A release runs each of its steps at most once. */
-        if (p->application) return;
-        if (text_parse_i64(rest, &retries)) item_set_number(s->job, "retries", (double)retries);
-        if (!rest.n && str_eq(policy, STR("on-failure"))) item_set_text(s->job, "retries", STR("unlimited"));
         return;
     }
 
     bool is_doubtful = !is_listed(policy, "always unless-stopped any") || (!restart && may_run_once(p, s));
-    if (is_doubtful && !(p->application && service_listens(p, s)))
+    if (is_doubtful && !service_listens(p, s))
         note_add(p, restart ? restart : s->from,
                  "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
     job_set_watch(s);
@@ -248,15 +236,11 @@ static void translate_labels(struct project *p, struct service *s)
     EACH_ITEM (label, labels) {
         /* Routes replace the labels of proxies, which may have hashes of passwords. */
         struct str name = lower_case(label->name);
-        if (p->application && (str_has_prefix(name, "traefik.") || str_has_prefix(name, "caddy"))) continue;
+        if (str_has_prefix(name, "traefik.") || str_has_prefix(name, "caddy")) continue;
 
         struct str value = label->kind == ITEM_NULL ? STR("") : text_of(p, label);
         item_set_text(item_field(s->job, STR("metadata"), ITEM_MAP), label->name.p, value);
     }
-    if (item_first(labels))
-        note_detail(p, labels,
-                    "labels are now \"metadata\", which Docker does not see; a proxy finds jobs through DNS or "
-                    "`aurora job endpoints`");
 }
 
 /* ---------------- options of `docker run` ---------------- */
@@ -339,13 +323,12 @@ static void add_words(struct project *p, struct service *s, const struct item *w
 static void translate_parameters(struct project *p, struct service *s)
 {
     /* RabbitMQ stores its queues under its host name, which Docker would choose anew for each task. */
-    if (p->application && service_is_rabbitmq(s) && !item_find(s->from, STR("hostname")))
+    if (service_is_rabbitmq(s) && !item_find(s->from, STR("hostname")))
         job_add_parameter(p, s, s->from, "hostname", s->job_name);
 
     /* The packaged settings reject "platform", and Docker pulls an image that has only this one without it. */
     struct item *platform = item_find(s->from, STR("platform"));
-    if (p->application && platform && is_listed(platform->text, "linux/amd64 linux/x86_64"))
-        note_not_needed(p, platform);
+    if (platform && is_listed(platform->text, "linux/amd64 linux/x86_64")) item_skip(platform);
 
     if (item_is_true(item_take(s->from, "init")))
         item_set_boolean(item_field(s->job, STR("docker"), ITEM_MAP), "init", true);

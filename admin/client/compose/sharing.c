@@ -86,12 +86,8 @@ static struct str shared_name(struct project *p, const struct mount *m)
 
     /* Two applications of an environment may both have a volume "uploads". */
     struct buf wanted = { 0 };
-    struct str source = m->source;
-    if (p->application) {
-        buf_addf(&wanted, "%s-", with_sample_values(str_c(p->application)).p);
-        source = text_after(source, strspn(source.p, "./~"));
-    }
-    buf_add_str(&wanted, source);
+    buf_addf(&wanted, "%s-", with_sample_values(str_c(p->application)).p);
+    buf_add_str(&wanted, text_after(m->source, strspn(m->source.p, "./~")));
     while (wanted.len && wanted.data[wanted.len - 1] == '/') wanted.len--;
     for (size_t i = 0; i < wanted.len; i++)
         if (wanted.data[i] == '/') wanted.data[i] = '-';
@@ -109,7 +105,7 @@ bool share_mount(struct project *p, struct service *s, struct mount *m)
     if (item_find(storage, name) || item_count(storage) == LIMIT_TASK_DATA_MOUNTS) return false;
 
     item_set_text(storage, name.p, arena_strf(&client.arena, "%s%s", m->target.p, m->is_read_only ? ":ro" : ""));
-    if (p->application) storage->comment = STARTS_EMPTY "; is backed up each night";
+    storage->comment = STARTS_EMPTY "; is backed up each night";
     m->fate = FATE_STORAGE;
     return true;
 }

@@ -104,12 +104,9 @@ static void translate_variable(struct project *p, struct service *s, struct item
     } else {
         /* The Compose file itself shows this one, and a job with it runs without further steps. */
         set_plain(s, variable);
-        if (is_password(variable) && p->application)
+        if (is_password(variable))
             note_add(p, s->from,
                      "readers of the job see the passwords in \"env\"; --hide-passwords makes them secrets");
-        else if (is_password(variable))
-            note_add(p, field, "readers of the job see the password in %s; --hide-passwords makes it a secret",
-                     field->name.p);
     }
 }
 
@@ -161,10 +158,7 @@ static struct variables_file read_file(struct project *p, struct item *entry)
 
     const char *name = path_beside(path, text_of(p, path));
     bool is_raw = item_is(item_take(entry, "format"), "raw");
-    if (required && !item_is_true(required) && access(name, F_OK) != 0) {
-        note_detail(p, path, "the optional file %s does not exist, so the job lacks it", name);
-        return file;
-    }
+    if (required && !item_is_true(required) && access(name, F_OK) != 0) return file;
 
     struct str bytes = STR("");
     const char *problem = path_read(name, LIMIT_ENV_FILE_BYTES, &bytes);
@@ -245,25 +239,8 @@ static void translate_files(struct project *p, struct service *s)
     }
 }
 
-/* Some files pass on hundreds of optional variables, so a service gets one note. */
-static void note_unset(struct project *p, const struct item *environment)
-{
-    const struct item *first = NULL;
-    uint32_t n = 0;
-    EACH_ITEM (field, environment)
-        if (field->kind == ITEM_NULL && !variable_at(field, field->name).p && n++ == 0) first = field;
-
-    if (n == 1)
-        note_detail(p, first, "variable %s is not set here, so the job lacks it; set it in .env", first->name.p);
-    if (n > 1)
-        note_detail(p, first,
-                    "variable %s and %u more without a value are not set here, so the job lacks them; set them in .env",
-                    first->name.p, n - 1);
-}
-
 void translate_variables(struct project *p, struct service *s)
 {
     translate_files(p, s);
     EACH_ITEM (field, item_take(s->from, "environment")) translate_variable(p, s, field);
-    note_unset(p, item_take(s->from, "environment"));
 }

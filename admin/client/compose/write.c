@@ -9,9 +9,6 @@
 enum { WIDTH = 110, INDENT = 2 };
 
 #define ACTION_HEADING "Before you run the file:"
-#define ADVICE_FOR_KEY                                                                                                 \
-    "Another project that is imported with the same key would replace these jobs. With --application, it cannot, and " \
-    "the jobs get \"routes\" for HTTPS and a \"backup\" of their data."
 
 /* ---------------- text ---------------- */
 
@@ -220,16 +217,6 @@ static void add_notes(struct buf *out, const struct project *p, const struct ser
                 add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
 }
 
-/* Unset if there are none. */
-static struct str not_needed_text(const struct project *p)
-{
-    if (!p->not_needed->first) return (struct str){ 0 };
-    struct buf text = { 0 };
-    EACH_ITEM (field, p->not_needed) buf_addf(&text, "%s%s", text.len ? ", " : "Not needed for jobs: ", field->name.p);
-    buf_addc(&text, '.');
-    return keep_text(&text);
-}
-
 static void add_path(struct buf *out, const char *path)
 {
     struct str word = printable(arena_strf(&client.arena, "%s%s", path[0] == '-' && path[1] ? "./" : "", path));
@@ -242,11 +229,7 @@ static struct str command_for(const struct project *p, const struct compose_secr
 {
     struct buf command = { 0 };
     if (secret->value.p) {
-        buf_adds(&command, "aurora job import");
-        if (p->application)
-            buf_addf(&command, " --application %s/%s", p->key.p, p->application);
-        else
-            buf_addf(&command, " --key %s", p->key.p);
+        buf_addf(&command, "aurora job import --application %s/%s", p->key.p, p->application);
         for (uint32_t i = 0; i < p->hosts.n; i++) {
             buf_adds(&command, " --host ");
             add_shell_text(&command, printable(str_c(p->hosts.v[i])));
@@ -312,14 +295,7 @@ void project_write(const struct project *p, struct buf *out)
         buf_addf(out, "%s%s", i ? ", " : "# Imported from ", printable(path_last_name(str_c(path))).p);
     }
     buf_adds(out, ". Jobs are deployed from top to bottom.\n");
-    if (p->application) {
-        add_head_of_application(out, p);
-    } else {
-        if (p->has_key) add_comment_lines(out, STR(ADVICE_FOR_KEY));
-        add_notes(out, p, NULL);
-        if (not_needed_text(p).p) add_comment_lines(out, not_needed_text(p));
-        add_commands(out, p, "# ");
-    }
+    add_head_of_application(out, p);
 
     for (const struct service *s = p->services; s; s = s->next) {
         buf_addc(out, '\n');
@@ -389,17 +365,9 @@ void project_report_secrets(const struct project *p)
 
 void project_report(const struct project *p)
 {
-    if (p->application) {
-        if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) say(ACTION_HEADING);
-        report_notes(p, NOTE_ACTION);
-        report_commands(p);
-        if (has_notes(p, NOTE_LOSS, NOTE_OTHER)) say("Check these differences:");
-    }
-    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
-    if (p->application) return;
-
-    /* An import without notes stays silent, since scripts may take any message for a fault. */
-    if (p->notes) say(ADVICE_FOR_KEY);
-    if (not_needed_text(p).p) say("%s", not_needed_text(p).p);
+    if (has_notes(p, NOTE_ACTION, NOTE_ACTION)) say(ACTION_HEADING);
+    report_notes(p, NOTE_ACTION);
     report_commands(p);
+    if (has_notes(p, NOTE_LOSS, NOTE_OTHER)) say("Check these differences:");
+    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
 }
