@@ -6,6 +6,8 @@
 
 /* In responses to our clients: the origins of the other schedulers, separated by spaces. */
 #define SCHEDULERS_HEADER "Aurora-Schedulers"
+/* In the same responses: the release of this scheduler. */
+#define RELEASE_HEADER "Aurora-Release"
 
 /* Appends "scheme://host:port", with brackets around an IPv6 address (RFC 3986, 3.2.2). */
 static inline void origin_write(struct buf *out, const char *scheme, const char *host, unsigned port)

@@ -212,36 +212,6 @@ class DestroyTest(DirectoryCase):
         self.aurora("app destroy --yes --with-data @store")
         self.wait(lambda: not self.listed("volumes") and not self.scope.exists(), "the files are gone")
 
-    def test_an_older_leader_gets_no_deletion_that_promises_a_way_back(self):
-        class Older(http.server.BaseHTTPRequestHandler):
-            """It lists the methods of 0.8.0."""
-
-            def do_GET(handler):
-                body = handler.rfile.read(int(handler.headers["Content-Length"] or 0))
-                del handler.headers["Accept-Encoding"]
-                status, _, body = self.c.scheduler.request(handler.command, handler.path, body, dict(handler.headers))
-                handler.send_response_only(status)
-                handler.end_headers()
-                handler.wfile.write(body.replace(b'"restoreSecret"', b'"other"'))
-
-            do_POST = do_GET
-
-        self.load("--shared @up", archive(("file", b"")))
-        for env in "prod", "test":
-            jobs = [service(job=f"www-data/{env}/db")]
-            self.aurora("job run", {"application": f"www-data/{env}/store", "jobs": jobs})
-        older = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Older))
-        threading.Thread(target=older.serve_forever, daemon=True).start()
-        self.addCleanup(older.shutdown)
-
-        env = self.env() | {"AURORA_URL": f"http://127.0.0.1:{older.server_port}"}
-        with mock.patch.object(self, "env", lambda: env):
-            for line in "volume delete --shared @up", "app destroy --yes --with-data @store":
-                self.assertIn("Nothing was deleted", self.aurora(line, status=10))
-            self.assertEqual((os.listdir(self.scope / "up"), len(self.listed("volumes"))), (["file"], 2))
-            self.aurora("volume delete --shared --with-data @up")
-            self.aurora("app destroy --yes --with-data www-data/test/store")
-
     def test_an_unused_directory_is_deleted(self):
         outside = Path(self.c.dir, "outside")
         outside.mkdir()

@@ -3,6 +3,8 @@
 #include "admin/server/cluster/schedulers.h"
 #include "core/base/origin.h"
 
+#include "build_info.h"
+
 static void add_origins(const struct zk_endpoint *e, struct buf *out)
 {
     buf_addc(out, ' ');
@@ -43,7 +45,10 @@ void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *
 
 void elsewhere_tell_client(const struct lead *lead, bool only_https, struct http_request *r)
 {
-    if (!lead || !str_has_prefix(http_request_header(r, "User-Agent"), "aurora")) return;
+    if (!str_has_prefix(http_request_header(r, "User-Agent"), "aurora")) return;
+    http_add_header(r, RELEASE_HEADER, STR(BUILD_VERSION));
+    if (!lead) return;
+
     struct buf origins = { 0 }, header = { 0 };
     elsewhere_write(lead, &origins);
     char *rest = NULL;

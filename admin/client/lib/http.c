@@ -27,7 +27,6 @@
 #define QUIET_MS 3000
 #define HEALTH_MS 8000L
 #define STAND_IN_MS 1500L
-#define RELEASE_HEADER "Aurora-Release"
 
 /* One handle for all requests, so that they share a connection, and one for a stream that is open meanwhile. */
 static CURL *handles[2];
