@@ -118,6 +118,13 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='�
         self.assertEqual(listed.stdout.strip(), f"jobs=[{KEY}, test/www/prod/x]")
         self.assertIn("warning: any-name: job x: {{t}} has no value", listed.stderr)
 
+    def test_a_file_may_declare_its_encoding(self):
+        text = "include('lib/base.aurora')\njobs = [base(contact='é')]"
+        _, data = self.inspect(self.write("job.aurora", f"# coding: latin-1\n{text}", "latin-1"))
+        self.assertEqual(data["contact"], "é")
+        undeclared = self.write("job.aurora", text, "latin-1")
+        self.assertIn("job.aurora:2: ", self.aurora("job", "inspect", KEY, undeclared, status=3).stderr)
+
     def test_python_2_expressions(self):
         text = "n = 7; n /= 2; d = {'k': 1}\nv = [n, 5 / 2, 5 / 2., round(2.5), d.keys()[0], d.has_key('k')] + range(1)"
         _, data = self.inspect(self.program(text + "\njobs = [base(contact=' '.join(map(str, v)))]"))

@@ -81,7 +81,7 @@ void source_warning(const struct source *s, const char *at, const char *fmt, ...
 
 /* ---- the text ---- */
 
-static enum status read_text(struct source *s, struct buf *out)
+static enum status read_bytes(struct source *s, struct buf *out)
 {
     bool is_stdin = strcmp(s->path, "-") == 0;
     FILE *f = is_stdin ? stdin : fopen(s->path, "r");
@@ -95,11 +95,7 @@ static enum status read_text(struct source *s, struct buf *out)
     if (failed) fail(STATUS_CONFIG, "%s: %s", s->path, strerror(errno));
     if (f && !is_stdin) fclose(f);
     if (out->len >= LIMIT_JOB_FILE_BYTES) return fail(STATUS_CONFIG, "%s is too large for a job file", s->path);
-    if (failed) return STATUS_CONFIG;
-
-    uint32_t line;
-    const char *problem = textfile_decode(out, &line);
-    return problem ? fail(STATUS_CONFIG, "%s:%u: %s", s->path, line, problem) : STATUS_OK;
+    return failed ? STATUS_CONFIG : STATUS_OK;
 }
 
 /* Their names, in client.arena. */
@@ -240,12 +236,24 @@ static bool fits(const struct job *j, const struct job_key *key)
            (!j->cluster || strcmp(j->cluster, key->cluster) == 0);
 }
 
-static enum status read_file(struct source *s, struct jobs *ret)
+static enum status read_text(struct source *s)
 {
     struct buf content = { 0 };
-    enum status st = read_text(s, &content);
+    uint32_t line = 0;
+    enum status st = read_bytes(s, &content);
+    const char *problem = st ? NULL : textfile_decode(&content, &line);
     s->text = arena_str(&client.arena, (struct str){ buf_cstr(&content), (uint32_t)content.len });
     buf_release(&content);
+    if (!problem) return st;
+
+    /* Aurora's job files may declare another encoding (PEP 263), so Python decodes them or names the line. */
+    if (strlen(s->text.p) == s->text.n && !is_yaml(s) && is_python(s)) return STATUS_OK;
+    return fail(STATUS_CONFIG, "%s:%u: %s", s->path, line, problem);
+}
+
+static enum status read_file(struct source *s, struct jobs *ret)
+{
+    enum status st = read_text(s);
     const struct texts *binds;
     if (!st) st = binds_read(&binds);
     if (st) return st;

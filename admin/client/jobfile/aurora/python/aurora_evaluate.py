@@ -42,9 +42,10 @@ class Program:
         if os.path.realpath(path) in map(os.path.realpath, self.stack):
             raise ValueError(f"{path} includes itself")
 
+        # These two encodings come from a byte order mark. Python itself decodes any other source.
         source = Path(path).read_bytes()
         encoding = json.detect_encoding(source)
-        self.run(path, source if encoding == "utf-8" else source.decode(encoding).encode())
+        self.run(path, source.decode(encoding).encode() if encoding in ("utf-16", "utf-32") else source)
 
     def describe(self, error: BaseException, path: str) -> str:
         """The error with the innermost line of the user's files, instead of a traceback through pystachio."""
