@@ -10,7 +10,6 @@ import argparse
 import base64
 import contextlib
 import ctypes
-import datetime
 import http.client
 import json
 import os
@@ -58,11 +57,6 @@ def say(text: str = "") -> None:
         print(text, flush=True)
     except OSError:  # the terminal or the pipe is gone, and tasks must still be stopped
         sys.stdout = open(os.devnull, "w", encoding="utf-8")
-
-
-def is_for_people() -> bool:
-    """As in the client, a pipe keeps the text of earlier releases: the request, the response and the task's states."""
-    return {"terminal": True, "script": False}.get(os.environ.get("AURORA_LAYOUT", ""), sys.stdout.isatty())
 
 
 def find_tutorial() -> str:
@@ -121,8 +115,7 @@ def flag_values(flags: Sequence[str]) -> dict[str, str]:
             continue
         with contextlib.suppress(OSError):
             content = Path(word[1:]).read_bytes()
-            is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff"))
-            lines += content.decode("utf-16" if is_wide else "utf-8-sig", "replace").splitlines()
+            lines += content.decode(json.detect_encoding(content), "replace").splitlines()
     return dict(re.findall(r"""^\s*--?(?:no_)?(\w+)(?:[=\s]+["']?([\w.:]+))?""", "\n".join(lines), re.M))
 
 
@@ -197,11 +190,6 @@ class Run:
         self.edge: Process | None = None
         self.flags: list[str] = []  # the user's, for the scheduler
         self.login = ""  # USER:PASSWORD, with --logins
-        self.is_brief = False
-
-    def say_detail(self, text: str) -> None:
-        if not self.is_brief:
-            say(text)
 
     def use_flags(self, flags: list[str]) -> None:
         self.flags, values = flags, flag_values(flags)
@@ -376,21 +364,15 @@ class Run:
         login = ["--config", "-"] if self.login else []  # `ps` would show a password among the arguments
         cmd = ["curl", "-sS", *direct, *login, "-X", "POST", "--data-binary", f"@{HELLO}",
                f"http://127.0.0.1:{self.http}/api/v1/createJob"]
-        self.say_detail(f"\n$ {shlex.join(cmd)}")
         out = subprocess.run(cmd, check=True, input=f"user = {self.login}", stdout=subprocess.PIPE, text=True).stdout
-        self.say_detail(out)
         answer = json.loads(out)
         text = " ".join(d.get("message", "") for d in answer.get("details", []))
-        if answer["responseCode"] == "OK":
-            self.say_detail("\nThe job is accepted. Its states:")
-        elif "already exists" in text:
-            self.say_detail("\nThe job is still there from the last run. Its states:")
-        elif self.flags or self.login:
-            say("\nWith these settings, the example job is not accepted. The trial runs without it.")
-            return False
-        else:
+        if answer["responseCode"] == "OK" or "already exists" in text:
+            return True
+        if not self.flags and not self.login:
             raise SystemExit(f"the job was not accepted: {answer['responseCode']} {text}")
-        return True
+        say("\nWith these settings, the example job is not accepted. The trial runs without it.")
+        return False
 
     def tasks(self) -> Any:
         body = json.dumps({"query": {"role": JOB["role"], "environment": JOB["environment"], "jobName": JOB["name"]}})
@@ -402,19 +384,10 @@ class Run:
         return {t["id"] for t in json.loads(self.get_from_mesos("/state"))["tasks"] if t["state"] == "TASK_RUNNING"}
 
     def follow(self) -> str:
-        """Prints each state as it is reached; returns the id of the task that runs."""
-        seen = set()
+        """Returns the id of the example's task once it runs."""
 
         def step() -> str | None:
             tasks = self.tasks()
-            for t in sorted(tasks, key=lambda t: t["taskEvents"][0]["timestamp"]):
-                tid = t["assignedTask"]["taskId"]
-                for e in t["taskEvents"]:
-                    key = (tid, e["timestamp"], e["status"])
-                    if key not in seen:
-                        seen.add(key)
-                        at = datetime.datetime.fromtimestamp(e["timestamp"] / 1000).isoformat(" ", "milliseconds")
-                        self.say_detail(f"  {at}  {e['status']:<10} {tid}  {e.get('message', '')}".rstrip())
             live = self.live_tasks()
             return next((t["assignedTask"]["taskId"] for t in tasks
                          if t["status"] == "RUNNING" and t["assignedTask"]["taskId"] in live), None)
@@ -453,12 +426,8 @@ Deploy a job of your own:
   {aurora} job run mine.yaml
 
   tutorial     {find_tutorial()}
-  the cluster  {base}/scheduler""")
-        self.say_detail(f"""\
-  metrics      {base}/vars
-  its address  dig @127.0.0.1 -p {self.dns} {".".join(reversed(JOB.values()))}.aurora
-  targets      {base}/api/v1/targets""")
-        say(f"  logs         {self.folder}/*.log")
+  the cluster  {base}/scheduler
+  logs         {self.folder}/*.log""")
 
     def unfinished_jobs(self) -> list[str]:
         """The job of each process that has not ended."""
@@ -547,7 +516,6 @@ def main() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
     run = Run(a.build, a.directory)
-    run.is_brief = is_for_people()
     run.use_flags([word for word in words[first_flag:] if word != "--"])
     try:
         run.start_all(a.ports, has_names=not a.no_names, has_logins=a.logins, has_addresses=a.job_addresses)
@@ -556,7 +524,6 @@ def main() -> None:
         routes = "are not served with --once" if a.once else run.start_edge()
         run.print_urls()
         say(f"  routes       {routes}")
-        run.say_detail(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/ENV/NAME`")
         say("\nCtrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)

@@ -134,6 +134,13 @@ class RunHa(Run):
         for i, port in enumerate(self.ports):
             say(f"  scheduler {i}  http://127.0.0.1:{port}/  {'leads' if i == leader else 'follows'}")
 
+    def print_states(self):
+        self.follow()
+        for task in self.tasks():
+            for event in task["taskEvents"]:
+                at = datetime.datetime.fromtimestamp(event["timestamp"] / 1000).isoformat(" ", "milliseconds")
+                say(f"  {at}  {event['status']:<10} {task['assignedTask']['taskId']}")
+
     def fail_over(self, leader):
         """Kills the leader under load; returns the number of the next one."""
         loaders = [Load(i, self.ports) for i in range(LOADERS)]
@@ -177,13 +184,14 @@ def main():
         first = run.ports.index(run.http)
         run.print_cluster(first)
         run.submit()
-        run.follow()
+        say("\nThe states of the example job:")
+        run.print_states()
         second = run.fail_over(first)
         run.http = run.ports[second]
         run.schedulers[first] = run.start_scheduler(first)
         run.print_cluster(second)
         say("\nThe earlier job, as the new leader reports it:")
-        run.follow()
+        run.print_states()
         run.print_urls()
         say()
         say("Ctrl-C stops everything.")

@@ -68,16 +68,11 @@ class RunTest(unittest.TestCase):
     @in_ci
     def test_twice(self):
         first = self.run_once()
-        self.assertIn("/api/v1/createJob\n{\"responseCode\":\"OK\"", first)
-        self.assertEqual(re.findall(r"^  \S+ \S+  ([A-Z]+) +www-data-prod-hello-0-", first, re.M),
-                         ["PENDING", "ASSIGNED", "STARTING", "RUNNING"])
         self.assertRegex(first, r"Its own output:\n  hello number 1 from ")
         key = pathlib.Path(self.build, "run/secrets.key").read_bytes()
         second = self.run_once()
         self.assertEqual(pathlib.Path(self.build, "run/secrets.key").read_bytes(), key)
-        self.assertIn("The job is still there from the last run.", second)
-        self.assertEqual(re.findall(r"^  \S+ \S+  ([A-Z]+) +www-data-prod-hello-0-", second, re.M),
-                         ["PENDING", "ASSIGNED", "STARTING", "RUNNING", "LOST"] + ["PENDING", "ASSIGNED", "STARTING", "RUNNING"])
+        self.assertRegex(pathlib.Path(self.build, "run/aurora-scheduler.log").read_text(), r"hello-0-.*LOST")
         self.assertRegex(second, r"Its own output:\n  hello number 1 from ")
 
     def test_three_schedulers(self):

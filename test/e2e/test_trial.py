@@ -113,7 +113,7 @@ class TrialTest(unittest.TestCase):
         trial.spawn()
         self.addCleanup(trial.stop)
         wait_until(lambda: "Ctrl-C" in trial.log or trial.popen.poll() is not None, 120, what="the trial")
-        self.assertIn("RUNNING", trial.log)
+        self.assertIn("runs the example job", trial.log)
         self.assertNotIn((self.state / "password").read_text().strip(), trial.log)
         self.assertEqual(request(self.port, "/api/v1/getJobs")[0], 401)
 
