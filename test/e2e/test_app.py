@@ -117,7 +117,7 @@ class AppTest(unittest.TestCase):
         failure = self.release(3, "--bind", "smoke=echo no $((6 * 7)); exit 5", status=4)
         self.assertIn("failed at job smoke. It exited with status 5. Rolled back: web.", failure)
         self.assertIn("no 42", failure)
-        self.assertRegex(self.aurora("status"), r"(?s)release_failed +\S*www/prod/store.*no 42")
+        self.assertRegex(self.aurora("status"), r"(?s)www/prod/store\n  release_failed, .*no 42")
         self.assertRegex(self.aurora(f"app status {APP}"), r"(?s)no 42.*www/prod/web +2 +running")
 
         self.assertIn("Release 4 of", self.aurora(f"app revert {APP}"))

@@ -352,7 +352,7 @@ class OwnCluster(OnRecordings):
         report = self.check(status=1)
         self.assertEqual({a["host"]: a["access"] for a in report["agents"]}, {"n1": "closed", "n2": "open"})
         self.assert_finding(report, "NOTE", "Mesos follows links as root", ["n1"])
-        self.assert_finding(self.check("--rollback-to=0.4.0", status=1), "WARNING", "unlock it first", ["n1"])
+        self.assert_finding(self.check("--rollback-to=java", status=1), "WARNING", "unlock it first", ["n1"])
 
     def test_mesos_local_and_what_ends_a_check_early(self):
         self.c = self.enterContext(Cluster(simulate=True, start=False))

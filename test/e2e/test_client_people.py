@@ -1,4 +1,4 @@
-"""What a person reads: the help, the layout of a terminal, hints and warnings."""
+"""What a person reads: the help, the layout, hints and warnings."""
 import contextlib
 import os
 import pty
@@ -72,8 +72,8 @@ class OnACluster(unittest.TestCase):
     def start(self, *flags):
         self.c = self.enterContext(Cluster(flags=list(flags)))
 
-    def aurora(self, line, job=None, status=0, layout="terminal"):
-        env = client_env(self.c.scheduler.http_port, AURORA_CLIENT_SPEED="5", AURORA_LAYOUT=layout, HOME=self.c.dir)
+    def aurora(self, line, job=None, status=0):
+        env = client_env(self.c.scheduler.http_port, AURORA_CLIENT_SPEED="5", HOME=self.c.dir)
         words = line.replace("@", "www/prod/").split() + ["-"] * bool(job)
         return run_aurora(*words, env=env, job=job, status=status, stderr=subprocess.STDOUT).stdout
 
@@ -85,8 +85,6 @@ class OnACluster(unittest.TestCase):
         wait_until(lambda: "run_failed" in self.aurora("status"), pause=0.2)
         said = self.aurora("status")
         self.assertEqual([said.count(text) for text in ("prod/report", "last run failed", "prod/huge")], [1] * 3, said)
-        self.assertIn("Jobs that need attention", self.aurora("status", layout="script"))
-        self.assertIn("must be terminal or script", self.aurora("status", layout="wide"))
         self.assertRegex(self.aurora("job status @report"), r"(?s)\A\S+\nStatus: .*\| b0d.*Active.*Last runs.*Inactive")
 
     @extended
@@ -95,7 +93,6 @@ class OnACluster(unittest.TestCase):
         web = SERVICE | {"job": "www/prod/web", "update": {"watch": "5s"}}
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [web]})
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [web | {"command": "echo b$?d; exit 2"}]}, 4)
-        self.assertNotIn("update_failed", self.aurora("status", layout="script"))
         said = self.aurora("status")
         counts = [said.count(text) for text in ("failed at job web", "| b0d", "update_failed")]
         self.assertEqual(counts, [1, 1, 0], said)
@@ -126,7 +123,6 @@ class OnACluster(unittest.TestCase):
         self.start()
         self.aurora("job run @nightly", CRON)
         self.assertRegex(self.aurora("job list -l"), "SCHEDULED +- ")
-        self.assertRegex(self.aurora("job list -l", layout="script"), "SCHEDULED +0/1 ")
         self.assertRegex(self.aurora("job status @nightly", status=6), r"\AStatus: ")
         for verb in "files", "logs":
             self.assertIn("has not run yet", self.aurora(f"task {verb} @nightly", status=6))
@@ -195,7 +191,7 @@ class OnACluster(unittest.TestCase):
 
 class FirstScreen(unittest.TestCase):
     def test_the_trial_leads_to_a_job_of_ones_own(self):
-        trial = self.enterContext(contextlib.closing(Trial(env={"AURORA_LAYOUT": "terminal"}))).start()
+        trial = self.enterContext(contextlib.closing(Trial())).start()
         self.assertNotRegex(trial.log, "curl|responseCode|hello-0-")
         self.assertTrue(Path(re.search(r"tutorial +(/.*)", trial.log)[1]).is_file())
         commands = re.search(r"of your own:\n(.*\n.*)", trial.log)[1]

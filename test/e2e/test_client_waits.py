@@ -93,16 +93,16 @@ class ClientWaitsTest(unittest.TestCase):
             with contextlib.chdir(home):
                 self.assertEqual(self.aurora("job stop a/b/stack.yaml").count("already stopped"), 2)
 
-    def test_status_for_people(self):
+    def test_a_pipe_gets_the_layout_of_a_terminal(self):
         self.aurora("job run KEY", SERVICE)
         crashing = {"command": "echo old trouble; exit 1", "update": {"watch": "1m", "rollback": False}}
         self.aurora("job run KEY", crashing, status=4)
-        self.assertRegex(self.on_terminal("job status KEY")[1], r"(?s)Status: .*Active tasks")
-        self.assertRegex(self.aurora("job status KEY"), r"(?s)Active tasks.*\nStatus: ")
+        for shown in self.on_terminal("job status KEY")[1], self.aurora("job status KEY"):
+            self.assertRegex(shown, r"(?s)Status: .*Active tasks")
         self.assertIn("| old trouble", self.aurora("job status KEY"))
         self.assertIn(f"Did you mean local/www-data/prod/{self.name}?",
                       self.aurora(f"job status {self.name}", status=6))
-        self.assertIn("CPUS REQUESTED", self.on_terminal("agent list")[1])
+        self.assertIn("CPUS REQUESTED", self.aurora("agent list"))
         self.aurora("job stop KEY")
         self.assertNotIn("| old trouble", self.aurora("job status KEY"))
 

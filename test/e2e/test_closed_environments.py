@@ -231,7 +231,7 @@ class Scenario:
         self.agents[-1].reboot()
         self.agents[-1].run("systemd-run -q python3 -m http.server -d /srv/own 9100")
         self.wait_for_jobs()
-        wait_until(lambda: "No job needs attention" in self.type("aurora status", check=False), DEADLINE_S, pause=2)
+        wait_until(lambda: "No problems." in self.type("aurora status", check=False), DEADLINE_S, pause=2)
         self.check_wall()
 
     def test_7_the_wall_needs_no_scheduler_and_survives_a_flush(self):

@@ -192,7 +192,7 @@ class Application(unittest.TestCase):
         self.deploy(*jobs)
         db, web = self.running("db"), self.running("web")
         self.aurora("secret set www/db", input="two")
-        self.assertIn("prod/db: It runs with an older value", self.aurora("status"))
+        self.assertIn("prod/db\n  notice: It runs with an older value", self.aurora("status"))
         self.aurora("job restart www/prod", 2)
         self.aurora("job restart --if-outdated www/*")
         self.assertEqual((1, web), (len(self.running("db") - db), self.running("web")))

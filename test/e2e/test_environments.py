@@ -86,8 +86,8 @@ class EnvironmentsTest(unittest.TestCase):
         self.assertIn("'aurora secret set www/prod/db'", self.aurora("job plan", job))
         self.aurora("secret set www/prod/db", input="barley")
         self.aurora("job run", job)
-        self.assertIn("www/db@prod", self.aurora("secret list www/prod"))
-        self.assertNotIn("www/db", self.aurora("secret list www/test"))
+        self.assertIn("www/prod/db", self.aurora("secret list www/prod"))
+        self.assertNotIn("/db", self.aurora("secret list www/test"))
         self.assertIn("different environments", self.aurora("secret set --environment test www/prod/db", fails=True))
 
         self.assertIn("jobs in prod will not get this value", self.aurora("secret set www/db", input="oats"))
@@ -96,7 +96,7 @@ class EnvironmentsTest(unittest.TestCase):
         self.assertNotIn("does not get", self.aurora("job restart --if-outdated --watch-secs 1 'www/*'"))
 
         self.aurora("secret delete --force www/prod/db")
-        self.assertNotIn("@prod", self.aurora("secret list www"))
+        self.assertNotIn("www/prod/", self.aurora("secret list www"))
 
     def test_a_token_of_one_environment_preempts_nothing_in_another(self):
         def status(key):

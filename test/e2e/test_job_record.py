@@ -108,7 +108,7 @@ class JobRecordTest(JobCase):
         self.assertIn("has been started", self.aurora("cron start KEY"))
         self.assertIn("was skipped", self.aurora("cron start KEY"))
         self.assertRegex(self.aurora("cron show KEY"), r"SKIPPED .*\n.* RUNNING ")
-        self.assertRegex(self.aurora("status"), "skipped_run +FAILING +A run had not finished")
+        self.assertRegex(self.aurora("status"), r"skipped_run\n  .*: A run had not finished")
 
     def test_export_and_diff_of_a_batch_job(self):
         job = {"service": False, "instances": 3, "command": "test $AURORA_INSTANCE != 0 || exec sleep 999"}

@@ -257,7 +257,7 @@ class LockedClusterTest(Attempts):
     def test_6_it_is_unlocked_while_a_service_stays_up(self):
         """As docs/upgrading.md says."""
         remove_bundles = "rm -r /etc/aurora-bundles /var/lib/aurora*/locked"
-        check = "aurora_admin check --rollback-to=0.4.0"
+        check = "aurora_admin check --rollback-to=java"
         self.node.run("chmod 600 /etc/aurora-bundles/agent")
         self.first.run(f"echo {DOWNGRADE} | tee -a {SETTINGS}")
         self.restart_all("cd /usr/share/aurora-mesos; mv bundle.sh{~,}; mv locked-agent.flags{~,}")

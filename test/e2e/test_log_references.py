@@ -48,7 +48,7 @@ class ReferencesTest(unittest.TestCase):
         return str(run_aurora(*words, program="aurora_admin", env=env, status=status).stdout)
 
     def check(self, status: int) -> str:
-        return self.admin("check", "--rollback-to=0.6.0", status=status)
+        return self.admin("check", "--rollback-to=java", status=status)
 
     def tool(self, program: str, *words: str, status: int = 0) -> str:
         p = subprocess.run([program, "log", *words], capture_output=True, text=True, check=False)

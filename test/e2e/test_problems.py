@@ -41,7 +41,7 @@ class Problems(CheckTest):
         shown, metrics = self.aurora("status").stdout.decode(), self.c.scheduler.get("/metrics").decode()
         for p in problems:
             beginning = p["reason"][:20]  # the rest may have a count that grows
-            self.assertRegex(shown, f"{p['kind']} .* {beginning}")
+            self.assertRegex(shown, f"{p['kind']}, .*: {beginning}")
             self.assert_finding(report, p["level"], beginning)
             self.assertIn(f'aurora_problems{{kind="{p["kind"]}"}} {kinds.count(p["kind"])}\n', metrics)
         return problems

@@ -115,8 +115,7 @@ class RehearsalTest(DumpCase):
         self.assertIn("Loaded the copy", wait_until(next_rehearsal, DEADLINE_S))
         self.assertEqual(self.running("db"), task)
         self.assertNotIn("does not load", self.problems())
-        self.assertRegex(self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1),
-                         "Remove its .data.backup.rehearse")
+        self.assertIn("no longer be rehearsed", self.aurora("check --rollback-to=java", program="aurora_admin", status=1))
 
     def test_the_last_dump_that_has_loaded_is_marked_and_named(self) -> None:
         self.c.start()
@@ -210,8 +209,7 @@ class RehearsalTest(DumpCase):
         self.c.start()
         self.aurora("job run @db", store(save="echo rows"))
         self.back_up()
-        self.assertIn("prod/db/0 is a dump", self.aurora("check --rollback-to=0.7.0", program="aurora_admin", status=1))
-        self.aurora("check --rollback-to=0.8.0", program="aurora_admin")
+        self.assertIn("prod/db/0 is a dump", self.aurora("check --rollback-to=java", program="aurora_admin", status=1))
 
         browser = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
         self.addCleanup(browser.close)
@@ -285,7 +283,7 @@ class RehearsalTest(DumpCase):
 
         self.assertIn("www-data/prod/key is deleted", self.aurora("secret list"))
         self.assertIn("could no longer be restored",
-                      self.aurora("check --rollback-to=0.8.0", program="aurora_admin", status=1))
+                      self.aurora("check --rollback-to=java", program="aurora_admin", status=1))
         self.aurora("secret restore www-data/prod/key")
         self.aurora("volume restore --yes --shared @up")
         self.aurora("volume restore --yes @db/0 --job-file", db)

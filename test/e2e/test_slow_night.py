@@ -100,15 +100,16 @@ class SlowNight(Case):
 
     def find_with_commands(self):
         """Each of the five follows from the output of those before it."""
-        table = self.aurora("job", "usage", "--since", "7d", "www/prod").stdout.decode()
+        done = self.aurora("job", "usage", "--since", "7d", "www/prod")
+        table, advice = done.stdout.decode(), done.stderr.decode()
         heading, *lines = (re.split(r"  +", line) for line in table.splitlines())
         jobs = [dict(zip(heading, line, strict=True)) for line in lines]
         (site,) = (job for job in jobs if job["TIME"] != "-")
         (killed,) = (job for job in jobs if job["KILLS"] != "0")
         busiest = max(jobs, key=lambda job: float(job["CPUS"]))
         self.assertEqual([job["JOB"].split("/")[-1] for job in (site, killed, busiest)], ["web", "worker", "report"])
-        self.assertEqual(killed["ADVICE"].split(" to ")[0], "raise ram")
-        self.assertEqual(site["ADVICE"], "lower ram to 96MB (sampled for a week without a kill)")
+        self.assertIn(f"{killed['JOB']}: raise ram to ", advice)
+        self.assertIn(f"{site['JOB']}: lower ram to 96MB (sampled for a week without a kill)", advice)
 
         for job, sentence in (site, "Slowest responses"), (busiest, "Most CPU"), (killed, "Last kill for memory"):
             said = self.says("job", "usage", "--since", "7d", "--until", "1h", job["JOB"])

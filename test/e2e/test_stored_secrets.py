@@ -136,7 +136,7 @@ class OneSchedulerTest(SecretsTest):
         self.assertNotIn(b"older value", self.aurora("job", "status", job).stdout)
         self.assertRegex(
             self.aurora("secret", "list").stdout.decode(),
-            r"www-data/db +\d{4}-\S+ \S+ +UNSECURE +[0-9a-f]{8} +prod/db\n",
+            r"www-data/db +\d{4}-\S+ \S+ +- +[0-9a-f]{8} +prod/db\n",
         )
 
         self.set("db", b"second")

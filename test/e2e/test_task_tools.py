@@ -262,15 +262,7 @@ class ToolsTest(TaskClientTest):
             row, = json.loads(self.aurora("task", "top", "--json", f"www/prod/{name}").stdout)
             self.assertEqual([row["ramRequestMb"], row["ramLimitMb"]], expected, name)
 
-        self.assertEqual(len(self.aurora("task", "top", "www/prod/with-limit").stdout.splitlines()), 2)
-        ours, theirs = pty.openpty()
-        self.addCleanup(os.close, ours)
-        self.addCleanup(os.close, theirs)
-        self.assertEqual(self.spawn("task", "top", "www/prod/with-limit", stdout=theirs).wait(DEADLINE_S), 0)
-        screen = ""
-        while screen.count("\n") < 4:
-            self.assertTrue(select.select([ours], [], [], DEADLINE_S)[0], screen)
-            screen += os.read(ours, 4096).decode()
+        screen = self.aurora("task", "top", "www/prod/with-limit").stdout.decode()
         self.assertRegex(screen, r"main process +- +0\.05 +1\.00 +- +64 MB +100 MB")
         self.assertRegex(screen, r"sidecar a +- +0\.\d\d +- +- +48 MB +48 MB")
 

@@ -24,7 +24,7 @@ class TasksTest(TokenCase):
         for wrong in ("''", "production"):
             self.aurora(f"secret set --environment {wrong} www-data/db", input="a", status=10)
         listed = self.aurora("secret list --environment staging www-data", staging).stdout.splitlines()
-        self.assertEqual([row.split()[0] for row in listed], ["SECRET", "www-data/own@staging"])
+        self.assertEqual([row.split()[0] for row in listed], ["SECRET", "www-data/staging/own"])
 
         shows = {"service": False, "command": "echo $DB $(cat file)", "secrets": {"DB": "db"},
                  "files": {"file": {"template": True, "text": "%secret:db%"}}}

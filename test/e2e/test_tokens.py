@@ -290,7 +290,7 @@ class GroupTest(TokenCase):
         self.read_to_end(stream)
 
         c.scheduler.kill9()
-        self.assertIn("www/db@prod", self.aurora("secret list", token, url=urls[standby]).stdout)
+        self.assertIn("www/prod/db", self.aurora("secret list", token, url=urls[standby]).stdout)
         self.assertEqual(self.ask(revoked, at=c.leader())[0], 401)
 
         last = next(s for s in c.followers() if s.alive)

@@ -135,7 +135,7 @@ class TrafficTest(test_routes.Case):
         self.assertIn(f"aurora_job_requests_total{LABELS} 40\n", metrics)
         self.assertIn(f"aurora_job_request_errors_total{LABELS} 20\n", metrics)
         wait_until(lambda: "requests (50%) got a status of 5xx" in self.aurora("status"), pause=0.5, what="the problem")
-        self.assertNotIn("No job needs attention", self.aurora("status"))
+        self.assertNotIn("No problems.", self.aurora("status"))
 
         # A new HAProxy counts from zero, and here beyond the old one's count.
         def worker():

@@ -95,9 +95,9 @@ class TodayTest(ReaderTest):
         cls.c = cls.enterClassContext(new_cluster("-enable_task_exec"))
         cls.c.start()
 
-    def test_people_are_warned_only_of_a_gap_in_their_tail(self):
+    def test_only_a_gap_in_the_tail_is_reported(self):
         trim(self.start(numbered(0, 9000)), 8990 * LINE)
-        env = client_env(self.c.scheduler.http_port, AURORA_LAYOUT="terminal")
+        env = client_env(self.c.scheduler.http_port)
         self.assertEqual(run_aurora("task", "logs", "--tail=1", self.key, env=env).stderr, "")
         self.assertIn("were removed", run_aurora("task", "logs", "--tail=11", self.key, env=env).stderr)
 

@@ -38,8 +38,7 @@ class TutorialTest(unittest.TestCase):
         home = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-")))
         home.chmod(0o755)
         env = {"AURORA_URL": self.start_cluster(home / "build"), "PATH": f"{home}/build:/usr/bin:/bin",
-               "HOME": str(home), "AURORA_CONFIG_ROOT": "/nowhere", "AURORA_CLIENT_SPEED": "4",
-               "AURORA_LAYOUT": "terminal"}
+               "HOME": str(home), "AURORA_CONFIG_ROOT": "/nowhere", "AURORA_CLIENT_SPEED": "4"}
 
         commands = [c for where, block in test_docs.steps("README.md") if where for c in block if "greeter" in c.text]
         self.assertGreater(len(commands), 3)

@@ -53,11 +53,6 @@ class Case(TaskClientTest):
         done = self.aurora(*words, **options)
         return (done.stdout + done.stderr).decode()
 
-    def shows(self, *words):
-        """As on a terminal."""
-        return run_aurora(*words, env=self.client_env() | {"AURORA_LAYOUT": "terminal"}, status=0, build=self.c.build,
-                          stderr=subprocess.STDOUT).stdout
-
     def restart(self):
         self.c.scheduler.stop()
         self.c.scheduler.start()
@@ -94,7 +89,7 @@ class Measuring(Case):
         self.assertNotIn("requests", large)
 
         (limit,) = {row["ramLimitMb"] for row in tops if row["job"].endswith("/large")}
-        self.assertRegex(self.shows("job", "usage", "www/prod/l*"), rf"LIMIT.*\n.* \d+ MB +{limit} MB")
+        self.assertRegex(self.says("job", "usage", "www/prod/l*"), rf"LIMIT.*\n.* \d+ MB +{limit} MB")
         self.assertEqual({row["enforcedRamMb"] for row in self.history(job=key("large"))["rows"] if "ramMb" in row},
                          {limit})
 
@@ -105,7 +100,7 @@ class Measuring(Case):
         self.assertTrue(most("ramMb", host="127.0.0.1") + 100 < most("ramMb", host="127.0.0.2") < most("ramMb"))
         self.assertEqual(most("peakCpus", host="127.0.0.1"), self.total("busy")["peakCpus"])
         self.assertRegex(self.says("job", "usage", "www/*/l*"),
-                         r"\n\S+/prod/large +\S+ +\S+ +\d+ MB +256 MB +- +- +- +1 +0")
+                         rf"\n\S+/prod/large +\S+ +\S+ +\d+ MB +{limit} MB +- +- +- +1 +0")
 
 
 class MeasuringLocally(Case):
@@ -184,7 +179,7 @@ class Files(Case):
 
         lines = self.aurora("job", "usage", "www/prod/web").stdout.decode().splitlines()
         self.assertEqual([re.split(r"  +", line)[1:] for line in lines], [
-            ["CPUS", "PEAK", "MEMORY", "RAM", "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", "NOTES"],
+            ["CPUS", "PEAK", "MEMORY", "LIMIT", "REQUESTS", "ERRORS", "TIME", "RESTARTS", "KILLS", "NOTES"],
             ["0.50", "2.00", "100 MB", "256 MB", "40", "4", "12 ms", "5", "6", "release, dump, Service keeps crashing"],
             [*"-------", "0", "0", "-"]])
         self.assertIn("Nothing is recorded", self.says("job", "usage", "--since", "1h", "www/prod/web"))
@@ -237,7 +232,7 @@ class Files(Case):
         usages = json.loads(self.aurora("job", "usage", "--json", "www/prod").stdout)["jobs"]
         self.assertEqual({usage["job"]["name"]: usage.get("advice") for usage in usages},
                          {name: advice for name, (_, _, advice) in cases.items()} | {"gone": None})
-        self.assertRegex(self.says("job", "usage", "www"), rf"/idle .* 100 MB +512 MB .* {re.escape(less)}\n")
+        self.assertRegex(self.says("job", "usage", "www"), rf"(?s)/idle [^\n]* 100 MB +512 MB .*/idle: {re.escape(less)}")
 
         def plan(name, **fields):
             job = {"job": f"www/prod/{name}", "command": "sleep 99", **fields}
@@ -280,12 +275,11 @@ class Files(Case):
         rows = {then + i: Row(requests=i + 1, response_ms=1) for i in range(3)}
         self.start(dict.fromkeys(("web", "db", "run-nightly", *passing), rows))
 
-        def names(*words, output=self.shows):
-            return re.findall(r"(?m)^\S*www/prod/(\S+)", output("job", "usage", *words))
+        def names(*words):
+            return re.findall(r"(?m)^www/prod/(\S+)", self.says("job", "usage", *words))
 
         self.assertEqual(names("www/prod"), ["db", "run-nightly", "web"])
-        self.assertIn("Not shown: 2 jobs", self.shows("job", "usage", "www/prod"))
-        self.assertCountEqual(names("www/prod", output=self.says), ["db", "run-nightly", "web", *passing])
+        self.assertIn("Not shown: 2 jobs", self.says("job", "usage", "www/prod"))
         self.assertEqual(names("www/prod/run-*"), [passing[0], "run-nightly"])
 
         job = {"job": "www/prod/web", "command": "sleep 9", "update": {"watch": "0s"}}
@@ -310,7 +304,7 @@ class Files(Case):
     def test_a_time_without_a_leader_is_a_gap(self):
         self.prepare(simulate=True)
         self.c.start()
-        self.assertRegex(self.shows("job", "usage", "www"), r"\nThe history begins at \S+ \S+\.\n\Z")
+        self.assertRegex(self.says("job", "usage", "www"), r"\nThe history begins at \S+ \S+\.\n\Z")
 
         # A part of ten seconds counts only if it is whole.
         counted_ms = self.await_counted_time()
@@ -320,7 +314,7 @@ class Files(Case):
         self.c.scheduler.start()
         for _ in range(2):
             self.assertEqual((self.is_in_gap(counted_ms), self.is_in_gap(down_ms)), (False, True))
-            self.assertRegex(self.shows("job", "usage", "www"), r"begins at .*\nNo history from .*\nNo scheduler was")
+            self.assertRegex(self.says("job", "usage", "www"), r"begins at .*\nNo history from .*\nNo scheduler was")
             self.restart()
 
     @extended
@@ -413,7 +407,7 @@ class Files(Case):
 
         first.stop()
         second = self.c.leader()
-        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nThis scheduler")
+        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nNo scheduler was")
         self.deploy("web", "exec sleep 998", update={"watch": "0s"})
         self.c.rpc("reportTraffic", report={"jobs": [{"job": key("web"), "figures": {"requests": 5}}], "tasks": []})
         self.assertEqual(self.total("web")["releases"], 1)
