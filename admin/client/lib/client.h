@@ -10,9 +10,6 @@
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 
-/* The oldest release of ours that the client works with, and to which a cluster can go back. */
-#define PREVIOUS_RELEASE "0.10.0"
-
 /* The exit statuses of Aurora's client. Scripts depend on them. aurora_admin has only 0, 1 and 2. */
 enum status {
     STATUS_OK = 0,        /* done, also if there was nothing to do */

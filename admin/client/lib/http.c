@@ -3,6 +3,7 @@
 #include "admin/client/lib/passwords.h"
 #include "admin/client/lib/token_ca.h"
 #include "core/base/alloc.h"
+#include "core/base/group_features.h"
 #include "core/base/origin.h"
 #include "core/json/tree.h"
 #include "core/tokens/token_text.h"

@@ -4,6 +4,7 @@
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
+#include "core/base/group_features.h"
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_options.h"
