@@ -270,7 +270,7 @@ class DownloadTest(TrustTest):
         Path(c.dir, ".netrc").write_text("machine 127.0.0.1 login cron password pw-cron\n")
         as_cron = {"env": client_env(c.scheduler.http_port, HOME=c.dir), "program": "aurora_admin"}
         run_aurora("scheduler_download_backup", self.copies, **as_cron)
-        self.assertIn("lacks permission", run_aurora("scheduler_backup_now", status=1, **as_cron).stderr)
+        self.assertIn("lacks the permission", run_aurora("scheduler_backup_now", status=1, **as_cron).stderr)
 
 
 @in_ci

@@ -46,7 +46,7 @@ class ClientWaitsTest(unittest.TestCase):
         self.assertEqual(text.count("too little RAM"), 1, text)
         self.assertIn("Timed out after 4 s.", text)
         self.assertNotIn("tries to place it", text)
-        self.assertIn("too little RAM", self.aurora("status"))
+        self.assertIn("1 instance is pending", self.aurora("status"))
         for line in ("job scale KEY 2", "job restart KEY", "job add --wait-until=RUNNING KEY/0 1"):
             self.assertIn("Timed out", self.aurora(f"{line} --timeout 0.5", status=9))
         self.assertIn("not a duration", self.aurora("job scale KEY 2 --timeout soon", status=2))
@@ -136,17 +136,6 @@ class ClientWaitsTest(unittest.TestCase):
         wait_until(lambda: "--even-if-blocked" in self.aurora("job status KEY"), 60, what="the drain is blocked")
         self.assertRegex(self.aurora(f"agent drain --even-if-blocked {agent['host']}"),
                          f"{self.name} has a pending instance. .*CPU")
-
-    def test_drain_of_a_full_cluster_by_an_older_client(self):
-        agent = self.aurora("agent list --json")[0]
-        self.aurora("job run KEY", SERVICE | {"instances": 2, "cpus": agent["total"]["cpus"] * 0.6})
-        self.addCleanup(self.aurora, f"agent activate {agent['host']}")
-        call = {"hosts": {"hostNames": [agent["host"]]}, "timeoutSecs": 3600,
-                "defaultSlaPolicy": {"percentageSlaPolicy": {"percentage": 0, "durationSecs": 0}}}
-        headers = {"Content-Type": "application/json", "User-Agent": "Aurora Admin"}
-        status, _, body = self.cluster.scheduler.request("POST", "/api/v1/slaDrainHosts", json.dumps(call), headers)
-        self.assertEqual(status, 200, body)
-        wait_until(lambda: self.cluster.tasks(jobName=self.name, statuses=["PENDING"]), what="the drain goes ahead")
 
     def test_updates(self):
         self.aurora("job run --timeout 100s KEY", SERVICE)

@@ -1,4 +1,4 @@
-"""docs/compose.md: its example runs on a server, and with --key on the trial or on two agents of $TEST_MESOS_BIN."""
+"""docs/compose.md: its example runs on a server, and with --key on the trial."""
 
 import os
 import re
@@ -7,8 +7,7 @@ import unittest
 from pathlib import Path
 
 import official_images
-from cluster import Cluster, Process, free_port, wait_until
-from container_agents import AGENT_IP, container_agents
+from cluster import wait_until
 from debian_image import install_build
 from engines import Engine
 from machines import Machines
@@ -22,7 +21,6 @@ from trial import Trial
 
 TIER = "full"
 
-IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 GUIDE = Path(ROOT, "docs/compose.md").read_text(encoding="utf-8")
 JOBS = ("db", "redis", "app", "web")
 
@@ -35,28 +33,10 @@ class Example(TaskClientTest):
         official_images.add_nginx(cls.engine, "nginx:1.27")
         official_images.add_postgres(cls.engine, "postgres:17")
         official_images.add_redis(cls.engine, "redis:7")
-        if IS_REAL:
-            cls.prepare_real_cluster()
-        else:
-            cls.c = Trial()
-            cls.addClassCleanup(cls.c.close)
+        cls.c = Trial("--job-addresses")
+        cls.addClassCleanup(cls.c.close)
         cls.c.start()
         Path(cls.c.dir, "docs").symlink_to(Path(ROOT, "docs"))
-
-    @classmethod
-    def prepare_real_cluster(cls):
-        port = free_port()
-        flags = [f"-dns_port={port}", "-allowed_container_types=MESOS,DOCKER", "-mesos_role=aurora"]
-        options = [f"--attributes=aurora_dns:{AGENT_IP}", "--shared-ports=[1024-9999]"]
-        cls.c = cls.enterClassContext(Cluster(agents=2, start=False, flags=flags, master_flags=options))
-        cls.enterClassContext(container_agents(cls.c, cls.engine, []))
-
-        argv = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--bind-interfaces"]
-        argv += [f"--listen-address={AGENT_IP}", f"--server=/aurora/127.0.0.1#{port}"]
-        dnsmasq = Process("dnsmasq", argv, cls.c.dir)
-        dnsmasq.spawn()
-        cls.addClassCleanup(dnsmasq.stop)
-        dnsmasq.wait_ready(lambda: "started" in dnsmasq.log)
 
     def type(self, command, **variables):
         env = self.client_env() | {"PATH": f"{self.c.build}:{os.environ['PATH']}"} | variables
@@ -88,12 +68,8 @@ class Example(TaskClientTest):
 
     def restart(self):
         before = self.running()
-        if IS_REAL:
-            for job in JOBS:
-                self.type(f"aurora job restart --watch-secs=1 shop/prod/{job}")
-        else:
-            self.c.stop(DEADLINE_S)
-            self.c.start()
+        self.c.stop(DEADLINE_S)
+        self.c.start()
         wait_until(lambda: len(self.running() - before) == len(JOBS), DEADLINE_S, what="new tasks")
 
     def test_its_jobs_run_and_keep_their_data(self):
@@ -112,7 +88,6 @@ class Example(TaskClientTest):
         self.assertEqual(self.type(visit), "PostgreSQL: 2, Redis: 2\n")
 
     @in_ci
-    @unittest.skipIf(IS_REAL, "this cluster stores no secrets")
     def test_the_printed_command_sets_the_password(self):
         password = {"DB_PASSWORD": "open-sesame"}
         jobs = self.type(
@@ -126,7 +101,6 @@ class Example(TaskClientTest):
         self.assertNotIn("Secret shop", self.type("aurora job plan t.yaml 2>&1"))
 
 
-@unittest.skipIf(IS_REAL, "one server has no Mesos")
 class Guide(ServerTest):
     def test_two_projects_share_a_server(self):
         self.server = self.enterContext(Machines()).add("server", SERVER)

@@ -52,7 +52,7 @@ class GoingBackTest(SecretsTest):
     def test_the_check_names_what_java_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")
-        self.assertIn("one release at a time", self.admin("check", "--rollback-to=0.9.0", status=2))
+        self.assertIn("0.10.0", self.admin("check", "--rollback-to=0.9.0", status=2))
         self.set("token")
         self.use("web", "token")
         self.deploy("db", "sleep 999", "RUNNING", data={"size": "10 MB"})

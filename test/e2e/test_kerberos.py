@@ -80,7 +80,7 @@ class KerberosTest(unittest.TestCase):
         for user, status in (("sally", 0), ("bob", 1)):
             run = subprocess.run(argv, env=env | self.users[user], capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual(run.returncode != 0, status != 0, run)
-            self.assertEqual("Subject bob lacks permission" in run.stdout + run.stderr, status != 0)
+            self.assertEqual("bob lacks the permission" in run.stdout + run.stderr, status != 0)
 
     @extended
     def test_aurora_admin_through_a_standby(self):

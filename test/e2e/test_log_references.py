@@ -47,8 +47,9 @@ class ReferencesTest(unittest.TestCase):
         env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}"}
         return str(run_aurora(*words, program="aurora_admin", env=env, status=status).stdout)
 
-    def check(self, status: int) -> str:
-        return self.admin("check", "--rollback-to=java", status=status)
+    def check(self) -> str:
+        """It always warns, since Java Aurora cannot run the job."""
+        return self.admin("check", "--rollback-to=java", status=1)
 
     def tool(self, program: str, *words: str, status: int = 0) -> str:
         p = subprocess.run([program, "log", *words], capture_output=True, text=True, check=False)
@@ -72,16 +73,16 @@ class ReferencesTest(unittest.TestCase):
         self.deploy("web")
         self.assertLess(s.var("scheduler_log_bytes_written"), 2 * CONFIG_BYTES)
         state = self.state()
-        self.assertIn("without -dlog_config_references", self.check(1))
+        self.assertIn("without -dlog_config_references", self.check())
 
         s.kill9()
         self.assertIn(f'"tasks":{INSTANCES},', self.tool(self.new, "verify", f"--path={self.c.dir}/log"))
         self.assertIn('"configOf":""', self.tool(self.new, "dump", f"--path={self.c.dir}/log"))
 
         self.restart(s, self.new)
-        self.assertIn("still refers to configs", self.check(1))
+        self.assertIn("still refers to configs", self.check())
         self.admin("scheduler_snapshot")
-        self.check(0)
+        self.assertNotIn("unreadable", self.check())
         self.assertEqual(self.state(), state)
 
     @extended

@@ -87,7 +87,7 @@ class OneSchedulerTest(TokenCase):
         token, other = self.create("--deploy www/prod --expires 13d shop_ci"), self.create("other")
         self.aurora("job create www/prod/a -", token + "\r\n", job={"command": "true"})
         denied = self.aurora("job stop www/test/a", token, status=10).stderr
-        self.assertRegex(denied, "Subject shop_ci is not permitted.*\n.* lacks the grant --deploy www/test/a. It has")
+        self.assertRegex(denied, "^The token shop_ci lacks the grant --deploy www/test/a. It has")
         for user, password, status in (("shop_ci", token, 200), ("root", token, 401), (token, "x", 401)):
             self.assertEqual(s.request("GET", "/metrics", headers=login(user, password))[0], status)
         self.assertIn("does not know", self.ask(other.replace("other", "shop_ci"))[1]["Aurora-Denial"])

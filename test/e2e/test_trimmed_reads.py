@@ -14,7 +14,6 @@ import unittest
 
 from browser import Browser
 from cluster import Process, wait_until
-from command_line import client_env, run_aurora
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
 from tiers import extended
 from trimming import HEAD, LINE, append, mark, numbered, trim
@@ -95,12 +94,6 @@ class TodayTest(ReaderTest):
         cls.c = cls.enterClassContext(new_cluster("-enable_task_exec"))
         cls.c.start()
 
-    def test_only_a_gap_in_the_tail_is_reported(self):
-        trim(self.start(numbered(0, 9000)), 8990 * LINE)
-        env = client_env(self.c.scheduler.http_port)
-        self.assertEqual(run_aurora("task", "logs", "--tail=1", self.key, env=env).stderr, "")
-        self.assertIn("were removed", run_aurora("task", "logs", "--tail=11", self.key, env=env).stderr)
-
     def test_logs(self):
         path = self.start(numbered(0, 9000))
         for first in (700, 7000, 8990, 9000):
@@ -113,7 +106,8 @@ class TodayTest(ReaderTest):
                 with self.subTest(first=first, n=n):
                     done = self.aurora("task", "logs", *([] if n is None else [f"--tail={n}"]), self.key)
                     self.assert_same(done.stdout, numbered(max(first, 9000 - (HEAD_LINES if n is None else n)), 9000))
-                    self.assertEqual(removed(done.stderr), first * LINE - HEAD)
+                    reaches_gap = (HEAD_LINES if n is None else n) >= 9000 - first
+                    self.assertEqual(removed(done.stderr), (first * LINE - HEAD) * reaches_gap)
 
     def test_pieces_around_the_gap(self):
         data, resume = numbered(0, 3000), 2000 * LINE

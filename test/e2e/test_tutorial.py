@@ -31,7 +31,7 @@ class TutorialTest(unittest.TestCase):
         self.addCleanup(run.send_signal, signal.SIGINT)
         wait_until(lambda: "Ctrl-C stops everything" in log.read_text() or run.poll() is not None, 120, what="make run")
         self.assertIsNone(run.poll(), log.read_text())
-        return re.search(r"(http://\S+)/api/v1/", log.read_text())[1]
+        return re.search(r"(http://\S+)/scheduler\n", log.read_text())[1]
 
     def test_tutorial(self):
         one_at_a_time(self)

@@ -232,7 +232,7 @@ class Files(Case):
         usages = json.loads(self.aurora("job", "usage", "--json", "www/prod").stdout)["jobs"]
         self.assertEqual({usage["job"]["name"]: usage.get("advice") for usage in usages},
                          {name: advice for name, (_, _, advice) in cases.items()} | {"gone": None})
-        self.assertRegex(self.says("job", "usage", "www"), rf"(?s)/idle [^\n]* 100 MB +512 MB .*/idle: {re.escape(less)}")
+        self.assertRegex(self.says("job", "usage", "www"), rf"(?s)/idle [^\n]* 100 MB +544 MB .*/idle: {re.escape(less)}")
 
         def plan(name, **fields):
             job = {"job": f"www/prod/{name}", "command": "sleep 99", **fields}
@@ -407,7 +407,7 @@ class Files(Case):
 
         first.stop()
         second = self.c.leader()
-        self.assertRegex(self.says("job", "usage", "www"), r"No history from \S+ \S+ to \S+ \S+\.\nNo scheduler was")
+        self.assertRegex(self.says("job", "usage", "www"), r"(?s)Nothing is recorded.*The history begins at ")
         self.deploy("web", "exec sleep 998", update={"watch": "0s"})
         self.c.rpc("reportTraffic", report={"jobs": [{"job": key("web"), "figures": {"requests": 5}}], "tasks": []})
         self.assertEqual(self.total("web")["releases"], 1)

@@ -16,19 +16,10 @@
 
 static const char *chosen;
 
-static bool parse_target(const char *text, void *to, struct buf *why)
-{
-    if (strcmp(text, "java") == 0 || strcmp(text, PREVIOUS_RELEASE) == 0) return parse_text(text, to, why);
-    buf_addf(why,
-             "'%s' must be java or " PREVIOUS_RELEASE
-             ". To reach an earlier release, go back one release at a time, or restore a state file",
-             text);
-    return false;
-}
-
 const struct option rollback_options[] = {
-    VALUE("rollback-to", 0, "{java," PREVIOUS_RELEASE "}", parse_target, &chosen,
-          "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
+    CHOICE("rollback-to", 0, "java," PREVIOUS_RELEASE, &chosen,
+           "instead, show what would be lost or no longer start under Java Aurora or that release; go back one "
+           "release at a time"),
     OPTIONS_END,
 };
 
