@@ -1,14 +1,11 @@
 """`aurora app destroy`, `secret copy` and deleting shared directories. test/unit/core/release.c has the races."""
 import base64
-import http.server
 import json
 import os
 import pty
 import subprocess
-import threading
 import unittest
 from pathlib import Path
-from unittest import mock
 
 from clock import restart_later
 from schedules import NOT_DUE

@@ -72,7 +72,8 @@ class Fields(Case):
         self.assert_noted('4: /srv/db is stored as "db-2"')
 
     def test_a_service_without_restart_among_others(self):
-        self.services("services:\n  seed: {image: a}\n  web: {image: a, ports: [80]}\n  work: {image: a, restart: always}")
+        self.services("services:\n  seed: {image: a}\n  web: {image: a, ports: [80]}\n"
+                      "  work: {image: a, restart: always}")
         self.assertEqual(re.findall(r"(\d+): the job is restarted .*false\"\n", self.notes), ["2"])
 
     def test_other_ways_to_turn_passwords_off(self):
@@ -219,8 +220,8 @@ class Fields(Case):
                                ("test: [CMD-SHELL, a $$(b) || exit 1]", "a $(b) || exit 1"),
                                ("test: [NONE], interval: 1s", None), ("test: a, disable: true", None)):
             self.assertEqual(self.job(f"healthcheck: {{{check}}}").get("health", {}).get("command"), command)
-        health = self.job("healthcheck: {test: a, interval: 1m30s, timeout: 500ms, retries: 1, start_period: 9m}")["health"]
-        self.assertEqual((health["timeout"], health["grace"]), ("0.5s", "630s"))
+        job = self.job("healthcheck: {test: a, interval: 1m30s, timeout: 500ms, retries: 1, start_period: 9m}")
+        self.assertEqual((job["health"]["timeout"], job["health"]["grace"]), ("0.5s", "630s"))
         self.job("healthcheck: {interval: 1s}")
         self.assert_noted("4: not translated: healthcheck")
 

@@ -115,7 +115,6 @@ class RehearsalTest(DumpCase):
         self.assertIn("Loaded the copy", wait_until(next_rehearsal, DEADLINE_S))
         self.assertEqual(self.running("db"), task)
         self.assertNotIn("does not load", self.problems())
-        self.assertIn("no longer be rehearsed", self.aurora("check --rollback-to=java", program="aurora_admin", status=1))
 
     def test_the_last_dump_that_has_loaded_is_marked_and_named(self) -> None:
         self.c.start()

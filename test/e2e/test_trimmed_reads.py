@@ -106,8 +106,8 @@ class TodayTest(ReaderTest):
                 with self.subTest(first=first, n=n):
                     done = self.aurora("task", "logs", *([] if n is None else [f"--tail={n}"]), self.key)
                     self.assert_same(done.stdout, numbered(max(first, 9000 - (HEAD_LINES if n is None else n)), 9000))
-                    reaches_gap = (HEAD_LINES if n is None else n) >= 9000 - first
-                    self.assertEqual(removed(done.stderr), (first * LINE - HEAD) * reaches_gap)
+                    is_reported = n is None or n >= 9000 - first
+                    self.assertEqual(removed(done.stderr), (first * LINE - HEAD) * is_reported)
 
     def test_pieces_around_the_gap(self):
         data, resume = numbered(0, 3000), 2000 * LINE

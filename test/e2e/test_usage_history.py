@@ -14,7 +14,6 @@ from pathlib import Path
 import usage_files
 from clock import restart_later
 from cluster import Cluster, wait_until
-from command_line import run_aurora
 from local_server import Server
 from schedules import NOT_DUE
 from task_client import DEADLINE_S, TaskClientTest
@@ -232,7 +231,8 @@ class Files(Case):
         usages = json.loads(self.aurora("job", "usage", "--json", "www/prod").stdout)["jobs"]
         self.assertEqual({usage["job"]["name"]: usage.get("advice") for usage in usages},
                          {name: advice for name, (_, _, advice) in cases.items()} | {"gone": None})
-        self.assertRegex(self.says("job", "usage", "www"), rf"(?s)/idle [^\n]* 100 MB +544 MB .*/idle: {re.escape(less)}")
+        self.assertRegex(self.says("job", "usage", "www"),
+                         rf"(?s)/idle [^\n]* 100 MB +544 MB .*/idle: {re.escape(less)}")
 
         def plan(name, **fields):
             job = {"job": f"www/prod/{name}", "command": "sleep 99", **fields}

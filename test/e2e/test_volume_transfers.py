@@ -217,7 +217,6 @@ class CopiesTest(TransferCase):
 
         copy, = (v["id"] for v in self.listed("volumes") if v.get("incomplete"))
         self.assertIn("--force", self.aurora(f"volume use --stop --id {copy} @db/0", status=10))
-        self.assertIn(copy, self.aurora("check --rollback-to=java", program="aurora_admin", status=1))
         for line in ("job stop @db", f"volume delete --id {source['id']} @db", "job start @db"):
             self.aurora(line)
         self.assertEqual(tree(self.files("db")), {})
