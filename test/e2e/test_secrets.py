@@ -3,6 +3,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import unittest
 
@@ -99,10 +100,10 @@ class SecretsTest(unittest.TestCase):
         self.flags = flags
         s.start()
 
-    def named(self, text):
-        """Whether `aurora status` and `aurora_admin check` have the text."""
+    def named(self, pattern):
+        """Whether `aurora status` and `aurora_admin check` match the pattern."""
         env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": self.c.dir}
-        return [text in run_aurora(word, program=program, env=env, status=None, build=self.c.build).stdout
+        return [bool(re.search(pattern, run_aurora(word, program=program, env=env, status=None).stdout))
                 for program, word in (("aurora", "status"), ("aurora_admin", "check"))]
 
     def test_an_agent_that_cannot_download_them_runs_the_job_which_is_named(self):
@@ -111,7 +112,7 @@ class SecretsTest(unittest.TestCase):
         self.restart(nowhere)
         self.apply("web", secrets={"TOKEN": "db"}, service=False)
         self.wait_value("web", VALUE)
-        self.assertEqual(self.named("prod/web: ps shows"), [True, True])
+        self.assertEqual(self.named(r"prod/web(\n  notice)?: ps shows"), [True, True])
 
         self.restart(nowhere, "-allow_secrets_on_command_lines=false")
         self.apply("strict", secrets={"TOKEN": "db"}, service=False)
@@ -135,7 +136,7 @@ class SecretsTest(unittest.TestCase):
         self.restart("-trusted_images=new")
         for name in ("web", "nightly"):
             wait_until(lambda n=name: f"launch-notice job=www-data/prod/{n}" in self.c.scheduler.log, 30)
-            self.assertEqual(self.named(f"prod/{name}: No new task can start: image"), [True, True])
+            self.assertEqual(self.named(rf"prod/{name}(\n  .*)*: No new task can start: image"), [True, True])
 
     def test_only_secrets_of_the_own_role(self):
         for path in ("www-data@db", "db"):

@@ -1,6 +1,7 @@
 #include "admin/client/job/rollout.h"
 
 #include "admin/client/lib/diagnosis.h"
+#include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/line_diff.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
@@ -282,6 +283,10 @@ static bool wait_is_worth_a_line(const struct api_job_status_result *s)
     if (client.json || client.verbose || timeout_left_us() <= 0) return true;
     if (s->state == API_JOB_STATE_FAILING) return true;
 
+    /* The output of a failed check is gone after the rollback. */
+    for (uint32_t i = 0; i < s->n_instances; i++)
+        if (diagnosis_is_unhealthy(&s->instances[i])) return true;
+
     struct str cause = s->update_waiting_for.n ? s->update_waiting_for : s->summary;
     if (!str_eq(cause, str_c(buf_cstr(&progress.wait)))) {
         buf_reset(&progress.wait);
@@ -320,9 +325,11 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool
     } else {
         judge_job(r, a, o);
     }
-    if (!st && !o->message && reports && wait_is_worth_a_line(o->status))
-        diagnosis_report_wait(r->cluster, r->key, goal);
-    return st;
+    if (st || o->message || !reports) return st;
+
+    forced_kills_watch(r->cluster, &r->key->job);
+    if (wait_is_worth_a_line(o->status)) diagnosis_report_wait(r->cluster, r->key, goal);
+    return STATUS_OK;
 }
 
 enum status rollout_follow(const struct rollout *r)

@@ -94,7 +94,7 @@ static bool add_check(struct buf *out, struct cluster *c, int32_t instance, stru
     return !error;
 }
 
-static bool is_unhealthy(const struct api_instance_status *i)
+bool diagnosis_is_unhealthy(const struct api_instance_status *i)
 {
     return i->has_healthy && !i->healthy;
 }
@@ -103,8 +103,8 @@ void diagnosis_add_checks(struct buf *out, struct cluster *c, const struct api_j
 {
     for (uint32_t k = 0, n = 0; status && k < status->n_instances && n < EXAMINED_CHECKS; k++) {
         const struct api_instance_status *i = &status->instances[k];
-        if (!is_unhealthy(i) && !i->awaits_check) continue;
-        if (!add_check(out, c, i->instance_id, i->task_id, is_unhealthy(i))) return;
+        if (!diagnosis_is_unhealthy(i) && !i->awaits_check) continue;
+        if (!add_check(out, c, i->instance_id, i->task_id, diagnosis_is_unhealthy(i))) return;
         n++;
     }
 }
@@ -264,7 +264,7 @@ void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const c
     /* A rollback will replace the instance, so the cause is shown while it is there. */
     for (uint32_t k = 0; status && text.len && k < status->n_instances; k++) {
         const struct api_instance_status *i = &status->instances[k];
-        if (!is_unhealthy(i)) continue;
+        if (!diagnosis_is_unhealthy(i)) continue;
         add_check(&text, c, i->instance_id, i->task_id, false);
         break;
     }

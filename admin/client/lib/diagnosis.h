@@ -47,4 +47,7 @@ void diagnosis_report_exit(struct cluster *c, const struct api_task_exit *e);
 /* A progress bar is on the terminal's current line, so the next report must start a new one. */
 void diagnosis_note_open_line(void);
 
+/* Whether the instance fails its health check. */
+bool diagnosis_is_unhealthy(const struct api_instance_status *i);
+
 #endif
