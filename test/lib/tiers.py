@@ -40,7 +40,7 @@ DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_insta
              "test_replacements.Replacements.test_a_forced_drain_without_room_awaits_a_slow_stop",
              "test_traffic.TrafficTest.test_a_release_that_fails_requests_is_rolled_back"]
 ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch_commands", "test_task_exec",
-            "test_client_follow", "test_compose", "test_daily_work",
+            "test_client_follow", "test_daily_work",
             "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
             "test_app_django", "test_logs_since",
             "test_shared_transfers", "test_offsite", "test_dump_presets", "test_offsite_copies.OldContainersTest",
