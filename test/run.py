@@ -175,10 +175,13 @@ def failed_cases(r):
     return sorted({f"{program}.{case}" for case in cases}) or [program]
 
 
-def unlisted_skips(r):
+def unlisted_skips(r, allows_optional):
     """The reasons for which the program has skipped cases, except those that SKIPS lists for this kind of run."""
     with open(SKIPS, "rb") as f:
-        listed = tomllib.load(f)["mesos" if "TEST_MESOS_BIN" in os.environ else "local"]
+        lists = tomllib.load(f)
+    listed = lists["mesos" if "TEST_MESOS_BIN" in os.environ else "local"]
+    if allows_optional:
+        listed += lists["optional"]
     reasons = [reason for _, reason in re.findall(r"""skipped (['"])(.*)\1$""", r.output, re.M)]
     reasons += ["no reason was printed"] * (r.skipped - len(reasons))
     return [reason for reason in reasons if reason not in listed]
@@ -307,6 +310,7 @@ def main():
     ap.add_argument("--busy", action="store_true", help="keep all cores busy with other processes meanwhile")
     ap.add_argument("--tally", metavar="FILE", help="sums up several runs: the closing line includes those that used this file before")
     ap.add_argument("--listed-skips-only", action="store_true", help=f"a skip counts as a failure, unless {SKIPS} has its reason")
+    ap.add_argument("--no-optional-skips", action="store_true", help="the same, but without that file's list `optional`")
     a = ap.parse_args()
     if not set(a.tier.split(",")) <= {*TIERS, *TIER_GROUPS}:
         ap.error(f"the tiers are {', '.join([*TIERS, *TIER_GROUPS])} (got {a.tier})")
@@ -331,7 +335,8 @@ def main():
             print(f"FAIL {r.name}")
             show_end(r, LAST_LINES)
             print(*(f"FAILED CASE {case}" for case in failed_cases(r)), sep="\n")
-    unlisted = [f"{r.name}: {reason}" for r in results if a.listed_skips_only for reason in unlisted_skips(r)]
+    unlisted = [f"{r.name}: {reason}" for r in results if a.listed_skips_only or a.no_optional_skips
+                for reason in unlisted_skips(r, allows_optional=not a.no_optional_skips)]
     for skip in unlisted:
         print(f"UNLISTED SKIP {skip}")
     counts = passed, failed + len(unlisted), sum(r.skipped for r in results) - len(unlisted)

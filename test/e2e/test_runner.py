@@ -210,10 +210,12 @@ class RunnerTest(unittest.TestCase):
 
         module = MODULE.replace("test_a(self): pass", "test_a(self): self.skipTest('listed')\n def test_c(self): pass").replace(
             " def test_b", " @classmethod\n def setUpClass(cls): raise unittest.SkipTest(\"it's lazy\")\n def test_b")
-        with tree({"e2e/test_a.py": module, "data/skips.toml": 'local = ["listed"]\nmesos = ["listed", "it\'s lazy"]'}):
+        skips = 'local = []\nmesos = ["it\'s lazy"]\noptional = ["listed"]'
+        with tree({"e2e/test_a.py": module, "data/skips.toml": skips}):
             self.assertEqual(last_lines(), (0, []))
             self.assertEqual(last_lines("--listed-skips-only"), (1, ["test_a: it's lazy"]))
             self.assertEqual(last_lines("--listed-skips-only", TEST_MESOS_BIN="/mesos"), (0, []))
+            self.assertEqual(last_lines("--no-optional-skips", TEST_MESOS_BIN="/mesos"), (1, ["test_a: listed"]))
 
     def test_the_last_line_sums_up_the_runs_of_a_tally(self):
         with tempfile.TemporaryDirectory() as d:
