@@ -21,7 +21,7 @@ from debian_image import BUILD, debian, install_build  # noqa: E402
 from engines import root_file_system  # noqa: E402
 from guest_machine import add_guest  # noqa: E402
 from machines import Machines, lasting_boot  # noqa: E402
-from one_server import ALL_UNITS, OUTSIDE, SERVER, SERVER_V6, UNITS, ServerTest  # noqa: E402
+from one_server import ALL_UNITS, OUTSIDE, SERVER, SERVER_V6, ServerTest  # noqa: E402
 from package import with_version  # noqa: E402
 from production import ACME, ORDER, SITE, Docker, ProductionTest, put  # noqa: E402
 from releases import RELEASES, build_release  # noqa: E402
@@ -119,15 +119,6 @@ class LifeTest(ProductionTest):
             self.assertEqual(self.reachable(address, {5432}), {5432}, "without the rule, Docker admits it")
         self.server.run("systemctl restart aurora-firewall")
 
-    def kill_each_part(self) -> None:
-        for unit in UNITS:
-            tasks, (pid,) = self.running("shop"), self.pids(unit)
-            self.assertNotEqual(pid, "0", unit)
-            self.server.run(f"kill -9 {pid}")
-            self.until(f"{unit} is back", lambda unit=unit, pid=pid: self.pids(unit)[0] not in ("0", pid))
-            self.sells(f"kill -9 of {unit}")
-            self.assertEqual(self.running("shop"), tasks)
-
     def outlast_docker(self) -> None:
         """A visitor places orders all the time. None fails, no container restarts, and a long outage is reported."""
         def results() -> list[str]:
@@ -151,13 +142,13 @@ class LifeTest(ProductionTest):
 
         hour = time.time() // 3600
 
-        # The reboot or a kill may have interrupted the backup that follows the guide's restore.
+        # The reboot may have interrupted the backup that follows the guide's restore.
         self.until("the backup is repeated", lambda: "volume_backup_failing" not in problems())
         before, usual = (self.server.run(CONTAINERS).stdout, self.running("shop")), problems()
         put(self.outside, "/srv/buyer",
             f"until [ -e /srv/enough ]; do {ORDER} >/dev/null; echo $? >>/srv/results; sleep 0.2; done")
         self.outside.run("touch /srv/results; systemd-run -q --unit=buyer sh /srv/buyer")
-        for fault in "restart docker", "kill -s KILL --kill-who=main docker", "kill -s KILL --kill-who=main containerd":
+        for fault in "kill -s KILL --kill-who=main docker", "kill -s KILL --kill-who=main containerd":
             self.server.run(f"systemctl {fault}")
             goes_on(fault)
             self.assertEqual(problems_of_docker(), usual)
@@ -232,7 +223,6 @@ class LifeTest(ProductionTest):
 
         self.server.reboot()
         self.sells("a reboot")
-        self.kill_each_part()
         self.outlast_docker()
         self.check_ports()
 

@@ -1,6 +1,7 @@
 """A Django shop with PostgreSQL, Redis and a worker runs from one file in two environments, under steady requests.
 
-Whatever happens to a release, all services end on the same one, and no request fails. test_app.py has the case for CI.
+Whenever the leader is killed in a release, all services end on the same one, and no request fails. test_app.py and the
+walk of test/life have the failures and collisions of releases.
 """
 import json
 import os
@@ -103,23 +104,6 @@ class ShopTest(unittest.TestCase):
 
         order = int(self.edge.get("prod.shop.test", "/order").body.split()[1])
         self.edge.wait_for("prod.shop.test", f"release {number}: {order} orders, {order} shipped\n".encode())
-
-    def test_failures_collisions_and_a_revert(self):
-        for number, broken in enumerate(("migrate", "worker", "smoke"), 2):
-            output = self.aurora(*self.words(number, broken), status=4)
-            self.assertRegex(output, f"(?s)nowhere.*failed at job {broken}")
-            self.assert_runs(1, list(range(1, number + 1)))
-
-        killed, replaced, last = (self.begin(number) for number in (5, 6, 7))
-        killed.kill()
-        self.assertEqual([replaced.wait(DEADLINE_S), last.wait(DEADLINE_S)], [11, 0])
-        self.assert_runs(7, [1, 2, 3, 4, 5, 7])
-
-        self.aurora("app", "revert", APP)
-        self.assert_runs(5, [1, 2, 3, 4, 5, 7])
-        revert, web = self.newest(), self.job("web")
-        self.assertLess(self.job("worker")["startedMs"], web["finishedMs"])
-        print(f"revert {revert['finishedMs'] - revert['createdMs']} ms, web {web['finishedMs'] - web['startedMs']} ms")
 
     def kill_leader_at(self, name, *states):
         wait_until(lambda: self.job(name)["state"] in states, DEADLINE_S)

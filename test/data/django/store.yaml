@@ -43,7 +43,7 @@ jobs:
   - <<: *app
     job: www-data/{{env}}/migrate
     service: false
-    command: /usr/bin/python3 manage.py migrate $(test $BROKEN = migrate && echo nowhere)
+    command: /usr/bin/python3 manage.py migrate
 
   - <<: *app
     job: www-data/{{env}}/web
@@ -70,4 +70,4 @@ jobs:
     command: |
       /usr/bin/python3 manage.py shell -c "
       from shop.models import Order
-      assert Order.objects.count() >= 0 and '$BROKEN' != 'smoke', 'the orders lead nowhere'"
+      print(Order.objects.count())"
