@@ -12,11 +12,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from urllib.parse import quote
 
-from operations import TIMED_OUT, Action, Kind, Team, say
-from outside import Visit, Visitor, visit
+from excuses import BOOT_S, SETTLE_S, may_fail, unexcused
+from history import TIMED_OUT, Action, Kind, Outage, Visit
+from operations import Team, say
+from outside import Visitor, visit
 
-# After the last command of a round, and after the power has returned.
-SETTLE_S, BOOT_S = 90, 180
 ITEM_S = 90  # more than a worker's `stop`
 ORDER = "/cgi-bin/sql?" + quote("insert into orders values (") + "{}" + quote(
     ") returning pg_postmaster_start_time()")
@@ -27,13 +27,6 @@ STATELESS = ("web", "worker")
 class Finding:
     rule: str
     text: str
-
-
-@dataclass
-class Outage:
-    failed: list[Visit]
-    before: Visit
-    after: Visit | None  # None: it lasts
 
 
 def comes_true(condition: Callable[[], object], seconds: float = SETTLE_S) -> bool:
@@ -56,9 +49,9 @@ def some(numbers: set[int]) -> str:
 
 
 class Judge:
-    def __init__(self, team: Team, findings: list[Finding]) -> None:
+    def __init__(self, team: Team, history: list[Action], findings: list[Finding]) -> None:
         self.team, self.shop, self.server, self.findings = team, team.shop, team.server, findings
-        self.round = 0
+        self.history, self.round = history, 0
         self.actions: list[Action] = []  # of this round, with the server's faults
         web = self.shop.host("web")
         self.visitors = {"order": Visitor(web, ORDER, 1).start(),
@@ -74,6 +67,7 @@ class Judge:
         self.since = time.time()
         self.rows, self.rows_since = self.numbers("select n from orders"), self.since
         self.wiki = visit(self.shop.host("wiki"), "/").text
+        self.tag, self.wiki_codes = 0, list[int]()  # after the last round; the tag is 0 if it is not known
 
     def require(self, holds: object, rule: str, text: str) -> bool:
         if not holds:
@@ -96,20 +90,17 @@ class Judge:
 
         return [kind for kind, visitor in self.visitors.items() if not is_served(kind, visitor.visits)]
 
-    def judge_run(self, a: Action, was_alone: bool) -> None:
-        """A command that has met another one, or a fault, may fail. Its retry is alone."""
+    def judge_run(self, a: Action) -> None:
         run = a.last
         cause = a.always_fails or (a.first_fails if len(a.runs) == 1 else "")
         self.require(run.status != TIMED_OUT, "ends", f"{a.name} has not ended")
         if cause and run.status == 0:
             self.require(False, "status", f"{a.name} exits with 0 in run {len(a.runs)}: {run.output[-300:]}")
             return
-        if run.status == 0 or not was_alone:
+        if run.status in (0, TIMED_OUT) or may_fail(a, self.actions, self.history):
             return
 
-        if not cause:
-            is_at_first_release = a.kind == Kind.REVERT and "no earlier release" in run.output
-            self.require(is_at_first_release, "succeeds", f"{a.name} fails alone: {run.output[-400:]}")
+        if not self.require(cause, "succeeds", f"{a.name} fails in run {len(a.runs)}: {run.output[-400:]}"):
             return
         # A release prints the output of its tasks below the line that a notification has.
         lines = re.findall(r"(?m)^.*Release \d+ .*failed.*$", run.output) if a.kind == Kind.RELEASE else []
@@ -160,8 +151,24 @@ class Judge:
         self.require(are_steady(found) and codes == {claimed}, "runs",
                      f"{when}, `app status` names build {claimed}, but these run: {found}")
         if wanted:
-            self.require(codes == {wanted.code} and found.get("wiki") == [wanted.tag], "status",
+            self.require(codes == {wanted.code} and self.has_right_wiki(wanted, found.get("wiki", [])), "status",
                          f"{wanted.name} was the last and has succeeded, but these run: {found}")
+
+    def has_right_wiki(self, wanted: Action, codes: list[int]) -> bool:
+        """A job with `data` keeps its image while the name is unchanged, unless the release is forced."""
+        if wanted.is_forced or wanted.tag == wanted.code:
+            return codes == [wanted.code]
+
+        others = [a for a in self.of_kind(Kind.RELEASE, Kind.REVERT, Kind.DESTRUCTION) if a.code != wanted.code]
+        is_unchanged = self.tag == wanted.tag and not others
+        return codes == self.wiki_codes or not is_unchanged
+
+    def remember_images(self, release: Action | None) -> None:
+        self.tag, self.wiki_codes = release.tag if release else 0, self.containers().get("wiki", [])
+
+    def judge_routes(self, a: Action) -> None:
+        status = visit(self.shop.host("web"), "/").status
+        self.require((status == 200) == ("/" in a.paths), "status", f"after the {a.name}, / has the status {status}")
 
     def judge_migration(self, a: Action) -> None:
         self.require(a.last.status or a.code in self.numbers("select code from migrations"), "migration",
@@ -214,33 +221,16 @@ class Judge:
                 for before, failed, after in zip(groups, groups[1:], [*groups[2:], []], strict=False)
                 if not works(kind, failed[0]) and failed[0].ended > self.since]
 
-    def is_excused(self, kind: str, outage: Outage) -> bool:
-        first = outage.failed[0]
-
-        def began_during(a: Action) -> bool:
-            return any(run.began < first.ended and first.began < run.ended for run in a.runs)
-
-        if any(map(began_during, self.of_kind(Kind.POWER_CUT))):
-            return True
-        # A destroyed application is gone until the round's last release has brought it back.
-        for a in self.of_kind(Kind.DESTRUCTION):
-            if a.runs[0].began < first.ended and first.began < self.of_kind(Kind.RELEASE)[-1].last.ended:
-                return True
-        # The operation stops the database, and PostgreSQL confirms that it has been started again.
-        if kind == "order" and any(map(began_during, self.of_kind(Kind.RESTORE, Kind.RESTART))):
-            return outage.after is not None and outage.after.text != outage.before.text
-        # The wiki is its own database, and is stopped for a version that cannot start.
-        return kind == "wiki" and any(began_during(a) for a in self.actions if a.broken_job == "wiki")
-
     def judge_requests(self) -> None:
         until = time.time()
         for kind in self.visitors:
             for outage in self.outages(kind):
-                first, last = outage.failed[0], outage.failed[-1]
-                self.require(self.is_excused(kind, outage), "requests",
-                             f"{len(outage.failed)} requests of `{kind}` have failed in {last.ended - first.began:.0f} "
-                             f"s from {time.strftime('%T', time.localtime(first.began))}: {first.status} "
-                             f"{first.text[:100]!r}")
+                if failed := unexcused(kind, outage, self.actions):
+                    first, last = failed[0], failed[-1]
+                    self.require(False, "requests",
+                                 f"{len(failed)} requests of `{kind}` have failed in {last.ended - first.began:.0f} s "
+                                 f"from {time.strftime('%T', time.localtime(first.began))}: {first.status} "
+                                 f"{first.text[:100]!r}")
 
         leaks = [v for v in self.visitors["stranger"].visits if v.ended > self.since and v.text.startswith("private")]
         self.require(not leaks, "private", f"{len(leaks)} visits without a login have got the private page")

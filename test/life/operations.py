@@ -1,65 +1,16 @@
 """What a team does to one environment, and what happens to the server. None of it judges."""
-import enum
 import json
 import random
 import shlex
 import time
-from collections.abc import Callable
-from dataclasses import dataclass, field
 from urllib.parse import quote
 
 import shop
-from outside import LOGIN, Dump, visit
+from history import Action, Kind, Run
+from outside import LOGIN, visit
 from production import Docker
 from readme_server import Server
 from shop import Shop
-
-TIMED_OUT = 124
-
-
-class Kind(enum.Enum):
-    RELEASE = enum.auto()
-    REVERT = enum.auto()
-    DUMP = enum.auto()
-    RESTORE = enum.auto()
-    REHEARSAL = enum.auto()
-    RESTART = enum.auto()  # of the database
-    DESTRUCTION = enum.auto()
-    POWER_CUT = enum.auto()
-    OTHER = enum.auto()
-
-
-@dataclass
-class Run:
-    """One execution of an action's command."""
-
-    began: float
-    ended: float
-    status: int
-    output: str
-
-
-@dataclass
-class Action:
-    name: str
-    command: str | Callable[[], None]
-    kind: Kind = Kind.OTHER
-    # An action has at most one of these two. Each is a pattern for the cause that its failure must name.
-    always_fails: str = ""
-    first_fails: str = ""
-    before_retry: Callable[[], object] = lambda: None
-    code: int = 0  # of a release
-    tag: int = 0  # of a release, and the code of its wiki
-    broken_job: str = ""  # of a release
-    dump: Dump | None = None  # of a restore
-    with_data: bool = False  # of a destruction
-    word: int = 0  # of a new secret
-    instances: int = 0  # of a scaling
-    runs: list[Run] = field(default_factory=list)
-
-    @property
-    def last(self) -> Run:
-        return self.runs[-1]
 
 
 def say(text: str) -> None:
@@ -84,9 +35,9 @@ def server_faults(server: Server) -> list[Action]:
     def kill(unit: str) -> str:
         return f"sudo systemctl kill -s KILL --kill-who=main {unit}"
 
-    return [Action("restart of Docker", "sudo systemctl restart docker"),
-            Action("crash of the scheduler", kill("aurora-scheduler")),
-            Action("crash of the agent", kill("aurora-local")),
+    return [Action("restart of Docker", "sudo systemctl restart docker", Kind.CRASH),
+            Action("crash of the scheduler", kill("aurora-scheduler"), Kind.CRASH),
+            Action("crash of the agent", kill("aurora-local"), Kind.CRASH),
             Action("docker image prune", "sudo docker image prune -f"),
             Action("power cut", server.cut_the_power, Kind.POWER_CUT)]
 
@@ -95,9 +46,13 @@ class Team:
     """Each method of OPERATIONS prepares an operation, and returns its action."""
 
     OPERATIONS = ["release", "slow_release", "refused_release", "interrupted_migration", "broken_release",
-                  "broken_release", "forced_release", "broken_forced_release", "revert", "revert", "dump",
-                  "unloadable_dump", "restore", "restore", "restore_of_neighbor", "rehearsal", "restart", "scaling",
-                  "new_secret", "destruction", "destruction_with_data"]
+                  "broken_release", "forced_release", "broken_forced_release", "release_of_old_tag", "moved_tag",
+                  "other_mounts", "dropped_mount", "revert", "revert_to", "dump", "unloadable_dump", "restore",
+                  "restore", "restore_of_neighbor", "rehearsal", "restart", "scaling", "new_secret", "destruction",
+                  "destruction_with_data"]
+    # A round has at most one operation of each of these sets.
+    EXCLUSIVE = [{"forced_release", "broken_forced_release", "release_of_old_tag", "moved_tag"},
+                 {"destruction", "destruction_with_data"}]
 
     def __init__(self, server: Server, own: Shop, neighbor: Shop, rng: random.Random) -> None:
         self.server, self.shop, self.neighbor, self.rng = server, own, neighbor, rng
@@ -125,22 +80,28 @@ class Team:
         return Action("secrets", " && ".join(f"aurora secret set {self.shop.key(name)} <<<{value}"
                                              for name, value in values.items()))
 
-    def build(self, name: str, tag: int = 0, broken_job: str = "", slow_image: str = "") -> Action:
-        """Pushes a new build, and saves its file. tag: an existing one, which makes it a forced release."""
+    def push(self, tag: int, broken_job: str = "", slow_image: str = "") -> None:
+        """A new build. tag: an existing one, or 0 for its code."""
         self.code += 1
-        # --force leaves a job with `data` running, so the wiki is not built again for it.
-        images = {"app": shop.APP_SETTINGS} | ({} if tag else {"wiki": shop.WIKI_SETTINGS})
-        options, tag = ("--force", tag) if tag else ("", self.code)
         layers = [self.system_layer, shop.build_layer(self.code, broken_job)]
-        for image, settings in images.items():
-            self.server.registry.push(f"{self.shop.repository(image)}:{tag}", layers, settings, image == slow_image)
+        for image, settings in ("app", shop.APP_SETTINGS), ("wiki", shop.WIKI_SETTINGS):
+            name = f"{self.shop.repository(image)}:{tag or self.code}"
+            self.server.registry.push(name, layers, settings, image == slow_image)
 
-        is_private = self.rng.random() < 0.5
-        file = f"{self.shop.environment}-{self.code}.json"
-        self.server.save(file, json.dumps(self.shop.file(tag, is_private)))
-        return Action(f"{name} of build {self.code} as tag {tag}, {'private' if is_private else 'public'}",
-                      f"aurora job run {options} --message={self.code} {file}", Kind.RELEASE, code=self.code,
-                      tag=tag, broken_job=broken_job, always_fails=f"at job {broken_job}" if broken_job else "")
+    def build(self, name: str, *, tag: int = 0, is_forced: bool = False, broken_job: str = "", slow_image: str = "",
+              mounts: str = "usual") -> Action:
+        """Pushes a new build, and saves its file."""
+        self.push(tag, broken_job, slow_image)
+        tag = tag or self.code
+
+        is_private, paths = self.rng.random() < 0.5, self.rng.choice(shop.PATHS)
+        file, note = f"{self.shop.environment}-{self.code}.json", "" if is_forced else str(self.code)
+        self.server.save(file, json.dumps(self.shop.file(tag, is_private, paths, mounts, note)))
+        return Action(f"{name} of build {self.code} as tag {tag}, {'private' if is_private else 'public'} at "
+                      f"{' and '.join(paths)}",
+                      f"aurora job run {'--force' if is_forced else ''} --message={self.code} {file}", Kind.RELEASE,
+                      code=self.code, tag=tag, is_forced=is_forced, paths=paths, broken_job=broken_job,
+                      always_fails=f"at job {broken_job}" if broken_job else "")
 
     def release(self) -> Action:
         return self.build("release")
@@ -163,18 +124,47 @@ class Team:
         a.first_fails, a.before_retry = "status 1", lambda: failing.discard(self.shop.environment)
         return a
 
-    def broken_release(self, tag: int = 0) -> Action:
-        job = self.rng.choice(["migrate", "web", "worker"] + ([] if tag else ["wiki"]))
-        return self.build(f"{'forced ' if tag else ''}release with a broken {job}", tag, job)
+    def broken_release(self) -> Action:
+        job = self.rng.choice(["migrate", "web", "worker", "wiki"])
+        return self.build(f"release with a broken {job}", broken_job=job)
 
     def forced_release(self) -> Action:
-        return self.build("forced release", self.good_tag)
+        return self.build("forced release", tag=self.good_tag, is_forced=True)
 
     def broken_forced_release(self) -> Action:
-        return self.broken_release(self.good_tag)
+        job = self.rng.choice(["migrate", "web", "worker"])
+        return self.build(f"forced release with a broken {job}", tag=self.good_tag, is_forced=True, broken_job=job)
+
+    def release_of_old_tag(self) -> Action:
+        """It changes only `web`. The jobs that share its image must get the new one too, and the wiki must not."""
+        return self.build("unforced release", tag=self.good_tag)
+
+    def moved_tag(self) -> Action:
+        """The server gets another image under the present tag, which no release asks for and no task may run."""
+        self.push(self.good_tag)
+        images = (f"{shop.REGISTRY}/{self.shop.repository(image)}:{self.good_tag}" for image in ("app", "wiki"))
+        # The pull is only tried, since the registry may be refusing it, or Docker restarting.
+        return Action(f"build {self.code} under tag {self.good_tag}, without a release",
+                      "".join(f"sudo docker pull -q {image}; " for image in images) + "true")
+
+    def other_mounts(self) -> Action:
+        mounts = self.rng.choice(["renamed", "exchanged", "additional"])
+        return self.build(f"release with {mounts} mounts", mounts=mounts)
+
+    def dropped_mount(self) -> Action:
+        a = self.build("release without the mount of /uploads", mounts="too few")
+        a.always_fails = "--start-empty"
+        return a
 
     def revert(self) -> Action:
         return Action("revert", f"aurora app revert {self.shop.key('store')}", Kind.REVERT)
+
+    def revert_to(self) -> Action:
+        """To one of the two newest releases that have succeeded."""
+        history = json.loads(self.server.type(f"aurora app history --json {self.shop.key('store')}"))
+        number = self.rng.choice(sorted(r["number"] for r in history["releases"] if r["state"] == "SUCCEEDED")[-2:])
+        return Action(f"revert to release {number}", f"aurora app revert --to={number} {self.shop.key('store')}",
+                      Kind.REVERT, target=number)
 
     def dump(self) -> Action:
         return Action("dump", f"aurora volume backup {self.shop.key('db/0')}", Kind.DUMP)
@@ -186,9 +176,11 @@ class Team:
         return a
 
     def load(self, name: str, options: str, source: Shop, kind: Kind) -> Action:
-        """Takes one of the three newest dumps."""
-        dump = self.server.repository.dumps(source.key("db"))[-3:][::-1]
-        dump = dump[self.rng.randrange(3) % len(dump)]
+        """Takes one of the three newest dumps. If all have failed, which is a violation, it tries another dump."""
+        dumps, age = self.server.repository.dumps(source.key("db"))[::-1], self.rng.randrange(3)
+        if not dumps:
+            return self.dump()
+        dump = dumps[age % len(dumps)]
         command = f"aurora volume restore {options} --id {dump.id} --from {source.key('db/0')} {self.shop.key('db/0')}"
         a = Action(f"{name} {dump.id[:8]}", command, kind, dump=dump)
         if not dump.can_load:

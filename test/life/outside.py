@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import offsite
+from history import Dump, Visit
 from machines import Machine
 from one_server import OUTSIDE, SERVER
 from registry import FORMATS, Registry, digest
@@ -143,15 +144,6 @@ class Queue(Service):
             return 200, {}, str(len(attempts) - 1).encode()
 
 
-@dataclass
-class Visit:
-    number: int
-    began: float
-    ended: float
-    status: int  # 0: no response
-    text: str
-
-
 def visit(host: str, path: str, login: str = LOGIN, number: int = 0) -> Visit:
     began = time.time()
     headers = {"Host": host} | ({"Authorization": f"Basic {b64encode(login.encode()).decode()}"} if login else {})
@@ -185,14 +177,6 @@ class Visitor:
         for number in itertools.count(1):
             self.visits.append(visit(self.host, self.path.format(number), self.login, number))
             time.sleep(self.pause_s)
-
-
-@dataclass
-class Dump:
-    id: str
-    databases: list[str]
-    rows: set[int]
-    can_load: bool
 
 
 class Repository:

@@ -16,7 +16,7 @@ from one_server import OUTSIDE, RESTIC_ENV, RESTIC_PASSWORD, SERVER, ServerTest
 from outside import REGISTRY_PORT, Queue, Repository, SlowRegistry, join_network
 from production import Docker, feed, put
 from registry import Registry
-from shop import DATABASE_DOCKERFILE, DATABASE_IMAGE, SERVER_MB, SLOW_DUMP
+from shop import DATABASE_DOCKERFILE, DATABASE_IMAGE, IMAGE_WITH_USER, SERVER_MB, SLOW_DUMP, USER_DOCKERFILE
 
 COMMAND_S = 900
 # The registry is at localhost for Docker, which then needs no certificate.
@@ -55,9 +55,10 @@ class Server(ServerTest):
 
         add_postgres(Docker(self.server), "localhost/postgres:plain")
         self.server.run("mkdir /srv/postgres")
-        put(self.server, "/srv/postgres/Dockerfile", DATABASE_DOCKERFILE)
         put(self.server, "/srv/postgres/dump", SLOW_DUMP)
-        self.server.run(f"docker build -q -t {DATABASE_IMAGE} /srv/postgres")
+        for image, dockerfile in (DATABASE_IMAGE, DATABASE_DOCKERFILE), (IMAGE_WITH_USER, USER_DOCKERFILE):
+            put(self.server, "/srv/postgres/Dockerfile", dockerfile)
+            self.server.run(f"docker build -q -t {image} /srv/postgres")
 
     def command(self, line: str) -> subprocess.CompletedProcess[str]:
         """As ops. Its status is 124 if it has not ended in time."""

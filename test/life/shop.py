@@ -6,7 +6,7 @@
 | web     | a site without data, which is private if its route has a password            |
 | worker  | one instance, which completes its present item when it is told to stop       |
 | static  | a site whose image has no shell                                              |
-| wiki    | a site with `data` and an image of its own, which is not rolled back         |
+| wiki    | a site with two mounts and an image of its own, which is not rolled back     |
 
 Each build has a number, its *code*, in /edition, and may be broken for one of the jobs.
 """
@@ -21,11 +21,19 @@ from one_server import OUTSIDE
 from outside import QUEUE_PORT, REGISTRY_PORT
 
 REGISTRY = f"localhost:{REGISTRY_PORT}"
-DATABASE_IMAGE = "localhost/postgres:17"
+DATABASE_IMAGE, IMAGE_WITH_USER = "localhost/postgres:17", "localhost/postgres:17-user"
 # With these, jobs reserve about 85% of the server's memory, and production's database does not fit twice.
 SERVER_MB, DATABASE_MB = 4000, {"prod": 2500, "staging": 256}
-# The guide gives the first for version 17, and the second for version 18.
-DATA_MOUNTS = ["/var/lib/postgresql/data", "/var/lib/postgresql"]
+# The image and the mount of each database. The guide gives the second mount for version 18.
+DATABASES = [(DATABASE_IMAGE, "/var/lib/postgresql/data"), (IMAGE_WITH_USER, "/var/lib/postgresql")]
+# The wiki has files in /pages and /uploads, and none in /cache.
+MOUNTS = {"usual": {"pages": "/pages", "uploads": "/uploads"},
+          "renamed": {"content": "/pages", "files": "/uploads"},
+          "exchanged": {"pages": "/uploads", "uploads": "/pages"},
+          "additional": {"pages": "/pages", "uploads": "/uploads", "cache": "/cache"},
+          "too few": {"pages": "/pages"}}
+# With each of these, the routes of `web` cover all that its visitors ask for.
+PATHS = [("/",), ("/cgi-bin",), ("/", "/cgi-bin/page")]
 
 SLOW_DUMP = """#!/bin/sh
 set -o pipefail
@@ -34,6 +42,10 @@ set -o pipefail
 DATABASE_DOCKERFILE = """FROM localhost/postgres:plain
 COPY dump /
 RUN cd ${PATH%%:*} && mv pg_dumpall pg_dumpall.real && cp /dump pg_dumpall && chmod +x pg_dumpall
+"""
+USER_DOCKERFILE = f"""FROM {DATABASE_IMAGE}
+RUN mkdir -p /var/run/postgresql && chown postgres /var/run/postgresql
+USER postgres
 """
 # The function cannot find its table while a dump is loaded, since the search path is empty then.
 ADD_TRAP = """create table if not exists kinds as select 1 as n;
@@ -64,8 +76,10 @@ work() {
 trap 'is_stopping=yes' TERM
 until [ "$is_stopping" ]; do (work); done
 """,
-    "bin/wiki": START + """[ -s /pages/index.html ] || cat /proc/sys/kernel/random/uuid >/pages/index.html
-exec httpd -f -p 8000 -h /pages
+    "bin/wiki": START + """mkdir -p /uploads
+for file in /pages/id /uploads/id; do [ -s $file ] || cat /proc/sys/kernel/random/uuid >$file; done
+cat /pages/id /uploads/id | xargs >/www/index.html
+exec httpd -f -p 8000 -h /www
 """,
 }
 APP_SETTINGS = {"Env": ["PATH=/bin"], "User": "101"}
@@ -112,6 +126,7 @@ def layer_without_shell() -> bytes:
 @dataclass
 class Shop:
     environment: str
+    database_image: str
     data_mount: str
     mark: str  # tells this walk's processes from those of another one on the same machine
 
@@ -133,32 +148,34 @@ class Shop:
         return {"job": self.key(name), "docker": {"image": image}, "cpus": 0.1, "ram": "32 MB", "disk": "32 MB",
                 "env": {"WALK": f"{self.mark}/{self.environment}/{name}", **variables}, "update": {"watch": "5s"}}
 
-    def site(self, job: str, **route: object) -> dict[str, object]:
+    def site(self, job: str, paths: tuple[str, ...] = ("/",), **route: object) -> dict[str, object]:
         return {"ports": {"http": {"container": 8000}},
-                "routes": [{"host": self.host(job), "certificate": "none", **route}],
+                "routes": [{"host": self.host(job), "path": path, "certificate": "none", **route} for path in paths],
                 "health": {"path": "/", "every": "2s", "timeout": "30s", "grace": "2m"}}
 
     def db(self) -> dict[str, object]:
-        return self.job("db", DATABASE_IMAGE, POSTGRES_DB=self.database) | {
+        return self.job("db", self.database_image, POSTGRES_DB=self.database) | {
             "ram": f"{DATABASE_MB[self.environment]} MB", "ports": {"sql": {"container": 5432}},
             "secrets": {"POSTGRES_PASSWORD": "db"}, "stop_signal": "SIGINT", "stop": "60s",
             "data": {"size": "200 MB", "mount": self.data_mount, "backup": {"cron": "0 3 29 2 *", "dump": "postgres"}},
             "health": {"command": "pg_isready -q -t 0 -U postgres -h 127.0.0.1", "every": "5s", "timeout": "1m",
                        "grace": "5m", "failures": "unlimited"}}
 
-    def file(self, tag: int, is_private: bool) -> dict[str, object]:
+    def file(self, tag: int, is_private: bool, paths: tuple[str, ...], mounts: str, note: str) -> dict[str, object]:
+        """note: a variable of `web`, with which a file changes that job alone."""
         app, wiki = (f"{REGISTRY}/{self.repository(image)}:{tag}" for image in ("app", "wiki"))
         queue = f"http://{OUTSIDE}:{QUEUE_PORT}/{self.environment}"
         client = {"PGHOST": "db", "PGUSER": "postgres", "PGDATABASE": self.database, "PGCONNECT_TIMEOUT": "60"}
-        guard = {"password": {"secret": "site"}} if is_private else {}
+        password = {"secret": "site"} | ({} if is_private else {"except": [self.environment]})
         return {"application": self.key("store"), "jobs": [
             self.db(),
             self.job("migrate", app, QUEUE=queue, **client) | {
                 "command": "migrate", "service": False, "time_limit": "10m", "secrets": {"PGPASSWORD": "db"}},
-            self.job("web", app, AUDIENCE="private" if is_private else "public", **client) | self.site("web", **guard)
+            self.job("web", app, AUDIENCE="private" if is_private else "public", NOTE=note, **client)
+            | self.site("web", paths, password=password)
             | {"command": "exec web", "ram": "64 MB", "secrets": {"PGPASSWORD": "db", "WORD": "word"}},
             self.job("worker", app, QUEUE=queue) | {"command": "exec worker", "stop": "60s"},
             self.job("static", f"{REGISTRY}/{self.repository('static')}:1") | self.site("static"),
             self.job("wiki", wiki) | self.site("wiki") | {
-                "command": "exec wiki", "data": {"size": "16 MB", "mount": "/pages"},
+                "command": "exec wiki", "data": {"size": "16 MB", "mounts": MOUNTS[mounts]},
                 "update": {"watch": "5s", "rollback": False}}]}

@@ -1,10 +1,12 @@
 """One server's life: a seeded walk in which operations overlap. `make pairs` runs it, as root. See README.md."""
+import dataclasses
 import itertools
 import os
 import random
 import re
 import sys
 import time
+import traceback
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -14,12 +16,15 @@ from typing import TypeVar
 sys.path[1:1] = [str(Path(__file__).resolve().parents[1] / name) for name in ("lib", "e2e")]
 import shop  # noqa: E402
 from debian_image import BUILD  # noqa: E402
+from excuses import GIVES_WAY  # noqa: E402
+from history import Action, Kind  # noqa: E402
 from judge import Finding, Judge, comes_true  # noqa: E402
-from operations import Action, Kind, Team, perform, say, server_faults  # noqa: E402
+from operations import Team, perform, say, server_faults  # noqa: E402
 from readme_server import Server  # noqa: E402
 
 SEED = int(os.environ.get("SEED") or random.randrange(10**6))
-MINUTES = float(os.environ.get("MINUTES") or 30)
+MINUTES = float(os.environ.get("MINUTES") or 20)
+OPERATIONS = os.environ.get("OPERATIONS", "").replace(",", " ").split() or Team.OPERATIONS
 PACKAGES = Path(os.environ.get("PACKAGES") or BUILD).resolve()
 # The second operation of a round begins this long after the first, so that their order is known.
 GAP_S = 5, 25
@@ -38,10 +43,13 @@ def deck(cards: Iterable[T], rng: random.Random) -> Iterator[T]:
 class Environment:
     def __init__(self, team: Team) -> None:
         self.team, self.name = team, team.shop.environment
-        self.actions: list[Action] = []
+        self.actions: list[Action] = []  # of this round
+        self.history: list[Action] = []
         self.last_release: Action | None = None  # if it has succeeded, and no deployment has followed
 
     def do(self, a: Action) -> Action:
+        if not a.runs:
+            self.history.append(a)
         perform(self.team.server, self.name, a)
         if a.kind in (Kind.RELEASE, Kind.REVERT, Kind.DESTRUCTION):
             self.last_release = a if a.kind == Kind.RELEASE and a.last.status == 0 else None
@@ -56,27 +64,27 @@ class Environment:
         # A rehearsal is never alone: it gives way to any work, also to that of the other environment.
         def has_had_its_turn() -> bool:
             output = self.do(a).last.output
-            return a.kind != Kind.REHEARSAL or not re.search("gives way to|has given way to", output)
+            return a.kind != Kind.REHEARSAL or not re.search(GIVES_WAY, output)
 
-        comes_true(has_had_its_turn, REHEARSAL_TURN_S)
-        self.judge.judge_run(a, was_alone=True)
+        self.judge.require(comes_true(has_had_its_turn, REHEARSAL_TURN_S), "succeeds", f"{a.name} never gets its turn")
+        self.judge.judge_run(a)
         return a
 
     def open_shop(self) -> None:
-        """Leaves two releases and a dump."""
-        for prepare in self.team.secrets, self.team.release, self.team.release, self.team.dump:
+        for prepare in self.team.secrets, self.team.release, self.team.release:
             a = self.do(prepare())
             assert a.last.status == 0, f"{self.name} cannot be set up:\n{a.last.output}"
 
     def begin(self, findings: list[Finding]) -> None:
         self.team.provide_static_image()
         self.open_shop()
-        self.judge = Judge(self.team, findings)
+        self.judge = Judge(self.team, self.history, findings)
+        self.do_alone(self.team.dump())
 
-    def retry(self, has_met_fault: bool) -> None:
+    def retry(self) -> None:
         """Judges the first runs, and runs each command that has failed once more, alone."""
         for a in self.actions:
-            self.judge.judge_run(a, was_alone=len(self.actions) == 1 and not has_met_fault)
+            self.judge.judge_run(a)
             a.before_retry()
 
         # Of two deployments, the one that began last counts.
@@ -108,13 +116,15 @@ class Environment:
         a = self.last_release
         if a and any(restore.last.status == 0 for restore in self.judge.of_kind(Kind.RESTORE)):
             command = str(a.command).replace("--force", "")
-            self.do_alone(Action(f"second run of the {a.name}", command, Kind.RELEASE, code=a.code, tag=a.tag))
+            self.do_alone(dataclasses.replace(a, name=f"second run of the {a.name}", command=command, always_fails="",
+                                              first_fails="", runs=[]))
 
     def rebuild(self) -> None:
         """Lets the walk go on after a fault that has left the application broken."""
         if self.do(self.team.release()).last.status:
             self.do(self.team.destruction_with_data())
             self.open_shop()
+            self.do_alone(self.team.dump())
         since = time.time()
         assert comes_true(lambda: not self.judge.failing_visitors(since)), f"{self.name} cannot be repaired"
         self.judge.start_afresh()
@@ -128,6 +138,8 @@ class Environment:
             judge.judge_wall()
             if self.last_release:
                 judge.judge_migration(self.last_release)
+                judge.judge_routes(self.last_release)
+            judge.remember_images(self.last_release)
 
             wiki = judge.containers().get("wiki")
             with ThreadPoolExecutor() as pool:
@@ -146,22 +158,28 @@ class Environment:
 
     def conclude(self, number: int, faults: list[Action], restarted_job: str) -> None:
         self.judge.round, self.judge.actions = number, self.actions + faults
-        self.retry(has_met_fault=bool(faults))
-        self.repair()
-        self.judge_round(restarted_job)
+        try:
+            self.retry()
+            self.repair()
+            self.judge_round(restarted_job)
+        except (AssertionError, LookupError, ValueError) as e:
+            # The server has given an answer with which the round cannot be judged to its end.
+            traceback.print_exc()
+            self.judge.require(False, "works", f"the round has broken off: {repr(e)[-400:]}")
+            self.rebuild()
 
 
 class Walk:
-    def __init__(self, server: Server) -> None:
-        self.server, self.rng, self.findings = server, random.Random(SEED), list[Finding]()
-        mounts = self.rng.sample(shop.DATA_MOUNTS, 2)
-        shops = [shop.Shop(name, mount, server.mark) for name, mount in zip(shop.DATABASE_MB, mounts, strict=True)]
+    def __init__(self, server: Server, findings: list[Finding]) -> None:
+        self.server, self.rng, self.findings = server, random.Random(SEED), findings
+        shops = [shop.Shop(name, image, mount, server.mark)
+                 for name, (image, mount) in zip(shop.DATABASE_MB, self.rng.sample(shop.DATABASES, 2), strict=True)]
         self.environments = [Environment(Team(server, own, neighbor, random.Random(f"{SEED} {own.environment}")))
                              for own, neighbor in (shops, shops[::-1])]
-        self.operations = deck(Team.OPERATIONS, self.rng)
+        self.operations = deck(OPERATIONS, self.rng)
         self.faults = deck(range(2 * len(server_faults(server))), self.rng)
         self.pool = ThreadPoolExecutor(8)
-        say(f"SEED={SEED}: " + ", ".join(f"{s.key('db')} mounts {s.data_mount}" for s in shops))
+        say(f"SEED={SEED}: " + ", ".join(f"{s.key('db')} is {s.database_image} at {s.data_mount}" for s in shops))
 
     def await_scheduler(self) -> None:
         self.server.until("the scheduler responds", lambda: self.server.command("aurora app list").returncode == 0)
@@ -169,9 +187,8 @@ class Walk:
     def choose(self, team: Team) -> list[Action]:
         """Two operations, or one. Two pipelines do not build one tag together, and a destruction is the last."""
         names = list(itertools.islice(self.operations, 2 if self.rng.random() < 0.8 else 1))
-        for word in "forced", "destruction":
-            if len(names) == 2 and all(word in name for name in names):
-                self.operations = itertools.chain([names.pop()], self.operations)
+        if len(names) == 2 and any(set(names) <= exclusive for exclusive in Team.EXCLUSIVE):
+            self.operations = itertools.chain([names.pop()], self.operations)
         return [getattr(team, name)() for name in sorted(names, key=lambda name: "destruction" in name)]
 
     def play_round(self, number: int) -> None:
@@ -220,19 +237,19 @@ class Walk:
 def main() -> None:
     if os.geteuid() != 0:
         sys.exit("only root can start the machines of `make pairs`")
-    deadline, server = time.time() + 60 * MINUTES, Server()
+    deadline, server, findings = time.time() + 60 * MINUTES, Server(), list[Finding]()
     try:
         server.set_up(PACKAGES)
-        walk = Walk(server)
-        walk.run(deadline)
+        Walk(server, findings).run(deadline)
         assert not server.server.crashes(), server.server.crashes()
     finally:
+        # Also if the walk cannot go on.
+        for finding in findings:
+            print(f"{finding.rule}: {finding.text}", flush=True)
         server.doCleanups()
 
-    for finding in walk.findings:
-        print(f"{finding.rule}: {finding.text}")
-    if walk.findings:
-        counts = Counter(finding.rule for finding in walk.findings)
+    if findings:
+        counts = Counter(finding.rule for finding in findings)
         sys.exit(f"violations: {dict(counts)}; repeat with: make pairs SEED={SEED}")
     print("no rule was violated")
 
