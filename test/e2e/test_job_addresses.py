@@ -7,15 +7,11 @@ import json
 import os
 import re
 import shlex
-import tempfile
 import unittest
 
 import official_images
+from address_cluster import AddressCluster, Images
 from cluster import wait_until
-from debian_image import debian, install_build
-from machines import Machines
-from real_mesos import has_container_exec
-from setup_cluster import WITHOUT_LIMITS, as_ops, install_mesos
 
 TIER = "full"
 
@@ -71,46 +67,15 @@ while not time.sleep(0.05):
         print(time.strftime("%X"), repr(e))'"""}
 
 
-class Images:
-    """The engine of official_images.py."""
-
-    def __init__(self, machine):
-        self.machine = machine
-
-    def run(self, *words, data):
-        with tempfile.TemporaryFile() as f:
-            f.write(data)
-            f.seek(0)
-            self.machine.run(f"docker {shlex.join(words)} <&{f.fileno()}", pass_fds=[f.fileno()])
-
-
-class Scenario:
-    """`server` has the scheduler, and `agents` have the tasks."""
-
-    @classmethod
-    def add_machine(cls, name, address):
-        machine = cls.machines.add(name, address, debian())
-        install_build(machine)
-        return machine
-
+class Scenario(AddressCluster):
     @classmethod
     def setUpClass(cls):
-        cls.machines = Machines()
-        cls.addClassCleanup(cls.machines.close)
         cls.set_up_cluster()
         for agent in cls.agents:
             agent.run("useradd -r -s /usr/sbin/nologin shop")
             official_images.add_postgres(Images(agent), "postgres:17")
             official_images.add_redis(Images(agent), "redis:7")
         cls.type(f"printf %s {shlex.quote(STORE)} >store.yaml")
-
-    @classmethod
-    def type(cls, command, check=True):
-        p = cls.server.run(as_ops(command), check=False, timeout=1200)
-        if check and p.returncode:
-            logs = "".join(m.run(f"journalctl -u {cls.UNIT} -n 20").stdout for m in cls.agents)
-            raise AssertionError(f"{logs}{command}: exit status {p.returncode}\n{p.stdout}")
-        return p.stdout
 
     def release(self, build, environments=ENVIRONMENTS):
         run = f"aurora job run --bind env={{}} --bind build={build} store.yaml"
@@ -201,8 +166,7 @@ class OneServerTest(Scenario, unittest.TestCase):
 
     @classmethod
     def set_up_cluster(cls):
-        cls.server = cls.add_machine("server", "10.0.0.1")
-        cls.agents = [cls.server]
+        cls.add_one_server()
         cls.type("sudo aurora-setup init")
 
     def test_4_there_is_no_gateway(self):
@@ -230,12 +194,7 @@ class MesosTest(Scenario, unittest.TestCase):
 
     @classmethod
     def set_up_cluster(cls):
-        cls.server, *cls.agents = (cls.add_machine(name, f"10.0.0.{i}")
-                                   for i, name in enumerate(("aurora1", "node1", "node2"), 1))
-        with_docker = WITHOUT_LIMITS.replace("=mesos ", "=docker,mesos ").replace("systemctl mask docker", "")
-        for machine in cls.server, *cls.agents:
-            install_mesos(machine)
-            machine.run(with_docker.format(subsystems="container_exec" if has_container_exec() else ""))
+        cls.add_mesos_machines()
         cls.type("sudo aurora-setup init --mesos --ip 10.0.0.1 --job-addresses=off")
         cls.type("sudo aurora-setup add-agent --no-probe node1")
         cls.type("sudo aurora-setup init --mesos --job-addresses")
