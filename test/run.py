@@ -310,7 +310,7 @@ def main():
     ap.add_argument("--busy", action="store_true", help="keep all cores busy with other processes meanwhile")
     ap.add_argument("--tally", metavar="FILE", help="sums up several runs: the closing line includes those that used this file before")
     ap.add_argument("--listed-skips-only", action="store_true", help=f"a skip counts as a failure, unless {SKIPS} has its reason")
-    ap.add_argument("--no-optional-skips", action="store_true", help="the same, but without that file's list `optional`")
+    ap.add_argument("--no-optional-skips", action="store_true", help="the same, without that file's list `optional`")
     a = ap.parse_args()
     if not set(a.tier.split(",")) <= {*TIERS, *TIER_GROUPS}:
         ap.error(f"the tiers are {', '.join([*TIERS, *TIER_GROUPS])} (got {a.tier})")
