@@ -10,13 +10,11 @@ import unittest
 from pathlib import Path
 
 import engines
+from address_cluster import AddressCluster, Images
 from cluster import wait_until
-from debian_image import debian, install_build
-from machines import Machines
-from real_mesos import has_container_exec
+from debian_image import install_build
 from releases import RELEASES, build_release
-from setup_cluster import INTERRUPTER, WITHOUT_LIMITS, as_ops, install_mesos
-from test_job_addresses import Images
+from setup_cluster import INTERRUPTER, as_ops
 from tree import ROOT
 
 TIER = "full"
@@ -60,19 +58,9 @@ def is_allowed(caller, called):
     return called.startswith(f"{environment}/") or (called, environment) == (MAIL, "shop/prod")
 
 
-class Scenario:
-    """`server` has the scheduler, and `agents` have the tasks."""
-
-    @classmethod
-    def add_machine(cls, name, address):
-        machine = cls.machines.add(name, address, debian())
-        install_build(machine)
-        return machine
-
+class Scenario(AddressCluster):
     @classmethod
     def setUpClass(cls):
-        cls.machines = Machines()
-        cls.addClassCleanup(cls.machines.close)
         cls.set_up_cluster()
         commands = subprocess.check_output([engines.PROGRAM, "--list"], text=True).split()
         for agent in cls.agents:
@@ -82,14 +70,6 @@ class Scenario:
                       "systemd-run -q python3 -m http.server -d /srv/own 9100")
         for name, file in ("store", STORE), ("mail", service(MAIL, allow=["shop/prod"])):
             cls.type(f"printf %s {shlex.quote(json.dumps(file))} >{name}.json")
-
-    @classmethod
-    def type(cls, command, check=True):
-        p = cls.server.run(as_ops(command), check=False, timeout=1200)
-        if check and p.returncode:
-            logs = "".join(m.run("journalctl -u 'aurora-*-addresses' -n 20", check=False).stdout for m in cls.agents)
-            raise AssertionError(f"{logs}{command}: exit status {p.returncode}\n{p.stdout}")
-        return p.stdout
 
     def release(self, build):
         self.type(f"printf '%s\\n' prod staging pr-1 | xargs -P3 -I@ aurora job run --bind env=@ --bind build={build} "
@@ -271,8 +251,7 @@ class OneServerTest(Scenario, unittest.TestCase):
 
     @classmethod
     def set_up_cluster(cls):
-        cls.server = cls.add_machine("server", "10.0.0.1")
-        cls.agents = [cls.server]
+        cls.add_one_server()
         cls.type(cls.INIT)
 
     def test_5_a_plan_says_that_a_fixed_port_is_closed(self):
@@ -304,12 +283,7 @@ class MesosTest(Scenario, unittest.TestCase):
 
     @classmethod
     def set_up_cluster(cls):
-        cls.server, *cls.agents = (cls.add_machine(name, f"10.0.0.{i}")
-                                   for i, name in enumerate(("aurora1", "node1", "node2"), 1))
-        with_docker = WITHOUT_LIMITS.replace("=mesos ", "=docker,mesos ").replace("systemctl mask docker", "")
-        for machine in cls.server, *cls.agents:
-            install_mesos(machine)
-            machine.run(with_docker.format(subsystems="container_exec" if has_container_exec() else ""))
+        cls.add_mesos_machines()
         cls.type(f"{cls.INIT} --ip 10.0.0.1")
         cls.type("sudo aurora-setup add-agent --no-probe node1 node2")
 
