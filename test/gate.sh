@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.." || exit
 export BUILD=$PWD/build PYTHONPATH=$PWD/test/lib PYTHONDONTWRITEBYTECODE=1
 logs=build/gate
 python=/usr/bin/python3
-walk_seed=1
+walk_seed=1018 # its first five rounds have each kind of fault, and the changes of mounts, routes and tags
 
 # step NAME COMMAND...
 step() {
