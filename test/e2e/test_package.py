@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 
 from cluster import Process, free_port
-from releases import RELEASES, build_release
+from releases import RELEASES, build_release, newest_changes
 from tiers import extended, in_ci
 from tree import ROOT, make
 
@@ -141,13 +141,14 @@ class PackageTest(unittest.TestCase):
 
     @in_ci
     def test_each_file_of_the_last_release_is_still_installed(self):
-        """Operators' scripts name them. Pages of the manual may move."""
+        """Operators' scripts name them, so the changelog must name one that goes. Pages of the manual may move."""
         def installed(name, tree):
             make("-o", "all", "install", f"DESTDIR={self.dir}/{name}", "PREFIX=/usr", cwd=tree)
             return {str(path.relative_to(f"{self.dir}/{name}")) for path in Path(self.dir, name).rglob("*")}
 
         gone = installed("old", Path(build_release(RELEASES[-1])).parent) - installed("new", ROOT)
-        self.assertEqual([path for path in gone if not path.startswith("usr/share/doc/")], [])
+        announced = newest_changes()
+        self.assertEqual([path for path in gone if not path.startswith("usr/share/doc/") and Path(path).name not in announced], [])
 
     @unittest.skipIf(os.geteuid(), "it needs root")
     def test_root_writes_nothing_outside_another_prefix(self):

@@ -16,7 +16,7 @@ from checker import SEED, World, check, start_load
 from clock import shift_clock
 from cluster import Cluster, wait_until
 from interface import observe
-from releases import RELEASES, build_release
+from releases import RELEASES, build_release, newest_changes
 from schedules import NOT_DUE
 from stored_files import ENDS, all_tasks, archive_of, call
 from test_ha import FLAGS
@@ -116,6 +116,8 @@ class ReleasesTest(unittest.TestCase):
 REMOVED = {
     "flag -api_v1_errors_as_200": "-api_v1_errors_as_200",
     "default -api_v1_errors_as_200=false": "-api_v1_errors_as_200",
+    "metric flag_api_v1_errors_as_200": "-api_v1_errors_as_200",
+    "metric flag_sla_drain_waits_if_blocked": "-sla_drain_waits_if_blocked",
     "flag -sla_drain_waits_if_blocked": "-sla_drain_waits_if_blocked",
     "default -sla_drain_waits_if_blocked=false": "-sla_drain_waits_if_blocked",
     "default -await_shared_directories=false": "-await_shared_directories",
@@ -133,9 +135,7 @@ class InterfaceTest(unittest.TestCase):
         recorded = recorded_interface()
         self.assertLessEqual({"flag", "route", "field", "metric", "subcommand", "exit"}, {x.split()[0] for x in recorded})
         self.assertEqual(recorded - observe(os.environ["BUILD"]), set(REMOVED))
-
-        unreleased = Path(ROOT, "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1]
-        self.assertEqual([name for name in REMOVED.values() if name not in unreleased], [])
+        self.assertEqual([name for name in REMOVED.values() if name not in newest_changes()], [])
 
     def check_pairing(self, *programs):
         """These programs are the last release's, and the others today's. Its commands have their recorded results."""

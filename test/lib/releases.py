@@ -19,6 +19,11 @@ RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a", "a42172af",
 HIDES_VOLUMES = "2a6c8ca1"
 
 
+def newest_changes():
+    """The first section of the changelog."""
+    return Path(ROOT, "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1]
+
+
 def build_release(commit, optimized=False, targets=("all",), replaced=()):
     """Returns a directory with the programs of a commit. It is built once, and kept in build/releases.
 
