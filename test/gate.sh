@@ -25,27 +25,23 @@ modules() {
 one_server() {
   step upgrade $python test/server.py -v BadDaysTest
   SEED=$walk_seed MINUTES=20 step walk $python test/life/walk.py
-  step java $python test/java_aurora.py -v
-}
-
-real_mesos() {
-  TEST_MESOS_BIN=$MESOS_BIN step cluster modules GATE_ON_MESOS 1
 }
 
 local_agents() {
   TEST_MYSQL_BIN=$MYSQL_BIN step modules modules GATE_LOCAL 2
-  step cgroups modules GATE_IN_GUEST 1
+  step java $python test/java_aurora.py -v
 }
 
 rm -rf $logs
 mkdir -p $logs
 step ci env -u BUILD -u PYTHONPATH .ci/run
 
-# Only one apt can run, so all is installed first. The three lanes mostly wait.
+# Only one apt can run, so all is installed first. The four lanes mostly wait.
 step prepare make mesos-programs machine-image deb
 one_server &
-real_mesos &
+TEST_MESOS_BIN=$MESOS_BIN step cluster modules GATE_ON_MESOS 1 &
 local_agents &
+step cgroups modules GATE_IN_GUEST 1 &
 wait
 
 grep -hE '^(FAILED CASE|UNLISTED SKIP) ' $logs/*.log
