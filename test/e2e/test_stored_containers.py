@@ -27,7 +27,7 @@ class StoredContainersTest(unittest.TestCase):
         server.start()
 
         def has_passed_its_check() -> bool:
-            status = server.rpc("getJobStatus", job=dict(zip(("role", "environment", "name"), KEY.split("/"))))
+            status = server.rpc("getJobStatus", job={"role": "www-data", "environment": "prod", "name": "db"})
             return bool(status["result"]["jobStatusResult"]["available"])
 
         wait_until(lambda: ENGINE.containers() and has_passed_its_check(), 120, pause=0.5, what="the job is available")

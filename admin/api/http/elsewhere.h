@@ -12,7 +12,8 @@
 void elsewhere_write(const struct lead *lead, struct buf *out);
 /* The same as a JSON array. Clients send their password to these. */
 void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *out);
-/* Names them, and this scheduler's release, in the response if the request is from `aurora`, which goes on there too. */
+/* Names them, and this scheduler's release, in the response if the request is from `aurora`, which goes on there
+ * too. */
 void elsewhere_tell_client(const struct lead *lead, bool only_https, struct http_request *r);
 /* Whether the origin is that of another scheduler, which may be gone. */
 bool elsewhere_is(const struct lead *lead, struct str origin);

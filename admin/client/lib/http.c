@@ -597,7 +597,8 @@ static void exchange_and_learn_release(struct http_exchange *x)
     if (x->status == 200 && is_for_leader(x) && !x->cluster->release) ask_for_release(x->cluster);
 }
 
-/* Learns the release by a read. If that gets no response, it becomes the outcome of the write, and false is returned. */
+/* Learns the release by a read. If that gets no response, it becomes the outcome of the write, and false is
+ * returned. */
 static bool read_before_write(struct http_exchange *write)
 {
     struct http_exchange x = { .cluster = write->cluster,

@@ -96,8 +96,8 @@ static void collect_argument(const struct option *o, void *arg)
     l->v[l->n++] = o;
 }
 
-/* Options by name. A prefix means the only option that has it, as in argparse. Aurora's options are tried first, so that
- * ours break no abbreviation in its users' scripts. */
+/* Options by name. A prefix means the only option that has it, as in argparse. Aurora's options are tried first, so
+ * that ours break no abbreviation in its users' scripts. */
 struct search {
     struct str name;
     char letter;

@@ -1,5 +1,5 @@
-/* aurora_admin check --rollback-to: what the cluster would lose under the previous release or Java Aurora, and which jobs
- * would no longer start. */
+/* aurora_admin check --rollback-to: what the cluster would lose under the previous release or Java Aurora, and which
+ * jobs would no longer start. */
 #ifndef AURORA_ADMIN_CLIENT_OPERATOR_CHECK_ROLLBACK_H
 #define AURORA_ADMIN_CLIENT_OPERATOR_CHECK_ROLLBACK_H
 

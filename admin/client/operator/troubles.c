@@ -101,7 +101,8 @@ static void gather_troubles(const struct report *o, struct map *subjects)
         add_trouble(subjects, subject_text(o, p), label.p, p->reason);
     }
 
-    /* A job's state is shown only if it has no problem: after a single crash, or while a canary awaits its promotion. */
+    /* A job's state is shown only if it has no problem: after a single crash, or while a canary awaits its
+     * promotion. */
     for (uint32_t i = 0; i < s->n_attention; i++) {
         const struct api_job_attention *a = &s->attention[i];
         const char *job = job_text(o->cluster->name, a->job);
