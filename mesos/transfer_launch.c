@@ -76,6 +76,7 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (!volume) set_variable(e, TRANSFER_DISKS, roots_of_disks(offer, a), a);
     if (t->directory.p) set_variable(e, TRANSFER_DIRECTORY, t->directory, a);
     if (!volume && t->side == SIDE_RECEIVER) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%d", UNLIMITED_MB), a);
+    if (t->copy_bytes) set_variable(e, TRANSFER_BYTES, arena_strf(a, "%lld", (long long)t->copy_bytes), a);
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);

@@ -135,7 +135,8 @@ struct str script_of_directory_change(struct storage_site site, const struct dir
 {
     static const char *const actions[] = {
         [DIRECTORY_FIND] = "find",       [DIRECTORY_CREATE] = "create", [DIRECTORY_SWITCH] = "switch",
-        [DIRECTORY_DISCARD] = "discard", [DIRECTORY_REMOVE] = "remove", [DIRECTORY_RETIRE] = "retire"
+        [DIRECTORY_DISCARD] = "discard", [DIRECTORY_REMOVE] = "remove", [DIRECTORY_RETIRE] = "retire",
+        [DIRECTORY_MARK] = "mark",
     };
     assert(storage_key_valid(c->key) && (c->copy_id.n || c->action == DIRECTORY_FIND));
     struct str name = c->key->name;

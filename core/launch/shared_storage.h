@@ -64,8 +64,9 @@ struct directory_change {
         DIRECTORY_CREATE,
         DIRECTORY_SWITCH, /* the directory becomes the spare, and the copy takes its name */
         DIRECTORY_DISCARD,
-        DIRECTORY_REMOVE, /* if the copy exists, the directory moves into it, and both are discarded */
+        DIRECTORY_REMOVE, /* if the copy exists, both it and the directory are discarded */
         DIRECTORY_RETIRE, /* if the copy exists, the directory becomes the spare, and the copy is discarded */
+        DIRECTORY_MARK,   /* creates the copy for those two, as an empty file, which takes no block of a full disk */
     } action;
     const struct api_job_key *key;
     struct str copy_id; /* what the action applies to; unset: DIRECTORY_FIND looks for the directory itself */

@@ -9,6 +9,8 @@
 #define LOADER_TASK_PREFIX VOLUME_OPENER_PREFIX "load."
 /* Like a loader, the probe of an image is a user's container without a network. */
 #define PROBE_TASK_PREFIX LOADER_TASK_PREFIX "image."
+/* The task that removes a shared directory, or a copy of one. */
+#define DISCARD_TASK_PREFIX VOLUME_OPENER_PREFIX "discard."
 /* A transfer's script ends with this. The arguments are variables: mesos/transfer/program.h. */
 #define TRANSFER_COMMAND "exec aurora-volume"
 
@@ -20,8 +22,9 @@ struct transfer_task {
     const struct carve *resources;
     uint32_t n_resources;
     enum transfer_side side;
-    bool is_live;  /* files may change while they are read */
-    bool verifies; /* it reports a checksum of the files on its disk */
+    int64_t copy_bytes; /* of the archive that a receiver imports; 0: unknown */
+    bool is_live;       /* files may change while they are read */
+    bool verifies;      /* it reports a checksum of the files on its disk */
     bool for_docker;
     struct str mount_names; /* the directories in which the job looks for imported files, with spaces between */
 

@@ -256,6 +256,7 @@ bool directory_launch_side(struct sched *s, struct operation *op)
                                   .directory =
                                       storage_source(storage_site_of(s->config.shared_storage), api->job, name, a),
                                   .side = api->kind == API_TRANSFER_KIND_EXPORT ? SIDE_SENDER : SIDE_RECEIVER,
+                                  .copy_bytes = transfer_copy_bytes(api),
                                   .is_live = t->is_live,
                                   .for_docker = d && d->for_docker };
     download_store_key(s);

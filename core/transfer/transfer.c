@@ -196,6 +196,7 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
     return (struct transfer_task){ .transfer_id = t->listed.api.id,
                                    .volume_id = v->id,
                                    .side = side,
+                                   .copy_bytes = transfer_copy_bytes(&t->listed.api),
                                    .is_live = t->is_live,
                                    .verifies = t->listed.api.kind == API_TRANSFER_KIND_MOVE,
                                    .for_docker = v->for_docker,
@@ -293,6 +294,16 @@ static bool await_sender(struct sched *s, struct operation *op)
 static bool await_receiver(struct sched *s, struct operation *op)
 {
     return await_side(s, op, SIDE_RECEIVER);
+}
+
+/* A client tells the size of its archive when it connects, but restic only with its first bytes. */
+static bool await_size(struct sched *s, struct operation *op)
+{
+    (void)s;
+    const struct transfer *t = transfer_of(op);
+    if (!t->listed.api.offsite || t->content != CONTENT_UNKNOWN || t->sides[SIDE_SENDER].state == SIDE_DONE)
+        return true;
+    return operation_wait(op, "nothing has been sent yet");
 }
 
 /* The engine may try between two ticks. It must not stop the instance for a transfer that fails at the next one. */
@@ -449,7 +460,7 @@ static bool restart_loader(struct sched *s, struct operation *op);
 /* The instance is stopped as late as possible. */
 /* clang-format off */
 #define STEP(run, phase, limit_ms) { run, API_TRANSFER_PHASE_##phase, limit_ms }
-static const struct operation_step steps[][11] = {
+static const struct operation_step steps[][12] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(await_receiver, PREPARING, SILENCE_MS),
         STEP(transfer_await_lock, PREPARING, 0),
@@ -462,6 +473,7 @@ static const struct operation_step steps[][11] = {
     [API_TRANSFER_KIND_IMPORT] = {
         STEP(await_sender, PREPARING, SILENCE_MS),
         STEP(transfer_await_lock, PREPARING, 0),
+        STEP(await_size, PREPARING, STALL_MS),
         STEP(choose_steps, PREPARING, STALL_MS),
         STEP(create_volume, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),
@@ -489,7 +501,7 @@ static const struct operation_step steps[][11] = {
     },
 };
 
-static const struct operation_step directory_steps[][12] = {
+static const struct operation_step directory_steps[][13] = {
     [API_TRANSFER_KIND_EXPORT] = {
         STEP(directory_check_users, PREPARING, STALL_MS),
         STEP(await_receiver, PREPARING, SILENCE_MS),
@@ -505,6 +517,7 @@ static const struct operation_step directory_steps[][12] = {
         STEP(directory_check_users, PREPARING, STALL_MS),
         STEP(await_sender, PREPARING, SILENCE_MS),
         STEP(transfer_await_lock, PREPARING, 0),
+        STEP(await_size, PREPARING, STALL_MS),
         STEP(directory_prepare, PREPARING, START_MS),
         STEP(directory_launch_side, PREPARING, OFFER_MS),
         STEP(await_receiver, PREPARING, START_MS),

@@ -91,6 +91,12 @@ static inline struct transfer *transfer_of(struct operation *op)
     return (struct transfer *)op;
 }
 
+/* The size of what an import brings; 0: it is unknown, or this is no import. */
+static inline int64_t transfer_copy_bytes(const struct api_volume_transfer *api)
+{
+    return api->kind == API_TRANSFER_KIND_IMPORT ? api->expected_bytes : 0;
+}
+
 /* ---- admission.c ---- */
 
 /* The order is in the step's scratch memory. In any case the caller must release its wish.config. */

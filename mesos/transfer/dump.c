@@ -116,7 +116,7 @@ static bool start_session(struct session *ret)
 static bool watch_session(const struct session *s, const char *volume, struct buf *b)
 {
     enum { WATCH_MS = 100 };
-    while (!volume || !disk_is_nearly_full(volume)) {
+    while (!volume || disk_has_room(volume, 0)) {
         if (poll(&(struct pollfd){ .fd = s->errors, .events = POLLIN }, 1, WATCH_MS) == 0) continue;
         if (!read_more(s->errors, b)) return true;
         keep_last(b, MESSAGE_BYTES);

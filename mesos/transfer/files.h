@@ -15,7 +15,7 @@ struct copy_options {
     bool is_live;       /* files may vanish while they are read */
     bool verifies;      /* files_sum is wanted */
     bool for_docker;    /* the volume's group must be able to write it */
-    bool keeps_reserve; /* it fails rather than fill the disk */
+    bool keeps_reserve; /* unused */
     bool keeps_owners;  /* the process may give files away */
 
     /* Outside the volume, and so opened before it becomes the root directory. */
@@ -53,8 +53,8 @@ struct copy_result {
 bool files_pack(int fd, const struct copy_options *o, struct copy_result *r);
 /* Returns when the files are on the disk. */
 bool files_unpack(int fd, const struct copy_options *o, struct copy_result *r);
-/* Whether only the reserve is free that a copy leaves to the agent and to the other volumes. */
-bool disk_is_nearly_full(const char *path);
+/* Whether so many more bytes leave the disk its reserve, which is for the agent and the other volumes. */
+bool disk_has_room(const char *path, int64_t bytes);
 
 /* ---- metadata.c ---- */
 

@@ -9,6 +9,8 @@
 #define TRANSFER_VOLUME "AURORA_TRANSFER_VOLUME"   /* the id */
 #define TRANSFER_FILL_MB "AURORA_TRANSFER_FILL_MB" /* the size of a receiver's volume; unset for a sender */
 #define TRANSFER_DISKS "AURORA_TRANSFER_DISKS"     /* the roots of the agent's PATH disks, each before a colon */
+/* For a receiver: the size of the archive, if that is known. */
+#define TRANSFER_BYTES "AURORA_TRANSFER_BYTES"
 /* Only for a shared directory: its path. */
 #define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
 /* These are set or unset: struct copy_options. */

@@ -2,8 +2,10 @@
 
 #include "mesos/output/paths.h"
 #include "mesos/transfer/parent.h"
+#include "mesos/transfer/program.h"
 #include "net/archive_sum.h"
 
+#include "core/base/text.h"
 #include "core/launch/dump_script.h"
 
 #include <errno.h>
@@ -60,19 +62,18 @@ static bool fail_to_read(struct unpacker *u)
     return copy_fail(u->result, "the archive is corrupt near byte %lld", (long long)archive_filter_bytes(u->tar, 0));
 }
 
-bool disk_is_nearly_full(const char *path)
+bool disk_has_room(const char *path, int64_t bytes)
 {
     const uint64_t most_reserved = 256 << 20;
     struct statvfs fs;
-    if (statvfs(path, &fs) != 0 || !fs.f_blocks) return false;
-    return fs.f_bavail * fs.f_frsize < MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
+    if (statvfs(path, &fs) != 0 || !fs.f_blocks) return true;
+    return fs.f_bavail * fs.f_frsize >= (uint64_t)bytes + MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
 }
 
 static bool take_space(struct unpacker *u, int64_t bytes)
 {
     bool must_look = u->used_bytes / DISK_LOOK_BYTES != (u->used_bytes + bytes) / DISK_LOOK_BYTES;
-    if (must_look && u->options->keeps_reserve && disk_is_nearly_full("."))
-        return copy_fail(u->result, "%s", DUMP_NO_SPACE);
+    if (must_look && !disk_has_room(".", bytes)) return copy_fail(u->result, "%s", DUMP_NO_SPACE);
 
     u->used_bytes += bytes;
     return u->used_bytes <= u->options->size_mb << 20 ||
@@ -238,6 +239,11 @@ static bool unpack_entries(struct unpacker *u)
 
 bool files_unpack(int fd, const struct copy_options *o, struct copy_result *r)
 {
+    int64_t copy_bytes;
+    if (!text_parse_i64(str_c(getenv(TRANSFER_BYTES)), &copy_bytes) || copy_bytes < 0) copy_bytes = 0;
+    if (!disk_has_room(".", copy_bytes))
+        return copy_fail(r, DUMP_NO_SPACE " for the copy's %lld MB", (long long)(copy_bytes >> 20) + 1);
+
     /* syncfs() reports the write errors since its descriptor was opened. */
     int top = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (top < 0) return copy_fail(r, "cannot open the volume: %s", strerror(errno));

@@ -118,6 +118,17 @@ class CopiesTest(DirectoryCase):
         self.wait_tidy()
 
     @extended
+    @unittest.skipIf(IS_REAL, "it sets the work directory of mesos-local")
+    def test_a_directory_is_deleted_without_room_for_a_sandbox(self):
+        self.start()
+        self.load("--shared @up", archive(("file", b"x")))
+        sandboxes = Path(self.c.dir, "mesos/slaves")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "nr_inodes=1", "tmpfs", sandboxes], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", sandboxes], check=True)
+        self.aurora("volume delete --shared --with-data @up")
+        self.wait(lambda: not self.scope.exists() and not self.copies(), "the directory is gone")
+
+    @extended
     def test_failed_imports_change_nothing_and_free_the_disk(self):
         self.start(is_local=False, agents=2)
         self.site.mkdir()
@@ -132,9 +143,14 @@ class CopiesTest(DirectoryCase):
         before = tree(self.scope / "up"), self.running("web")
 
         large = archive(("large", b"x" * (16 << 20)))
-        for data, message in ((large, "No space left"), (large[:5000], "truncated"), (archive(("../up/x", b"")), "..")):
+        for data, message in ((large, "too little free space"), (large[:5000], "truncated"), (archive(("../up/x", b"")), "..")):
             self.assertIn(message, self.load("--shared @up", data, status=4))
             self.wait_tidy()
+
+        Path(self.c.dir, "large.tar").write_bytes(large)
+        self.assertIn("too little free space for the copy's 17 MB",
+                      self.aurora("volume import --shared --stop --yes @up large.tar", status=4))
+        self.wait_tidy()
 
         client = self.spawn("volume import --shared --stop --yes @up -")
         client.stdin.write(large[:4 << 20])

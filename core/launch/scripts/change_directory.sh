@@ -17,8 +17,9 @@ switch() {
     if rmdir "$spare" 2>/dev/null; then exit 68; fi
 }
 
-# The copy is renamed first, so that a late switch cannot take a part of it.
+# A copy with files is renamed first, so that a late switch cannot take a part of it.
 discard() {
+    rm -df "$copy" 2>/dev/null
     [ ! -e "$copy" ] || mv -T "$copy" "$copy.deleted" || exit
 
     # Only root can empty a read-only directory.
@@ -31,8 +32,8 @@ discard() {
 
 # Without the copy, the deletion has already happened, and the directory is a new one that must stay.
 remove() {
-    if [ -d "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$copy/files"; then
-        rmdir "$copy" && exit 69
+    if [ -e "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$copy.deleted"; then
+        rm -d "$copy" && exit 69
         exit 1
     fi
     rm -f ".$name@replaced"
@@ -41,8 +42,8 @@ remove() {
 
 # As remove, but the files stay in the spare.
 retire() {
-    if [ -d "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$spare"; then
-        rmdir "$copy" && exit 69
+    if [ -e "$copy" ] && [ -e "./$name" ] && ! mv -T "./$name" "$spare"; then
+        rm -d "$copy" && exit 69
         exit 1
     fi
     rm -f ".$name@replaced" && sync . || exit
@@ -53,6 +54,7 @@ undo_switch "$name" || exit
 case $action in
 find) [ -d "$copy" ] || exit 68 ;;
 create) mkdir -p "$copy" ;;
+mark) touch "$copy" ;;
 switch) switch ;;
 discard) discard ;;
 remove) remove ;;

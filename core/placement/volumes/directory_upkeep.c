@@ -3,7 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
-#include "core/launch/task_members.h"
+#include "core/launch/transfer_task.h"
 #include "core/placement/placement_impl.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/tasks/status.h"
@@ -70,7 +70,7 @@ static struct directory_change choose_deleted_copy(struct sched *s)
             if ((!is_deleting && !takes_directory) || rng_below(&s->rng, ++n) != 0) continue;
 
             chosen.action = DIRECTORY_DISCARD;
-            if (takes_directory) chosen.action = is_deleting ? DIRECTORY_REMOVE : DIRECTORY_CREATE;
+            if (takes_directory) chosen.action = is_deleting ? DIRECTORY_REMOVE : DIRECTORY_MARK;
             if (chosen.action == DIRECTORY_REMOVE && d->spare_id.p) chosen.action = DIRECTORY_RETIRE;
             chosen.spare_id = chosen.action == DIRECTORY_RETIRE ? d->spare_id : (struct str){ 0 };
             chosen.key = d->key;
@@ -122,7 +122,7 @@ static void on_discard(struct sched *s, struct sched_timer *timer)
 
     char attempt[UUID_SIZE];
     uuid_random(attempt, &s->rng);
-    u->task_id = arena_strf(&u->arena, VOLUME_OPENER_PREFIX "discard.%s", attempt);
+    u->task_id = arena_strf(&u->arena, DISCARD_TASK_PREFIX "%s", attempt);
     u->change.key = thrift_clone(&api_job_key_desc, u->change.key, &u->arena);
     u->change.copy_id = arena_str(&u->arena, u->change.copy_id);
     u->change.spare_id = arena_str(&u->arena, u->change.spare_id);
@@ -140,7 +140,7 @@ static void on_status(struct sched *s, const struct status_update *update)
     u->task_id = (struct str){ 0 };
 
     enum storage_outcome outcome = storage_script_outcome(update);
-    if (outcome == OUTCOME_DONE && u->change.action == DIRECTORY_CREATE) {
+    if (outcome == OUTCOME_DONE && u->change.action == DIRECTORY_MARK) {
         directory_set_copy(s, u->change.key, u->change.copy_id, API_VOLUME_STATE_DELETING);
         u->backoff_ms = 0;
         u->agent_cursor = 0;

@@ -13,6 +13,8 @@
 #include "mesos/local/agent/stored_run.h"
 #include "mesos/proto.h"
 
+#include "core/launch/transfer_task.h"
+
 #include <assert.h>
 #include <unistd.h>
 
@@ -190,6 +192,18 @@ void run_join_names(struct run *run)
     run->names = names_join(run->r->names, &c);
 }
 
+/* A task that frees space must not need any, so its sandbox is in memory if the disk refuses it. */
+static int make_sandbox(struct run *run, struct buf *why)
+{
+    struct runner *r = run->r;
+    int err = sandbox_make(&run->sandbox, r->work_dir, run->task, run->confinement.owner, &r->rng, why);
+    if (!err || !str_has_prefix(str_c(run->info->task_id->value), DISCARD_TASK_PREFIX)) return err;
+
+    buf_reset(why);
+    sandbox_release(&run->sandbox);
+    return sandbox_make_in_memory(&run->sandbox, run->task, run->confinement.owner, &r->rng, why);
+}
+
 /* Creates the sandbox. Sets the outcome if the task cannot start. */
 static void prepare(struct run *run, struct buf *why)
 {
@@ -198,7 +212,7 @@ static void prepare(struct run *run, struct buf *why)
     /* A server seals the sandbox of every Docker task, since those of several roles may belong to nobody. */
     run->sandbox.is_sealed =
         confinement->keeps_image_user || (confinement->is_isolated && task_info_is_docker(run->info));
-    if (sandbox_make(&run->sandbox, r->work_dir, run->task, confinement->owner, &r->rng, why)) {
+    if (make_sandbox(run, why)) {
         run_set_outcome(run, MESOS__TASK_STATE__TASK_DROPPED, MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED,
                         buf_cstr(why));
         return;

@@ -6,7 +6,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -126,6 +128,19 @@ int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, 
     return err;
 }
 
+int sandbox_make_in_memory(struct sandbox *s, const struct task *t, const char *user, struct rng *rng,
+                           struct buf *err_text)
+{
+    char work_dir[] = "/dev/shm/mesos-local-XXXXXX";
+    if (!mkdtemp(work_dir)) {
+        buf_addf(err_text, "Failed to create a directory in /dev/shm: %s", strerror(errno));
+        return ERR_IO;
+    }
+    int err = sandbox_make(s, work_dir, t, user, rng, err_text);
+    s->scratch = xstrdup(work_dir);
+    return err;
+}
+
 char *sandbox_private_directory(const struct sandbox *s)
 {
     struct buf path = { 0 };
@@ -146,8 +161,17 @@ int sandbox_open_output(const struct sandbox *s, const char *name)
     return -1;
 }
 
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)st, (void)type, (void)at;
+    return remove(path);
+}
+
 void sandbox_release(struct sandbox *s)
 {
+    enum { OPEN_DIRECTORIES = 16 };
+    if (s->scratch) (void)nftw(s->scratch, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+    free(s->scratch);
     free(s->path);
     free(s->parent);
     *s = (struct sandbox){ 0 };

@@ -11,6 +11,7 @@
 struct sandbox {
     char *path;     /* absolute; malloc'ed */
     char *parent;   /* for a task of a group, the sandbox of its executor, which belongs to mesos-local; else NULL */
+    char *scratch;  /* the work directory of sandbox_make_in_memory(); else NULL */
     bool is_sealed; /* no other user of the host, not even its owner, can reach it; set it before sandbox_make() */
     bool has_user;  /* otherwise the command runs as the user of mesos-local */
     uid_t uid;
@@ -23,6 +24,9 @@ int make_folders(char *path);
  * mesos-local. ERR_NOT_FOUND if there is no such user, or ERR_IO, both with a message in err_text. */
 int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, const char *user, struct rng *rng,
                  struct buf *err_text);
+/* The same on a file system in memory, for a task that must run on a full disk. sandbox_release() removes it. */
+int sandbox_make_in_memory(struct sandbox *s, const struct task *t, const char *user, struct rng *rng,
+                           struct buf *err_text);
 /* The path of a directory beside the sandbox that only the user of mesos-local can enter. It is created if it is
  * missing. NULL on failure. The caller frees it. */
 char *sandbox_private_directory(const struct sandbox *s);
