@@ -164,7 +164,7 @@ def restore_data(local: Machine, agents: Sequence[Machine], plan: Plan, reposito
     if owners:
         old, new = owners
         say(f"  the files of {old.user}:{old.group} go to the role's account here, {new.user}:{new.group}")
-    calls.import_data(local, copy.name, repository.dump_command(copy), owners)
+    calls.import_data(local, copy.name, copy.size_mb, repository.dump_command(copy), owners)
 
 
 def data_steps(schedulers: Sequence[Machine], agents: Sequence[Machine], plan: Plan,

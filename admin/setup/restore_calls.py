@@ -141,11 +141,12 @@ def prepare_import(machine: Machine, name: str) -> bool:
     return True
 
 
-def import_data(machine: Machine, name: str, dump_command: list[str], owners: tuple[Ids, Ids] | None) -> None:
+def import_data(machine: Machine, name: str, size_mb: int, dump_command: list[str],
+                owners: tuple[Ids, Ids] | None) -> None:
     """A failure is only printed, so that the other data comes back. The name then stays awaited.
 
     owners: the ids to change, and their replacements."""
-    arguments = ["aurora", "volume", "import", "--stop", "--yes", *volume_arguments(name), "-"]
+    arguments = ["aurora", "volume", "import", "--stop", "--yes", f"--size={size_mb}", *volume_arguments(name), "-"]
     if owners:
         errors = import_with_owners(machine, arguments, dump_command, owners)
     else:

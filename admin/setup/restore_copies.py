@@ -39,6 +39,12 @@ class Copy:
         text = self.tags.get("generation", "")
         return int(text) if text.isdecimal() else 0
 
+    @property
+    def size_mb(self) -> int:
+        """Roughly, and at least 1."""
+        text = self.tags.get("bytes", "")
+        return max(int(text) >> 20, 1) if text.isdecimal() else 1
+
     def descends_from(self, other: "Copy") -> bool:
         """Whether the other is of the same generation, or one of the copies from which that began."""
         until_ms = {int(number): int(ms) for number, ms in re.findall(r"(\d+):(\d+)", self.tags.get("ancestors", ""))}

@@ -20,6 +20,7 @@
 #include "core/volumes/volume_use.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 enum {
     RETURN_MS = 20 * 1000, /* enough for an agent's process to restart */
@@ -232,11 +233,19 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     return operation_wait(op, "the job's image is being pulled");
 }
 
+/* A copy that is larger than the volume gets one that it fills to three quarters, which is below the problem's mark. */
+static void size_volume_for_copy(struct transfer *t)
+{
+    int64_t copy_mb = MIN(transfer_copy_bytes(&t->listed.api) >> 20, INT32_MAX / 2);
+    if (copy_mb > t->wish.volume.size_mb) t->wish.volume.size_mb = copy_mb + copy_mb / 3 + 1;
+}
+
 /* With its receiver, unless it is for a dump. */
 static bool create_volume(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
+    size_volume_for_copy(t);
     const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
     if (obstacle) return operation_fail(s, op, obstacle);
 

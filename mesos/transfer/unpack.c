@@ -27,6 +27,7 @@ struct unpacker {
     struct archive *tar, *disk;
     const struct copy_options *options;
     struct copy_result *result;
+    int64_t copy_bytes; /* 0: unknown */
     int64_t used_bytes, n_entries;
     int64_t read_bytes, content_end; /* of the input: so far, and up to its last byte that is not zero */
     struct archive_sum sum;
@@ -75,7 +76,9 @@ static bool take_space(struct unpacker *u, int64_t bytes)
     bool must_look = u->used_bytes / DISK_LOOK_BYTES != (u->used_bytes + bytes) / DISK_LOOK_BYTES;
     if (must_look && !disk_has_room(".", bytes)) return copy_fail(u->result, "%s", DUMP_NO_SPACE);
 
+    /* An archive of known size is unpacked whatever the volume's is. Each of its blocks may take one of the disk. */
     u->used_bytes += bytes;
+    if (u->used_bytes / (DISK_BLOCK_BYTES / TAR_BLOCK_BYTES) < u->copy_bytes) return true;
     return u->used_bytes <= u->options->size_mb << 20 ||
            copy_fail(u->result, "the files need more than the volume's %lld MB; raise \"data.size\"",
                      (long long)u->options->size_mb);
@@ -251,6 +254,7 @@ bool files_unpack(int fd, const struct copy_options *o, struct copy_result *r)
     struct unpacker u = { .tar = archive_read_new(), .disk = archive_write_disk_new(), .options = o, .result = r };
     if (!u.tar || !u.disk) abort();
     u.fd = fd;
+    u.copy_bytes = copy_bytes;
 
     bool ok = unpack_entries(&u);
     if (!parent_leave(&u.parent)) ok = entry_fail_errno(r, "write", NULL);

@@ -125,7 +125,7 @@ class CommandsTest(DumpCase):
         old = self.current("db")
         for load, reason in (("cat >data/rows; echo bad row >&2; exit 3", "status 3: bad row"),
                              ("head -c 5 >data/rows", "has not read the whole dump"),
-                             ("cat >rows; head -c 999999 rows >data/rows", "now prints 999999")):
+                             ("cat >rows; : >data/rows", "now prints 0")):
             script.write_text(load)
             self.assertIn(reason, self.aurora(RESTORE, status=4))
             self.assert_serves_from(old)
@@ -151,6 +151,12 @@ class CommandsTest(DumpCase):
         self.load("@db/0", whole)
         self.assertNotEqual(self.current("db")["id"], old["id"])
         self.assertEqual((self.files("db") / "rows").read_bytes(), self.rows)
+
+    def test_a_dump_is_restored_although_most_of_it_has_expired(self) -> None:
+        self.deploy_store(load="cat >all; head -c 1000 all >data/rows")
+        self.aurora("volume backup @db/0")
+        self.aurora(RESTORE)
+        self.assertEqual((self.files("db") / "rows").read_bytes(), self.rows[:1000])
 
     def test_the_first_format_is_still_loaded(self) -> None:
         self.deploy_store()
@@ -222,13 +228,8 @@ class DockerTest(DumpCase):
         self.deploy_container(like_redis, "cat >/srv/rows")
         task = self.running("db")
         self.assertRegex(self.await_rehearsal()["loadError"], "after a restart.*now prints 7,")
-        self.assertRegex(self.aurora(RESTORE, status=4), "overwritten.*SKIP_DUMP_CHECK=true")
+        self.assertRegex(self.aurora(RESTORE, status=4), "the server has overwritten its files")
         self.assertEqual(self.running("db"), task)
-
-        data = backup({"save": "false", "load": "cat >/srv/loaded"}, mount="/srv")
-        unchecked = service(like_redis, docker={"image": BUSYBOX}, data=data, env={"SKIP_DUMP_CHECK": "true"})
-        self.assertIn("nothing has checked", self.aurora(f"{RESTORE} --job-file", unchecked))
-        self.assertIn("a row of the table", (self.files("db") / "loaded").read_text())
 
     def test_an_image_with_a_user_is_restored(self) -> None:
         image = self.engine.add_image("localhost/user:1", cmd=["/bin/sh"], settings=("USER 1234",))

@@ -88,6 +88,18 @@ class CopiesTest(OffsiteCase):
         self.assertEqual((tree(self.files("db")), (spare / "rows").read_text()), (before, "damaged"))
 
     @extended
+    def test_a_copy_is_restored_whatever_the_size_of_its_job(self):
+        self.start()
+        self.deploy()
+        self.aurora("volume backup @db/0")
+        self.aurora("volume export --offsite @db/0 db.tar")
+        for name, line in (("restored", "aurora volume restore --stop --yes --from @db/0 @restored/0"),
+                           ("piped", "cat db.tar | aurora volume import --stop --yes --size=5 @piped/0 -")):
+            self.aurora(f"job run @{name}", service(size=2))
+            self.shell(line.replace("@", "www-data/prod/"))
+            self.assertEqual((tree(self.files(name)), self.current(name)["sizeMb"]), (tree(self.files("db")), 7))
+
+    @extended
     def test_format_1_is_read_without_a_write(self):
         before = tree(self.repository.files)
         self.c.scheduler.argv.append("-offsite_read_only=true")

@@ -313,7 +313,6 @@ class RehearsalTest(DumpCase):
             "create database café encoding latin1 locale 'C' template template0", "create user reader password 'own'",
             "alter system set max_connections = 30", "alter system set search_path = a, public",
             "alter system set archive_command = 'true'"])
-        self.assertIn("shop now has the password of the job", said)
         self.assertRegex(said, "passwords of the copy: reader; these settings are left out: archive_command")
         self.assertEqual(self.ask("pg", "show max_connections; show search_path; "
                                         "select datname from pg_database where encoding = 8"), "30\na, public\ncafé\n")

@@ -334,7 +334,7 @@ static void write_data(const struct mounter *m)
     if (!m->data->first) return;
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
     struct item *size = item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
-    if (!m->p->data_size) size->comment = "a guess; raise it as the data grows, or a restore will not fit";
+    if (!m->p->data_size) size->comment = "a guess; raise it as the data grows";
     data->comment = STARTS_EMPTY;
 
     /* Every user of a container may write the directories of `mounts`. A server such as Apache needs that, whereas the

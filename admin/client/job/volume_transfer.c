@@ -20,6 +20,7 @@ static struct {
     struct job_key key;
     const char *file, *job_file, *id, *host;
     int64_t before_ms; /* 0: no --at */
+    int size_mb;       /* 0: no --size */
     bool stop, live, yes, force, dry_run;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
@@ -150,7 +151,8 @@ static enum status import_volume(void)
     st = target_confirm(&volume_import, &watch, o.yes, "Use the archive in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_IMPORT_VOLUME, &args);
     if (st) return st;
-    transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard input" : o.file, file.st_size);
+    int64_t bytes = file.st_size ? file.st_size : (int64_t)o.size_mb << 20;
+    transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard input" : o.file, bytes);
     return target_await_switch(&watch);
 }
 
@@ -160,6 +162,7 @@ static const struct option import_options[] = {
     SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
+    VALUE("size", 0, "MB", parse_count, &o.size_mb, "the size of what a pipe brings, so that the volume fits it"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
     GROUP(jobfile_options),
     OPTIONS_END,
@@ -168,8 +171,8 @@ static const struct option import_options[] = {
 const struct verb volume_import = {
     .name = "import",
     .summary = "Give an instance a new volume from a tar archive or a dump",
-    .description = "The present volume stays as a spare; if it is in use, --stop is required. A truncated or oversized "
-                   "archive changes nothing.",
+    .description = "The present volume stays as a spare; if it is in use, --stop is required. A truncated archive "
+                   "changes nothing.",
     .options = import_options,
     .run = import_volume,
 };

@@ -74,7 +74,6 @@ aurora_clear() {
 
 # Passes the dump on, without the statements that must fail for the role $1, which loads it, and for the first role $2.
 # So every other error can end the load. $1 keeps its present password. $3: the oid of the database postgres.
-# The dump's statement on $1 goes to descriptor 5.
 aurora_adapt() {
     aurora_last=
     while :; do
@@ -91,7 +90,6 @@ aurora_adapt() {
     case $aurora_line in '\connect template1') aurora_close "datname = 'postgres'" ;; esac
     cat || echo 'the dump is cut off;'
 
-    printf '%s\n' "$aurora_last" >&5
     [ -z "$PGPASSWORD" ] || case $aurora_last in *" PASSWORD '"*)
         aurora_last="${aurora_last%% PASSWORD \'*}${aurora_last#* PASSWORD \'*\'}" ;;
     esac
@@ -152,30 +150,6 @@ aurora_require_database() {
         "'ALTER DATABASE ... RENAME TO $1;' before its last line, and import it"
 }
 
-# Prints a note if the line $1 of the dump gives the job's role another password than the job. The official images trust
-# every local login, so this repeats the computation of a SCRAM or MD5 verifier.
-aurora_compare_password() {
-    case $1 in *" PASSWORD '"*) ;; *) return ;; esac
-    aurora_verifier=${1#* PASSWORD \'}
-    aurora_psql -d template1 -v "verifier=${aurora_verifier%%\'*}" <<'END'
-set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic;
-\set password `printf %s "$PGPASSWORD"`
-create function pg_temp.bits(b bytea) returns varbit language sql as $$select ('x' || encode(b, 'hex'))::varbit$$;
-create function pg_temp.pad(key bytea, byte text) returns bytea language sql as $$select substr(varbit_send(
-    pg_temp.bits(case when length(key) > 64 then sha256(key) else key end)::bit(512) #
-    ('x' || repeat(byte, 64))::bit(512)), 5)$$;
-with recursive parts as (select regexp_split_to_array(:'verifier', '[$:]') p, convert_to(:'password', 'UTF8') key),
-pads as materialized (select p, pg_temp.pad(key, '36') i, pg_temp.pad(key, '5c') o from parts where p[1] like 'SCRAM%'),
-rounds(n, u, salted) as (select 0, decode(p[3], 'base64') || '\x00000001'::bytea, 0::bit(256)::varbit from pads union all
-    select n + 1, next, (salted # pg_temp.bits(next))::varbit from rounds, pads, sha256(o || sha256(i || u)) next
-    where n < p[2]::int),
-last as (select substr(varbit_send(salted), 5) key from rounds order by n desc limit 1)
-select current_user || ' now has the password of the job, and had another one in the copy'
-where :'verifier' <> 'md5' || md5(:'password' || current_user) and not exists (select from last, pads
-    where decode(p[5], 'base64') = sha256(pg_temp.pad(key, '5c') || sha256(pg_temp.pad(key, '36') || 'Server Key')));
-END
-}
-
 aurora_check() {
     aurora_connect 600
     aurora_check_tables "${aurora_lock%/*}"
@@ -191,8 +165,7 @@ aurora_load() {
     aurora_oid=$(aurora_psql -d template1 -c "select oid from pg_database where datname = 'postgres'" </dev/null) || exit
     export PGOPTIONS='-c default_transaction_read_only=off'
     aurora_read_settings
-    aurora_role=$({ aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres >/dev/null; } 5>&1) ||
-        exit
+    aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres >/dev/null || exit
     [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
     aurora_note_tables "${aurora_lock%/*}" </dev/null || exit
 
@@ -202,9 +175,7 @@ aurora_load() {
     aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
         from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
     aurora_omitted=$(aurora_load_settings)
-    aurora_notes=${PGPASSWORD:+$(aurora_compare_password "$aurora_role" 2>/dev/null)}
-    [ -z "$aurora_others" ] ||
-        aurora_notes="${aurora_notes:+$aurora_notes; }these accounts have the passwords of the copy: $aurora_others"
+    aurora_notes=${aurora_others:+these accounts have the passwords of the copy: $aurora_others}
     [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
     [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }
