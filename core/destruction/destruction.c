@@ -141,13 +141,13 @@ static enum last_copy copy_volumes(struct sched *s, const struct api_job_key *jo
     return LAST_COPY_DONE;
 }
 
-/* Copies production's data off-site once nothing writes it any more. Without that copy, nothing is deleted. */
+/* Copies the data that has backups once nothing writes it any more. Without that copy, nothing is deleted. */
 static bool make_last_copies(struct sched *s, struct operation *op)
 {
     struct destruction *d = (struct destruction *)op;
     const struct api_stored_application *app = application_of(s, op);
     const struct api_environment_data *planned = app->destruction->deleted;
-    if (!app->destruction->with_data || !planned || !job_is_production(app->key)) return true;
+    if (!app->destruction->with_data || !planned) return true;
     if (!d->stopped_ms) d->stopped_ms = s->wall_ms;
 
     for (uint32_t i = 0; i < planned->n_volumes + planned->n_directories; i++) {

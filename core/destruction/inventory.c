@@ -26,7 +26,6 @@ struct inventory {
     struct sched *s;
     const struct api_stored_application *app;
     struct uses own, others;
-    bool has_neighbor; /* the environment has another job, release or volume */
     struct api_destruction *plan;
 };
 
@@ -138,7 +137,7 @@ static bool note_member(const struct job *j, void *arg)
     return true;
 }
 
-/* Beside a neighbor, only the application's own names can be deleted, so a version without any need not be read. */
+/* Only the application's own names can be deleted, so a version without any need not be read. */
 static void note_versions_of_neighbor(struct inventory *k, const struct job *j)
 {
     /* Old versions are in no cache, and waiting for each in turn would take longer than searching them. */
@@ -163,7 +162,6 @@ static bool note_neighbor(const struct job *j, void *arg)
     struct inventory *k = arg;
     if (!is_examined(k, j) || is_own_job(k, &j->key)) return true;
 
-    k->has_neighbor = true;
     store_fetch_job_versions(k->s->store, &j->key);
     job_each_config(k->s, j, note_config, &k->others);
     note_versions_of_neighbor(k, j);
@@ -179,7 +177,6 @@ static void note_releases(struct inventory *k)
         if (!app || !is_in_environment(k, app->key)) continue;
 
         bool is_own = job_key_eq(app->key, k->app->key);
-        k->has_neighbor |= !is_own;
         const int32_t numbers[] = { app->active, application_newest(app) };
         for (size_t n = 0; n < sizeof(numbers) / sizeof(*numbers); n++) {
             const struct api_release_request *request = request_find(k->s, app->key, numbers[n]);
@@ -205,9 +202,7 @@ static void list_volumes(struct inventory *k)
          v = store_next_volume(store, VOLUMES_OF_ROLE, v)) {
         if (!is_in_environment(k, v->job) || !volume_is_kept(v) || inventory_find_volume(k->s, v->job) != v) continue;
 
-        /* The volume of a forgotten job counts as a neighbor, so that the password of a kept database stays too. */
         bool is_own = is_own_job(k, v->job);
-        k->has_neighbor |= !is_own;
         if (!is_member(k, v->job) && store_job(store, v->job)) continue;
 
         struct api_environment_data *list = is_own && k->plan->with_data ? k->plan->deleted : k->plan->kept;
@@ -221,11 +216,9 @@ static struct api_environment_data *choose_list(const struct inventory *k, struc
 {
     bool is_own = map_find(own, name) != NULL;
     if (map_find(others, name)) return is_own ? k->plan->kept : NULL;
-    if (!k->plan->with_data) return k->plan->kept;
 
-    /* Keep what no job names while there is a neighbor, whose next release may need it. */
-    if (!is_own && k->has_neighbor) return k->plan->kept;
-    return k->plan->deleted;
+    /* Keep what no job names. It may belong to an application that was destroyed without its data. */
+    return is_own && k->plan->with_data ? k->plan->deleted : k->plan->kept;
 }
 
 static void list_directories(struct inventory *k)
@@ -267,9 +260,6 @@ struct api_destruction *inventory_take(struct sched *s, const struct api_stored_
     THRIFT_SET(&plan, with_data, with_data);
 
     struct inventory k = { .s = s, .app = app, .own.arena = scratch, .others.arena = scratch, .plan = &plan };
-
-    /* An application that does not exist owns nothing, so a mistyped name deletes nothing. */
-    k.has_neighbor = !app->n_releases;
     store_each_job(s->store, app->key->role, note_member, &k);
     note_releases(&k);
     store_each_job(s->store, app->key->role, note_neighbor, &k);

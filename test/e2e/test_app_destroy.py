@@ -72,12 +72,12 @@ class DestroyTest(DirectoryCase):
         destroy = "app destroy --with-data www-data/pr-1/store"
         self.assertIn("lacks the grant --destroy www-data/pr-1", self.aurora(f"{destroy} --yes", status=10))
         self.token = strong
-        self.assertRegex(self.aurora(destroy, status=2), "(?s)db, web, nightly.*pr-1.example.test.*db, unused.*--yes")
+        self.assertRegex(self.aurora(destroy, status=2), "(?s)db, web, nightly.*pr-1.example.test.*db.*kept.*unused.*--yes")
         self.assertNotIn("not removed", self.aurora(f"{destroy} --yes"))
 
         self.wait(lambda: not rows.exists(), "the agent has removed the volume")
         self.assertEqual(os.listdir(self.site / "aurora-storage"), [])
-        self.assertEqual(self.secrets(), ["db@pr-base", "db@prod", "unused@pr-base"])
+        self.assertEqual(self.secrets(), ["db@pr-base", "db@prod", "unused@pr-1", "unused@pr-base"])
         for line in ("job list", "app list", "route list", "volume list", "status"):
             self.assertNotIn("pr-1", self.aurora(f"{line} --json"), line)
         self.aurora(f"{destroy} --yes", status=6)
@@ -133,6 +133,17 @@ class DestroyTest(DirectoryCase):
 
         plan = json.loads(self.aurora("app destroy --dry-run --with-data --json @store"))
         self.assertEqual((plan["deleted"]["secrets"], plan["deleted"]["directories"]), (["db", "unshared"], []))
+
+    def test_what_another_application_has_left_stays(self):
+        self.set_secret("prod", "db", "a")
+        self.aurora("job run", store("prod") | {"jobs": store("prod")["jobs"][1:]})
+        self.wait_text("up/seen", "a")
+        self.aurora("app destroy --yes @store")
+
+        self.aurora("job run", {"application": "www-data/prod/tool", "jobs": store("prod")["jobs"][2:]})
+        plan = json.loads(self.aurora("app destroy --yes --with-data --json @tool"))
+        self.assertEqual(plan["kept"], {"volumes": [], "directories": ["up"], "secrets": ["db"]})
+        self.assertEqual(((self.scope / "up/seen").read_text(), self.secrets()), ("a", ["db@prod"]))
 
     def planned_deletions(self):
         return json.loads(self.aurora("app destroy --dry-run --with-data --json @store"))["deleted"]["volumes"]

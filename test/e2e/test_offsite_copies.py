@@ -119,6 +119,13 @@ class CopiesTest(DumpCase):
         self.assertIn("Removed 2 copies", self.aurora(f"{DELETE} --shared @up"))
         self.assertEqual(self.repository.copies(DIRECTORY), [])
 
+    def test_any_environment_gets_a_last_copy(self) -> None:
+        self.c.start()
+        db = service(job="www-data/devel/db", data={"size": 10, "backup": {"while": "running"}})
+        self.aurora("job run", {"application": "www-data/devel/store", "jobs": [db]})
+        self.aurora("app destroy --yes --with-data www-data/devel/store")
+        self.assertEqual(len(self.repository.copies("volume/www-data/devel/db/0")), 1)
+
     def test_a_long_upload_of_a_directory_delays_no_dump(self) -> None:
         held: set[str] = set()
         proxy = TaskProxy(self, self.c.scheduler)

@@ -202,7 +202,7 @@ static enum status destroy(void)
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/APP", parse_job_key, &o.key, "the application"),
     FLAG("with-data", 0, &o.with_data,
-         "also delete its volumes, and the shared directories and secrets that nothing else uses"),
+         "also delete its volumes, and the shared directories and secrets that only it names"),
     FLAG("if-exists", 0, &o.if_exists, "succeed even if there is no such application"),
     FLAG("dry-run", 0, &o.dry_run, "only list what would be removed"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
@@ -214,8 +214,8 @@ static const struct option options[] = {
 const struct verb app_destroy = {
     .name = "destroy",
     .summary = "Stop and forget all jobs of an application, and free their routes",
-    .description = "It lists what it will do, and asks. Off-site copies and the secrets of the whole role stay. In "
-                   "production, --with-data first makes a last copy of data that has backups, and keeps the secrets "
+    .description = "It lists what it will do, and asks. Off-site copies and the secrets of the whole role stay. "
+                   "--with-data first makes a last copy of data that has backups. In production, it keeps the secrets "
                    "for 30 days. For --with-data, a token needs --destroy besides --deploy.",
     .options = options,
     .run = destroy,
