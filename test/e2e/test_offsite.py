@@ -237,7 +237,7 @@ class FaultsTest(OffsiteCase):
         subprocess.run(["mount", "-o", "remount,size=20m", place], check=True)
         self.check_recovery(client, "500")
 
-    def test_a_live_lock_is_kept_and_a_stale_one_removed(self):
+    def test_the_lock_of_another_process_is_kept(self):
         self.start()
         self.deploy()
         task, locks = self.running("db"), self.repository.files / "locks"
@@ -248,8 +248,30 @@ class FaultsTest(OffsiteCase):
             self.wait(lambda: list(locks.iterdir()), "the lock")
             self.assertIn("already locked exclusively", self.aurora("volume backup @db/0", status=4))
             holder.kill()
+
+        # To restic, the running process of another account looks just like this.
+        self.assertIn("already locked exclusively", self.aurora("volume backup @db/0", status=4))
         self.assertEqual(self.running("db"), task)
+        self.repository.restic("unlock")
         self.aurora("volume backup @db/0")
+
+    @extended
+    def test_the_lock_of_a_child_that_died_with_its_scheduler_is_removed(self):
+        # Once, a `key passwd` takes the place of restic. Nobody writes its input.
+        hang, fifo, programs = Path(self.c.dir, "hang"), Path(self.c.dir, "fifo"), Path(self.c.dir, "bin")
+        os.mkfifo(fifo)
+        programs.mkdir()
+        (programs / "restic").write_text(f"""#!/bin/sh
+            if rm {hang} 2>/dev/null; then set -- --no-cache key passwd; exec <>{fifo}; fi
+            exec {shutil.which("restic")} "$@"\n""")
+        (programs / "restic").chmod(0o755)
+        self.c.scheduler.argv[:0] = ["env", f"PATH={programs}:{os.environ['PATH']}"]
+        hang.touch()
+        self.c.start()
+        self.wait(lambda: list((self.repository.files / "locks").iterdir()), "the lock")
+        self.c.scheduler.kill9()
+        self.c.scheduler.start()
+        self.wait(lambda: "verifiedMs" in self.item("STATE"), "the state is copied and read back")
 
     def test_a_short_lock_after_the_stop_costs_no_copy(self):
         self.start()

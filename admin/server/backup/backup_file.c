@@ -1,5 +1,6 @@
 #include "admin/server/backup/backup_file.h"
 
+#include "admin/server/offsite/locks.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "log/entry/backup.h"
@@ -132,6 +133,7 @@ static int read_names(DIR *d, struct str **ret, uint32_t *ret_n, struct arena *a
     uint32_t n = 0, cap = 0;
     for (struct dirent *e; (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
+        if (strcmp(e->d_name, LOCKS_CHILDREN_FILE) == 0) continue;
         if (n == LIMIT_BACKUP_NAMES) {
             free(v);
             return ERR_TOO_BIG;

@@ -72,8 +72,7 @@ static struct str tag_of(const struct node *snapshot, const char *name, struct a
     return STR("");
 }
 
-/* RFC 3339 */
-static bool read_time(const char *text, int64_t *ret_ms)
+bool layout_read_time(const char *text, int64_t *ret_ms)
 {
     struct tm t = { 0 }, zone = { 0 };
     char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &t);
@@ -99,7 +98,7 @@ static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret,
 
     if (!str_eq(tag_of(snapshot, "aurora", a), STR(FORMAT))) return false;
     if (ret->id.n != ID_DIGITS || strspn(ret->id.p, "0123456789abcdef") != ID_DIGITS) return false;
-    return read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
+    return layout_read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
 }
 
 /* Keeps the newest copy that another cluster has made beside this one. A newer generation goes before an older one. */

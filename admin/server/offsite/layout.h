@@ -14,6 +14,8 @@ const char *layout_tags(const struct offsite_work *w, struct arena *a);
 const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a);
 /* The further tags of each new copy, with a comma before each. Generation 0 has none. */
 const char *layout_lineage_tags(const struct lineage *l, struct arena *a);
+/* One of restic's times, which follow RFC 3339. */
+bool layout_read_time(const char *text, int64_t *ret_ms);
 /* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
 bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
                         struct offsite_rival *ret_rival, struct arena *a);

@@ -1,5 +1,6 @@
 #include "admin/server/offsite/restic.h"
 
+#include "admin/server/offsite/locks.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 
@@ -33,6 +34,7 @@ static bool start_child(struct restic *r, enum child_data data)
     r->error = (struct str){ 0 };
     int error = child_start(&r->child, r->argv, restic_environment(&r->file, r->arena));
     if (error) r->error = arena_strf(r->arena, "cannot run restic, which every scheduler needs: %s", strerror(error));
+    if (!error) locks_note_child(r->children_path, r->child.pid);
     return !error;
 }
 
@@ -147,9 +149,28 @@ static bool run_once(struct restic *r, const char *const *args, struct buf *out)
     return false;
 }
 
-/* `unlock` leaves the lock of a process that may be alive, which may be another cluster's. */
+/* `unlock` cannot be given a lock, and takes a process that it may not signal for a dead one. So it runs only if every
+ * lock may go. */
+static bool remove_abandoned_locks(struct restic *r, struct buf *out)
+{
+    if (!run_once(r, RESTIC_ARGS("list", "locks", "--no-lock"), out)) return false;
+    struct str ids = str_trim(arena_str(r->arena, str_c(buf_cstr(out))));
+    if (!ids.n) return true;
+
+    while (ids.n) {
+        const char *id = arena_str(r->arena, str_cut(&ids, '\n')).p;
+        if (!run_once(r, RESTIC_ARGS("cat", "lock", "--no-lock", id), out)) return false;
+        if (!lock_is_abandoned(r->children_path, str_c(buf_cstr(out)), r->arena)) return false;
+    }
+    return run_once(r, RESTIC_ARGS("unlock"), out);
+}
+
 bool restic_run(struct restic *r, const char *const *args, struct buf *out)
 {
     if (run_once(r, args, out)) return true;
-    return strstr(r->messages.p, LOCKED) && run_once(r, RESTIC_ARGS("unlock"), out) && run_once(r, args, out);
+    if (!strstr(r->messages.p, LOCKED)) return false;
+
+    /* A copy runs the further commands, so that r keeps the error that names the lock's holder. */
+    struct restic other = *r;
+    return remove_abandoned_locks(&other, out) && run_once(r, args, out);
 }

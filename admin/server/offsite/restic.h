@@ -8,6 +8,7 @@
 /* One command at a time. */
 struct restic {
     struct offsite_file file;
+    const char *children_path; /* see locks.h */
     const atomic_bool *is_cancelled;
     struct arena *arena;
 
@@ -27,7 +28,7 @@ bool restic_finish(struct restic *r);
 /* Writes the first input after a start. If restic ends without reading any, as on a locked repository, this starts it
  * again for two minutes: an instance may have stopped for this copy. After a failure, restic is finished. */
 bool restic_begin_input(struct restic *r, const struct buf *bytes);
-/* Both, with the standard output in `out`. If the repository is locked, it removes stale locks and tries again. */
+/* Both, with the standard output in `out`. If only abandoned locks are in the way, it removes them first. */
 bool restic_run(struct restic *r, const char *const *args, struct buf *out);
 
 #endif

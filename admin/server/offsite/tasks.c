@@ -2,6 +2,7 @@
 
 #include "admin/server/backup/state_copy.h"
 #include "admin/server/offsite/layout.h"
+#include "admin/server/offsite/locks.h"
 #include "admin/server/offsite/restic.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
@@ -291,6 +292,7 @@ static const char *perform(struct offsite_run *run, struct restic *r, struct buf
 void offsite_perform(struct offsite_run *run)
 {
     struct restic r = { .is_cancelled = &run->is_cancelled, .arena = &run->arena };
+    r.children_path = arena_strf(r.arena, "%s/" LOCKS_CHILDREN_FILE, flag_text(run->flags, FLAG_backup_dir)).p;
     struct buf scratch = { 0 };
     run->result.error = str_c(perform(run, &r, &scratch));
     buf_release(&scratch);

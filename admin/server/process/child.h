@@ -23,13 +23,13 @@ struct child {
     const atomic_bool *is_cancelled;
     int limit_secs; /* 0: none */
 
+    pid_t pid;
     int data_fd;
     struct buf messages; /* the end of its output, apart from data; the caller releases it */
     bool was_stopped;    /* child_finish() has had to end it */
     int status;          /* of waitpid(), after child_finish() */
 
     /* private */
-    pid_t pid;
     int message_fd;
     uint64_t deadline_ns;
 };
