@@ -13,6 +13,8 @@
 #define OBSTACLE_POLL_MS INT64_C(5000)
 #define REQUEST_PATIENCE_MS (10 * MINUTE_MS)
 #define STOP_WINDOW_MS (4 * HOUR_MS)
+/* Changes within this time share one copy of the state. */
+#define STATE_DELAY_MS (MINUTE_MS / 2)
 
 static struct lane *lane_of(struct sched *s, const struct item *it)
 {
@@ -72,12 +74,10 @@ static int64_t due_after_run_ms(const struct sched *s, struct item *it)
 static int64_t scheduled_ms(const struct sched *s, struct item *it)
 {
     bool is_running = it->runs && run_in_progress(it->runs);
+    if (!it->api->job && !it->api->copy_id.p) return 0; /* it shows at once whether the repository works */
     if (it->stored.extra_due_ms && it->api->scheduled && !is_running && !offsite_last_run_has_failed(it))
         return it->stored.extra_due_ms;
     if (it->runs) return due_after_run_ms(s, it);
-
-    /* The first copy of the state is made immediately. It shows whether the repository works. */
-    if (!it->api->job && !it->api->copy_id.p) return 0;
     return offsite_next_time(it, it->stored.served_ms);
 }
 
@@ -87,6 +87,22 @@ static int64_t retry_ms(const struct item *it)
     if (it->stored.failures <= 0) return 0;
     int doublings = it->stored.failures > DOUBLINGS ? DOUBLINGS : it->stored.failures - 1;
     return it->stored.failed_ms + (MINUTE_MS << doublings);
+}
+
+void offsite_note_state_change(struct sched *s)
+{
+    /* The mark outlasts a copy that has begun already, and may lack this change: see note_success(). */
+    struct item state = offsite_item(s, NULL, 0);
+    THRIFT_SET(&state.stored, replaced_ms, s->wall_ms + 1);
+    if (!state.stored.extra_due_ms) THRIFT_SET(&state.stored, extra_due_ms, s->wall_ms + STATE_DELAY_MS);
+    offsite_save_item(s, &state);
+    offsite_sweep_soon(s);
+}
+
+int64_t offsite_state_change_due_ms(const struct item *state)
+{
+    if (!state->stored.extra_due_ms) return NEVER;
+    return state->stored.extra_due_ms > retry_ms(state) ? state->stored.extra_due_ms : retry_ms(state);
 }
 
 /* Returns why the item's backup cannot begin now, or an unset string if it can. */
@@ -180,22 +196,24 @@ int64_t offsite_review_backup(struct sched *s, struct item *it)
 
 /* ---------------- the outcome ---------------- */
 
-/* Requests a copy of the state, after the first copy of a series. Data can be restored only with a state that knows its
- * job. */
+/* Data can be restored only with a state that is as new. Its copy follows the last data that is due, unless that takes
+ * long. */
 static void copy_state_soon(struct sched *s)
 {
     struct item state = offsite_item(s, NULL, 0);
     offsite_request(s, &state, state.policy.mode);
     offsite_save_item(s, &state);
+    offsite_note_state_change(s);
 }
 
 static void note_success(struct sched *s, struct item *it, const struct lane *lane, const struct offsite_result *result)
 {
     struct api_stored_offsite_item *r = &it->stored;
     bool begins_series = !str_eq(r->series, lane->work->series);
-    if (begins_series && it->api->job) copy_state_soon(s);
+    if (it->api->job) copy_state_soon(s);
     offsite_plan_rehearsal(s, it, begins_series);
     if (lane->began_ms >= r->replaced_ms) r->extra_due_ms = 0;
+    if (r->extra_due_ms && !it->api->job) r->extra_due_ms = lane->began_ms + STATE_DELAY_MS;
 
     /* Compare only copies of the same kind: a dump is much smaller than the files of its database. */
     if (!begins_series && it->api->job && it->api->dump == result->is_dump) offsite_compare_sizes(s, it, result->bytes);

@@ -171,6 +171,10 @@ bool offsite_last_run_has_failed(const struct item *it);
 /* Returns when the item's next backup may begin, or NEVER. An attempt that was interrupted or has waited too long is
  * recorded in the item as a failure. */
 int64_t offsite_review_backup(struct sched *s, struct item *it);
+/* Makes a copy of the state due soon, whatever else is being copied. */
+void offsite_note_state_change(struct sched *s);
+/* When that copy may begin, or NEVER. */
+int64_t offsite_state_change_due_ms(const struct item *state);
 void offsite_start_backup(struct sched *s, struct item *it);
 
 /* ---- yielding.c ---- */

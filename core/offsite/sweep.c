@@ -182,10 +182,31 @@ static bool state_awaits_data(struct sched *s)
     return has_work && offsite_next_time(&state, state.stored.served_ms) > s->wall_ms;
 }
 
+static void start_state_if_due(struct sched *s)
+{
+    if (!state_awaits_data(s)) {
+        start_if_due(s, STATE_KEY);
+        return;
+    }
+
+    struct item state = offsite_item(s, NULL, 0);
+    int64_t due_ms = offsite_state_change_due_ms(&state);
+    if (due_ms > s->wall_ms) {
+        sweep_within(s, due_ms - s->wall_ms);
+        return;
+    }
+
+    /* A change does not wait for the data. Its copy does not serve the request, which must follow that. */
+    start_if_due(s, STATE_KEY);
+    state = offsite_item(s, NULL, 0);
+    offsite_request(s, &state, state.policy.mode);
+    offsite_save_item(s, &state);
+}
+
 static void start_backups(struct sched *s, bool with_directories)
 {
     struct offsite *all = s->offsite;
-    if (!state_awaits_data(s)) start_if_due(s, STATE_KEY);
+    start_state_if_due(s);
     if (all->lanes[LANE_DATA].work) return;
 
     /* A directory follows the volumes that were due before it, so that it has the files that their rows name. */
@@ -298,10 +319,26 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     if (store_first_job_volume(s->store, key)) sweep_within(s, AFTER_CHANGE_MS);
 }
 
+/* Whether it belongs to a release, changes a secret, or revokes a token. */
+static bool must_survive_loss(const struct api_op *op)
+{
+    if (!op->remove_tasks) return false;
+    if (op->remove_tasks->secret) return true;
+
+    const struct api_feature_record *r = op->remove_tasks->feature_record;
+    if (!r) return false;
+    if (r->kind == API_RECORD_KIND_TOKEN) return r->token && r->token->token && r->token->token->revoked_ms;
+    return r->kind == API_RECORD_KIND_APPLICATION || r->kind == API_RECORD_KIND_ENVIRONMENT_SECRET;
+}
+
 static void on_step_end(struct sched *s)
 {
     struct offsite *all = s->offsite;
     if (offsite_mode(s) != OFFSITE_ON) return;
+
+    bool has_changed = false;
+    for (uint32_t i = 0; i < s->step.update->n_ops; i++) has_changed |= must_survive_loss(&s->step.update->ops[i]);
+    if (has_changed && !sched_group_is_mixed(s)) offsite_note_state_change(s);
 
     const struct operation *last = s->operations->ended ? s->operations->ended->prev : NULL;
     if (last && last->ended_ms > all->replaced_ms && has_replaced_data(last)) {

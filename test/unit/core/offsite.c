@@ -320,6 +320,16 @@ static const char *deploy(const char *backup, const char *more)
     return answer;
 }
 
+static void start_release(const char *file, uint32_t n_jobs)
+{
+    struct api_release_request request = { .file = str_c(file) };
+    struct jobspec *specs = jobspec_read_release(&request, &(struct jobspec_report){ .arena = &w.arena });
+    request.file = (struct str){ 0 };
+    THRIFT_SET(&request, jobs, ARENA_ARRAY(&w.arena, struct api_deploy_request, n_jobs));
+    for (uint32_t i = 0; i < n_jobs; i++) request.jobs[i].description = specs[i].job;
+    if (!rig_call(&w.rig, "startRelease", &(struct api_start_release_args){ .request = &request })) rig_finish(&w.rig);
+}
+
 static const struct api_volumes_result *volumes(void)
 {
     return rig_call_json(&w.rig, "listVolumes", "{}")->result->volumes_result;
@@ -404,6 +414,60 @@ static void the_state_goes_first_and_hourly(void **state)
     pass(2 * HOUR);
     assert_int_equal(w.started[OFFSITE_COPY_STATE], 3);
     assert_int_equal(w.known_locations, 1);
+}
+
+static void the_state_follows_each_copy_of_data(void **state)
+{
+    (void)state;
+    deploy(RUNNING, "");
+    for (int i = 0; i < 2; i++) {
+        assert_says(call("backupVolume", "{" DB ",'instance':0}"), "OK");
+        pass(MINUTE);
+        const struct api_offsite_item *items = volumes()->offsite->items;
+        assert_in_range(items[1].copied_ms, wall_ms() - MINUTE, items[0].copied_ms);
+    }
+}
+
+static void store_change(struct api_feature_record record)
+{
+    rig_step(&w.rig, &(struct sched_event){ .type = EV_RECORD, .record = &record });
+}
+
+static void expect_state_within_a_minute(void)
+{
+    int64_t changed_ms = wall_ms();
+    pass(MINUTE);
+    assert_true(volumes()->offsite->items[0].copied_ms > changed_ms);
+}
+
+static void the_state_follows_releases_secrets_and_revocations(void **state)
+{
+    (void)state;
+    struct api_token token = { .name = STR("leaver") };
+    struct api_stored_token stored = { .token = &token };
+    struct api_feature_record of_token = { .kind = API_RECORD_KIND_TOKEN, .key = token.name, .token = &stored };
+    store_change(of_token);
+    pass(MINUTE);
+    assert_int_equal(w.started[OFFSITE_COPY_STATE], 1);
+
+    /* Neither a new leader nor a long upload holds it up. */
+    THRIFT_SET(&token, revoked_ms, wall_ms());
+    store_change(of_token);
+    fail_over();
+    expect_state_within_a_minute();
+
+    deploy(RUNNING, "");
+    w.behavior[OFFSITE_COPY_DATA] = HANGS;
+    assert_says(call("backupOffsite", "{}"), "OK");
+    pass(MINUTE);
+    struct api_stored_secret secret = { .role = STR("role"), .name = STR("key"), .environment = STR("prod") };
+    store_change((struct api_feature_record){
+        .kind = API_RECORD_KIND_ENVIRONMENT_SECRET, .key = STR("role/prod/key"), .environment_secret = &secret });
+    expect_state_within_a_minute();
+    assert_true(volumes()->offsite->pending);
+
+    start_release("application: role/prod/shop\njobs: [{job: role/prod/a, command: x, data: {size: 1}}]", 1);
+    expect_state_within_a_minute();
 }
 
 static void a_copy_follows_each_successful_run(void **state)
@@ -506,12 +570,7 @@ static void a_stop_waits_for_a_migration(void **state)
     const char *file = "application: role/prod/shop\njobs:\n"
                        "- {job: role/prod/db, command: x, data: {size: 10, backup: {while: stopped}}}\n"
                        "- {job: role/prod/migrate, command: x, service: false, data: {size: 10}}";
-    struct api_release_request request = { .file = str_c(file) };
-    struct jobspec *specs = jobspec_read_release(&request, &(struct jobspec_report){ .arena = &w.arena });
-    struct api_deploy_request jobs[] = { { .description = specs[0].job }, { .description = specs[1].job } };
-    request.file = (struct str){ 0 };
-    THRIFT_SET(&request, jobs, jobs);
-    if (!rig_call(&w.rig, "startRelease", &(struct api_start_release_args){ .request = &request })) rig_finish(&w.rig);
+    start_release(file, 2);
     pass(3 * MINUTE);
     nights(1);
     assert_true(w.starts == 2 && ATTEMPTS == 0);
@@ -1042,6 +1101,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(five_weeks_of_nights),
         TEST(the_state_goes_first_and_hourly),
+        TEST(the_state_follows_each_copy_of_data),
+        TEST(the_state_follows_releases_secrets_and_revocations),
         TEST(a_copy_follows_each_successful_run),
         TEST(a_stop_waits_for_an_update_but_not_until_noon),
         TEST(a_request_does_not_copy_what_a_failed_run_has_left),
