@@ -98,7 +98,10 @@ static struct buf begin_loader_script(const struct launch_plan *plan, const stru
 {
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
-    if (dump->kind == API_DUMP_KIND_COMMANDS) buf_adds(&script, SCRIPT_DUMP_COMMANDS);
+    if (dump->kind == API_DUMP_KIND_COMMANDS) {
+        buf_addf(&script, "aurora_original_kb=%lld\n", (long long)(options.original_bytes >> 10));
+        buf_adds(&script, SCRIPT_DUMP_COMMANDS);
+    }
     if (options.ram_mb) buf_adds(&script, "trap 'aurora_report_kill \"" DUMP_NO_MEMORY "\"' EXIT\n");
     return script;
 }

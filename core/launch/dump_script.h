@@ -19,8 +19,9 @@ struct str dump_save_script(const struct launch_plan *plan, const struct api_dum
 /* How a loader differs from its job, besides its isolation. */
 struct loader_options {
     bool is_rehearsal;
-    bool is_restarted; /* the dump has been loaded, and is now checked */
-    int64_t ram_mb;    /* less than the job's; 0: the job's */
+    bool is_restarted;      /* the dump has been loaded, and is now checked */
+    int64_t ram_mb;         /* less than the job's; 0: the job's */
+    int64_t original_bytes; /* of a rehearsal: what the volume took when the dump was made; 0: unknown */
 };
 
 /* Reads the dump from standard input. Without Docker, it also restarts the job's command, and checks the data. `plan`

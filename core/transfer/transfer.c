@@ -991,6 +991,7 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     api->bytes = r->bytes;
     t->content = r->content;
     if (r->expected_bytes) api->expected_bytes = r->expected_bytes;
+    if (r->volume_bytes && api->rehearsal) t->load.options.original_bytes = r->volume_bytes;
     if (r->is_delivered && !t->is_delivered) operation_wake(s, op);
     t->is_delivered = r->is_delivered;
 

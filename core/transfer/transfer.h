@@ -29,6 +29,7 @@ struct transfer_report {
     struct str text;               /* with REPORT_DONE a warning, which may be empty; with REPORT_FAILED the reason */
     bool is_of_checker;            /* the task that checks a loaded dump has made it, and `side` means nothing */
     bool is_delivered;             /* the receiver has taken the whole archive */
+    int64_t volume_bytes;          /* of an off-site dump: what its volume took when it was made; 0: unknown */
 };
 
 /* Also one that has ended recently; NULL: none. Valid until the next step. */

@@ -84,6 +84,17 @@ class RehearsalTest(DumpCase):
         restart_later(self.c.scheduler, days=8)
         self.wait(lambda: self.loaded_copy() != first, "the weekly rehearsal")
 
+    def test_a_dump_of_nothing_passes_only_for_a_new_database(self) -> None:
+        self.c.start()
+        self.aurora("job run @db", rehearsed(store(save="echo BEGIN; echo COMMIT")))
+        first = self.back_up()
+        self.wait(lambda: self.loaded_copy() == first, "the first rehearsal")
+
+        (self.files("db") / "unsaved").write_bytes(os.urandom(5 << 20))
+        self.wait(lambda: self.current("db").get("usedBytes", 0) > 4 << 20, "the volume is measured")
+        self.back_up()
+        self.assertIn("no more than that of an empty volume", self.aurora("volume restore --rehearse @db/0", status=4))
+
     def test_the_first_dump_after_a_migration_is_loaded(self) -> None:
         def release(version: int) -> None:
             migrate = {"job": "www-data/prod/migrate", "service": False, "command": f"echo {version}", "cpus": 0.1,

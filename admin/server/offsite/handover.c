@@ -52,6 +52,7 @@ bool handover_serve(struct handover *h, struct site *site, const struct sched *s
     struct transfer_report report = { .id = h->transfer_id, .side = h->side, .text = STR("") };
     uv_mutex_lock(&h->lock);
     report.expected_bytes = h->announced_bytes;
+    report.volume_bytes = h->volume_bytes;
     if (h->request == HANDOVER_DONE && !h->has_reported_done) {
         h->has_reported_done = true;
         report.kind = REPORT_DONE;

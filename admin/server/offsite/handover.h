@@ -26,6 +26,7 @@ struct handover {
     int64_t expected_bytes; /* the sender's estimate, once it has made a second request; 0: unknown */
 
     _Atomic int64_t announced_bytes; /* what the thread will send; 0: unknown */
+    _Atomic int64_t volume_bytes;    /* see transfer_report */
 
     /* private */
     uv_mutex_t lock;

@@ -154,6 +154,14 @@ bool layout_read_copies(struct str json, const struct lineage *l, struct api_off
     return is_list;
 }
 
+int64_t layout_read_volume_bytes(struct str line, struct arena *a)
+{
+    const char *at, *why;
+    int64_t bytes;
+    const struct node *snapshot = node_parse(arena_str(a, line), a, &at, &why);
+    return text_parse_i64(tag_of(snapshot, "volume", a), &bytes) && bytes > 0 ? bytes : 0;
+}
+
 void layout_read_sizes(struct str json, struct api_offsite_copies *list)
 {
     const char *at, *why;

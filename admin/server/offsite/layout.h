@@ -19,6 +19,8 @@ bool layout_read_time(const char *text, int64_t *ret_ms);
 /* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
 bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
                         struct offsite_rival *ret_rival, struct arena *a);
+/* The tag `volume` in a line of `restic ls --json`; 0: it has none. */
+int64_t layout_read_volume_bytes(struct str line, struct arena *a);
 /* Gives the copies the sizes in the output of `restic find --json`. */
 void layout_read_sizes(struct str json, struct api_offsite_copies *list);
 

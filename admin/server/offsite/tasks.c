@@ -183,8 +183,9 @@ static const char *copy_data(struct offsite_run *run, struct restic *r, struct b
 
     long long bytes = (long long)head->len;
     if (status != RELAY_EOF && h->expected_bytes > bytes) bytes = h->expected_bytes;
-    if (!start_backup(run, r, arena_strf(r->arena, "bytes=%lld%s", bytes, sum.is_dump ? ",dump=1" : "").p))
-        return r->error.p;
+    struct str tags = arena_strf(r->arena, "bytes=%lld", bytes);
+    if (sum.is_dump) tags = arena_strf(r->arena, "%s,dump=1,volume=%lld", tags.p, (long long)h->expected_bytes);
+    if (!start_backup(run, r, tags.p)) return r->error.p;
     if (!restic_begin_input(r, head)) return r->error.p;
     bool is_fed = true;
     while (is_fed && (status = handover_ask(h, HANDOVER_GET, &r->child)) == RELAY_OK) is_fed = feed(r, &h->piece, &sum);
@@ -206,11 +207,15 @@ static bool read_piece(struct restic *r, struct buf *piece)
     return piece->len > 0;
 }
 
-/* Tells the core the copy's size, from which it estimates the disk that a dump needs. */
+/* Tells the core the copy's size, and for a dump that of its volume. */
 static const char *announce_size(struct offsite_run *run, struct restic *r, struct buf *out)
 {
     if (!restic_run(r, RESTIC_ARGS("ls", "--no-lock", "--json", run->work->copy_id.p), out)) return r->error.p;
-    for (struct str rest = text_of(out); rest.n;) {
+
+    /* The first line describes the snapshot. */
+    struct str rest = text_of(out);
+    run->handover.volume_bytes = layout_read_volume_bytes(str_cut(&rest, '\n'), r->arena);
+    while (rest.n) {
         const struct node *size = json_field(str_cut(&rest, '\n'), "size", r->arena);
         int64_t bytes;
         if (size && text_parse_i64(size->source, &bytes) && bytes > 0) run->handover.announced_bytes = bytes;

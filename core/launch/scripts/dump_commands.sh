@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning and aurora_data
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning, aurora_data and aurora_original_kb
 # Checks a load with the job's own commands: after a restart, `save` must print more than on an empty volume.
 # Needs dump.sh and dump_load.sh.
 
@@ -34,6 +34,15 @@ aurora_exceeds() {
     [ $(($1 - $2)) -gt 8 ]
 }
 
+# A dump without data is right only for a new database, whose volume had about what a new one has.
+aurora_check_empty_dump() {
+    aurora_kb=$(du -sk "$aurora_data/" 2>/dev/null)
+    aurora_kb=${aurora_kb%%[!0-9]*}
+    [ "$aurora_original_kb" -le $((2 * ${aurora_kb:-0} + 1024)) ] ||
+        aurora_fail "the dump has no more than that of an empty volume. Its volume had $aurora_original_kb KB, and the" \
+            "restored one has ${aurora_kb:-0} KB. Check that \"save\" reads the job's data"
+}
+
 # Data may expire, so only the loss of all that the dump had is an error.
 aurora_check() {
     command -v tee >/dev/null && command -v wc >/dev/null || return 0
@@ -45,4 +54,5 @@ aurora_check() {
         aurora_fail "the dump has $aurora_loaded bytes, but \"save\" now prints $aurora_saved, as on an empty volume. So" \
             '"load" has written outside the volume, the server has overwritten its files, or all data has expired'
     fi
+    [ "$aurora_empty" = 0 ] || aurora_exceeds "$aurora_loaded" "$aurora_empty" || aurora_check_empty_dump
 }
