@@ -1,10 +1,13 @@
 /* The list of restic's snapshots, and the input of a child. test/e2e/test_offsite.py runs restic itself. */
 #include "admin/server/config/offsite_file.h"
 #include "admin/server/offsite/layout.h"
+#include "admin/server/offsite/locks.h"
 #include "admin/server/process/child.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -107,6 +110,41 @@ static void errors_show_no_part_of_a_password(void **state)
     arena_release(&a);
 }
 
+static void only_expired_locks_and_those_of_dead_children_are_abandoned(void **state)
+{
+    (void)state;
+    enum { DEAD = 1 << 30 }; /* above any id of Linux */
+    char path[] = "/tmp/restic-children-XXXXXX";
+    close(mkstemp(path));
+    struct utsname own;
+    assert_int_equal(uname(&own), 0);
+
+    const struct {
+        int year, pid;
+        const char *host;
+        uid_t uid;
+        bool is_child, is_abandoned;
+    } cases[] = {
+        { 2999, getpid(), own.nodename, getuid(), true, false },
+        { 2999, DEAD, own.nodename, getuid(), false, false },
+        { 2999, DEAD, own.nodename, getuid(), true, true },
+        { 2999, DEAD, own.nodename, getuid() + 1, true, false },
+        { 2999, DEAD, "another", getuid(), true, false },
+        { 2020, DEAD + 1, "another", getuid(), false, true },
+    };
+    struct arena a = { 0 };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        if (cases[i].is_child) locks_note_child(path, cases[i].pid);
+        struct str lock =
+            arena_strf(&a, "{\"time\":\"%d-01-01T00:00:00.5Z\",\"hostname\":\"%s\",\"pid\":%d,\"uid\":%u}",
+                       cases[i].year, cases[i].host, cases[i].pid, cases[i].uid);
+        assert_int_equal(lock_is_abandoned(path, lock, &a), cases[i].is_abandoned);
+    }
+    assert_false(lock_is_abandoned(path, STR("no lock"), &a));
+    arena_release(&a);
+    assert_int_equal(unlink(path), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +153,7 @@ int main(void)
         cmocka_unit_test(errors_show_no_part_of_a_password),
         cmocka_unit_test(a_rival_is_a_newer_generation_or_one_that_goes_on),
         cmocka_unit_test(closing_the_input_does_not_end_it),
+        cmocka_unit_test(only_expired_locks_and_those_of_dead_children_are_abandoned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
