@@ -11,7 +11,7 @@ bool identifier_valid(struct str s);
 /* Three valid identifiers. False for NULL. */
 bool job_key_valid(const struct api_job_key *k);
 bool job_key_eq(const struct api_job_key *a, const struct api_job_key *b);
-/* Production gets a last copy before its destruction, and more warnings. admin/ui/lib/jobs.js has the same rule. */
+/* Production keeps its secrets after a destruction, and gets more warnings. admin/ui/lib/jobs.js has the same rule. */
 static inline bool job_is_production(const struct api_job_key *k)
 {
     return str_has_prefix(k->environment, "prod");
