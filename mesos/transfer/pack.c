@@ -2,6 +2,7 @@
 
 #include "mesos/transfer/acl.h"
 #include "mesos/transfer/hard_links.h"
+#include "mesos/transfer/sqlite_copy.h"
 #include "mesos/transfer/survey.h"
 #include "mesos/transfer/writer.h"
 
@@ -130,9 +131,41 @@ static bool describe_top(struct archive_entry *e)
     return true;
 }
 
+static bool pack_content_of(struct packer *p, struct archive_entry *e, int fd)
+{
+    static uint8_t piece[64 << 10];
+    off_t size = lseek(fd, 0, SEEK_END);
+    archive_entry_sparse_clear(e);
+    archive_entry_set_size(e, size);
+    struct archive *tar = writer_for(p->writer, e);
+    if (!entry_header_ok(tar, archive_write_header(tar, e))) return entry_fail(p->result, "pack", e, tar);
+    if (p->surveyed) p->surveyed->is_packed = true;
+
+    for (off_t at = 0; at < size;) {
+        ssize_t n = pread(fd, piece, sizeof(piece), at);
+        if (n <= 0) return entry_fail_errno(p->result, "read", e);
+        if (archive_write_data(tar, piece, (size_t)n) < 0) return entry_fail(p->result, "pack", e, tar);
+        at += n;
+    }
+    return archive_write_finish_entry(tar) == ARCHIVE_OK || entry_fail(p->result, "pack", e, tar);
+}
+
+/* The archive gets a consistent copy in place of the database's own bytes. */
+static bool pack_database(struct packer *p, struct archive_entry *e)
+{
+    int fd = sqlite_copy(buf_cstr(&p->path), p->result);
+    if (fd < 0) return !*p->result->error;
+    hard_links_add(&p->links, e);
+    bool ok = pack_content_of(p, e, fd);
+    close(fd);
+    return ok;
+}
+
 static bool pack_entry(struct packer *p, struct archive_entry *e)
 {
     struct copy_result *r = p->result;
+    bool may_change = p->options->is_live && p->writer && archive_entry_filetype(e) == AE_IFREG;
+    if (may_change && sqlite_is_side_file(buf_cstr(&p->path))) return true;
     if (!entry_make_harmless(e, r)) return true;
     archive_entry_unset_atime(e);
     archive_entry_unset_ctime(e);
@@ -149,6 +182,8 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     if (!archive_entry_hardlink(e)) {
         if (archive_entry_filetype(e) == AE_IFREG) status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset);
         if (status < ARCHIVE_OK) return fail_to_read(p);
+        if (may_change && status == ARCHIVE_OK && !b.offset && sqlite_has_header(b.bytes, b.n))
+            return pack_database(p, e);
         hard_links_add(&p->links, e);
     }
 

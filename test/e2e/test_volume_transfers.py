@@ -1,13 +1,16 @@
 """Exports, imports and moves of volumes, from outside."""
+import contextlib
 import gzip
 import json
 import os
 import pty
 import re
 import signal
+import sqlite3
 import stat
 import struct
 import subprocess
+import sys
 import tarfile
 import unittest
 from pathlib import Path
@@ -20,6 +23,26 @@ TIER = "ci"
 
 JOB = {"role": "www-data", "environment": "prod", "name": "db"}
 LOGS_STARTS = "echo start >>data/log; exec sleep 9999"
+
+# Each transaction changes pages all over the file, and keeps the sum at 0. Any error ends it.
+SQLITE_WRITER = """
+import os, random, sqlite3, sys, time
+os.chdir(sys.argv[1])
+os.chroot(".")
+os.setgid(4321)
+os.setuid(4321)
+db = sqlite3.connect(sys.argv[2], timeout=30)
+db.execute(f"pragma journal_mode = {sys.argv[2]}")
+db.execute("create table accounts (id integer primary key, balance, note unique)")
+db.executemany("insert into accounts values (?, 0, randomblob(1000))", [[i] for i in range(3000)])
+db.commit()
+print(flush=True)
+while True:
+    db.executemany("update accounts set balance = balance + ?, note = randomblob(1000) where id = ?",
+                   [(change, random.randrange(3000)) for change in (1, -1) * 10])
+    db.commit()
+    time.sleep(0.02)
+"""
 
 
 def fill(top):
@@ -123,6 +146,40 @@ class CopiesTest(TransferCase):
         found = tree(self.files("db"))
         self.assertEqual((sorted(found), found["program"][0], found["program"][-1]),
                          (["again", "big", "program"], "-rwxr-xr-x", {}))
+
+    @extended
+    @unittest.skipIf(os.geteuid(), "it needs root")
+    def test_a_live_export_of_sqlite_is_consistent(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(size=200))
+        home, copy, modes = self.files("db") / "home", Path(self.c.dir, "copy"), ("delete", "wal")
+        home.mkdir(0o700)
+        os.chown(home, 4321, 4321)
+        upload = b"SQLite format 3\0" + os.urandom(5000)
+        (home / "upload").write_bytes(upload)
+        os.utime(home / "upload", (0, 0))
+        writers = [self.enterContext(subprocess.Popen([sys.executable, "-c", SQLITE_WRITER, home, mode],
+                                                      stdout=subprocess.PIPE)) for mode in modes]
+        for writer in writers:
+            self.addCleanup(writer.kill)
+            writer.stdout.readline()
+
+        for _ in range(int(os.environ.get("EXPORTS", "5"))):
+            self.aurora("volume export --live @db/0 db.tar")
+            subprocess.run("rm -rf copy; mkdir copy; tar -xf db.tar -C copy", shell=True, cwd=self.c.dir, check=True)
+            for mode in modes:
+                with contextlib.closing(sqlite3.connect(copy / "home" / mode)) as db:
+                    self.assertEqual(db.execute("pragma integrity_check").fetchall(), [("ok",)])
+                    self.assertEqual(db.execute("select count(*), sum(balance) from accounts").fetchone(), (3000, 0))
+            with tarfile.open(Path(self.c.dir, "db.tar")) as tar:
+                self.assertEqual({entry.name: entry.uid for entry in tar if entry.isfile()},
+                                 {"./home/delete": 4321, "./home/wal": 4321, "./home/upload": 0})
+            self.assertEqual((copy / "home/upload").read_bytes(), upload)
+        self.assertEqual([writer.poll() for writer in writers], [None, None])
+
+        (home / "upload-wal").touch()
+        self.assertIn("cannot copy the SQLite database ./home/upload",
+                      self.aurora("volume export --live @db/0 db.tar", status=4))
 
     @extended
     def test_a_live_export_of_files_that_come_and_go(self):

@@ -232,5 +232,6 @@ void translate_backup(struct project *p, struct service *s)
         return;
     }
     item_set_text(backup, "while", STR("stopped"));
-    if (!service_is_backend(s)) backup->comment = "\"running\" avoids the stop, but can corrupt SQLite";
+    if (!service_is_backend(s))
+        backup->comment = "\"running\" avoids the stop, but can corrupt any database but SQLite";
 }
