@@ -72,7 +72,8 @@ class DestroyTest(DirectoryCase):
         destroy = "app destroy --with-data www-data/pr-1/store"
         self.assertIn("lacks the grant --destroy www-data/pr-1", self.aurora(f"{destroy} --yes", status=10))
         self.token = strong
-        self.assertRegex(self.aurora(destroy, status=2), "(?s)db, web, nightly.*pr-1.example.test.*db.*kept.*unused.*--yes")
+        self.assertRegex(self.aurora(destroy, status=2),
+                         "(?s)db, web, nightly.*pr-1.example.test.*db.*kept.*unused.*--yes")
         self.assertNotIn("not removed", self.aurora(f"{destroy} --yes"))
 
         self.wait(lambda: not rows.exists(), "the agent has removed the volume")

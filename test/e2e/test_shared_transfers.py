@@ -143,7 +143,8 @@ class CopiesTest(DirectoryCase):
         before = tree(self.scope / "up"), self.running("web")
 
         large = archive(("large", b"x" * (16 << 20)))
-        for data, message in ((large, "too little free space"), (large[:5000], "truncated"), (archive(("../up/x", b"")), "..")):
+        for data, message in ((large, "too little free space"), (large[:5000], "truncated"),
+                              (archive(("../up/x", b"")), "..")):
             self.assertIn(message, self.load("--shared @up", data, status=4))
             self.wait_tidy()
 
