@@ -15,7 +15,6 @@ struct copy_options {
     bool is_live;       /* files may vanish while they are read */
     bool verifies;      /* files_sum is wanted */
     bool for_docker;    /* the volume's group must be able to write it */
-    bool keeps_reserve; /* unused */
     bool keeps_owners;  /* the process may give files away */
 
     /* Outside the volume, and so opened before it becomes the root directory. */

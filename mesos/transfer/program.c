@@ -258,7 +258,6 @@ int transfer_program(int argc, char **argv)
                         .options = { .is_live = getenv(TRANSFER_LIVE) != NULL,
                                      .verifies = getenv(TRANSFER_VERIFY) != NULL,
                                      .for_docker = getenv(TRANSFER_DOCKER) != NULL,
-                                     .keeps_reserve = getenv(TRANSFER_DIRECTORY) == NULL,
                                      .keeps_owners = geteuid() == 0 } };
     if (!c.url || !ticket || (size && !text_parse_i64(str_c(size), &c.options.size_mb))) {
         (void)fputs("aurora-volume: the scheduler runs this on agents, for 'aurora volume'.\n", stderr);

@@ -219,12 +219,15 @@ class Team:
         return self.destruction("--with-data")
 
     def way_back(self) -> Action:
-        """After --with-data. Production has its secrets and a last copy; staging has only its dumps."""
+        """After --with-data. Production takes its secrets and its last copy; staging sets them, and takes a dump."""
         file, db = f"{self.shop.environment}-db.json", self.shop.key("db")
         self.server.save(file, json.dumps(self.shop.db()))
         restore = f"aurora volume restore --yes --job-file {file} {db}/0"
         if self.shop.environment == "prod":
-            secrets = " && ".join(f"aurora secret restore {self.shop.key(name)}" for name in ("db", "site", "word"))
+            # Only a secret that the application has named is deleted.
+            keys = [self.shop.key(name) for name in ("db", "site", "word")]
+            secrets = " && ".join(f"if [[ $(aurora secret list 2>&1) = *'{key} is deleted'* ]]; "
+                                  f"then aurora secret restore {key}; fi" for key in keys)
             return Action("way back", f"{secrets} && {restore}")
 
         dumps = [d for d in self.server.repository.dumps(db) if d.can_load and self.shop.database in d.databases]
