@@ -46,6 +46,8 @@ class Failures(unittest.TestCase):
         self.assertEqual(excused_kinds(did(Kind.CRASH, 150, 151)), {Kind.DUMP, Kind.RESTORE, Kind.REHEARSAL})
         pull = did(Kind.RELEASE, 100, 200, FAILED, "Release 3 failed at job web. The pull of its image was cut off.")
         self.assertTrue(is_excused(pull, did(Kind.CRASH, 150, 151)))
+        lost = did(Kind.RELEASE, 100, 200, FAILED, "Release 3 failed at job migrate, so the outcome is unknown.")
+        self.assertEqual((is_excused(lost, did(Kind.CRASH, 150, 151)), is_excused(lost)), (True, False))
 
         for kind in Kind.POWER_CUT, Kind.CRASH:
             self.assertEqual(excused_kinds(did(kind, 10, 20)) | excused_kinds(did(kind, 201, 210)), set(), kind)

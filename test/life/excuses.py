@@ -12,6 +12,8 @@ SETTLE_S, BOOT_S = 90, 180
 RECOVERY_S = 30  # of a program that has crashed
 STOPPED_S = 180  # of a database, in a restore or a restart
 GIVES_WAY = "gives way to|has given way to"
+# A release fails without evidence that its pull or its batch job has succeeded.
+LOST_STEP = r"(?i)failed.*(\bpull|the outcome is unknown)"
 TRANSFERS = Kind.DUMP, Kind.RESTORE, Kind.REHEARSAL
 
 
@@ -20,11 +22,11 @@ def meets(run: Run, fault: Run, recovery_s: float) -> bool:
 
 
 def is_cut_off(a: Action, run: Run, actions: list[Action]) -> bool:
-    """A power cut ends any command. A crash ends only a transfer or a pull; releases and restarts go on."""
+    """A power cut ends any command. A crash ends only a transfer, a pull or a launch; releases and restarts go on."""
     if any(meets(run, cut, 0) for _, cut in runs_of(actions, Kind.POWER_CUT)):
         return True
 
-    is_fragile = a.kind in TRANSFERS or (a.kind == Kind.RELEASE and re.search(r"(?i)failed.*\bpull", run.output))
+    is_fragile = a.kind in TRANSFERS or (a.kind == Kind.RELEASE and re.search(LOST_STEP, run.output))
     return bool(is_fragile) and any(meets(run, crash, RECOVERY_S) for _, crash in runs_of(actions, Kind.CRASH))
 
 
