@@ -73,7 +73,7 @@ static void note_kill(struct sched *s, const struct status_update *u)
 {
     struct str sidecar;
     const struct task *t = store_task(s->store, member_id_split(u->task_id, &sidecar));
-    if (!t || !u->has_uuid) return;
+    if (!t || !u->has_uuid || status_repeats_memory_kill(u)) return;
 
     struct str job = store_job_of(t)->text;
     struct job_kills *k = kills_of(s, job);

@@ -25,6 +25,18 @@ bool status_blames_machine(const struct status_update *u)
     return status_reports_memory_kill(u) && str_has_prefix(u->message, MESSAGE_MACHINE_OUT_OF_MEMORY);
 }
 
+/* The rest of the message, from these words on. Unset if it lacks them. */
+static struct str message_from(const struct status_update *u, struct str words)
+{
+    const char *at = u->message.n ? memmem(u->message.p, u->message.n, words.p, words.n) : NULL;
+    return (struct str){ at, at ? (uint32_t)(u->message.p + u->message.n - at) : 0 };
+}
+
+bool status_repeats_memory_kill(const struct status_update *u)
+{
+    return status_reports_memory_kill(u) && message_from(u, STR(MESSAGE_KILL_WAS_REPORTED)).p;
+}
+
 struct memory_limit task_memory_limit(const struct task *t, struct str sidecar)
 {
     const struct launch_plan *plan = config_plan(t->config);
@@ -44,9 +56,8 @@ static struct str out_of_memory(const struct status_update *u, const struct task
     struct str text = arena_strf(a, MESSAGE_OUT_OF_MEMORY "%s: %lld MB).", limit.field, (long long)limit.mb);
 
     /* mesos-local adds the status of a Docker task, which task_exit() needs. */
-    struct str exit = u->message;
-    (void)str_cut(&exit, '.');
-    if (!str_has_prefix(exit, " Container exited with status ")) return text;
+    struct str exit = message_from(u, STR(" Container exited with status "));
+    if (!exit.p) return text;
     return utf8_cut(arena_strf(a, "%s%.*s", text.p, STR_ARG(exit)), LIMIT_STATUS_MESSAGE_BYTES);
 }
 

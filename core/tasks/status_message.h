@@ -15,6 +15,8 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 #define MESSAGE_OUT_OF_MEMORY "Memory limit exceeded: the task ran out of memory ("
 /* Begins mesos-local's message, and so the task's, if no limit of the job was the cause. */
 #define MESSAGE_MACHINE_OUT_OF_MEMORY "The machine ran out of memory, and the kernel chose this task."
+/* In mesos-local's message about an end, if it has reported the same kill while the task ran. */
+#define MESSAGE_KILL_WAS_REPORTED " The task has outlasted the kill for a while."
 
 /* The memory that a process of a task may use, and the field of the job that sets it. */
 struct memory_limit {
@@ -27,5 +29,7 @@ struct memory_limit task_memory_limit(const struct task *t, struct str sidecar);
 bool status_reports_memory_kill(const struct status_update *u);
 /* Whether such a kill was for the memory of the whole machine. Only one server tells. */
 bool status_blames_machine(const struct status_update *u);
+/* Whether an earlier update has reported the same kill. */
+bool status_repeats_memory_kill(const struct status_update *u);
 
 #endif

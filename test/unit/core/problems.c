@@ -322,6 +322,18 @@ static void a_machine_that_runs_out_of_memory_blames_no_limit(void **state)
     assert_false(row->has_hit_limit);
 }
 
+static void a_kill_that_ends_its_task_slowly_counts_once(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "web", 1, SERVICE);
+    start(r);
+    kill_for_memory(r, RIG_RUNNING, 1, NULL);
+    kill_for_memory(r, RIG_FAILED, 2,
+                    "Memory limit exceeded." MESSAGE_KILL_WAS_REPORTED " Container exited with status 137");
+
+    assert_int_equal(usage_rows_get(usage_present(r->s), USAGE_OF_JOB, STR("role/prod/web"))->memory_kills, 1);
+}
+
 static void the_end_of_a_task_is_recorded(void **state)
 {
     struct rig *r = *state;
@@ -414,6 +426,7 @@ int main(void)
         RIG_TEST(blocked_drain),
         RIG_TEST(failed_launches_count_only_if_the_job_is_not_at_fault),
         RIG_TEST(a_worker_that_is_killed_for_memory),
+        RIG_TEST(a_kill_that_ends_its_task_slowly_counts_once),
         RIG_TEST(a_machine_that_runs_out_of_memory_blames_no_limit),
         RIG_TEST(the_end_of_a_task_is_recorded),
         RIG_TEST(many_problems_have_few_series),

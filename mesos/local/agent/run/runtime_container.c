@@ -96,17 +96,18 @@ static void on_container_vanished(void *arg)
 }
 
 /* For a Docker task that has exited. Scripts rely on its status, so the message keeps it. */
-static void note_last_memory_kill(struct run *run, int status)
+static void note_last_memory_kill(struct run *run, int status, bool is_new)
 {
     if (status == 0 || run_is_killed(run)) {
         run_report_lost_process(run);
         return;
     }
 
-    char text[128];
+    char text[192];
     const char *cause =
         run->told.shortage == SHORTAGE_OF_MACHINE ? MESSAGE_MACHINE_OUT_OF_MEMORY : "Memory limit exceeded.";
-    (void)snprintf(text, sizeof(text), "%s Container exited with status %d", cause, status);
+    (void)snprintf(text, sizeof(text), "%s%s Container exited with status %d", cause,
+                   is_new ? "" : MESSAGE_KILL_WAS_REPORTED, status);
     run_complain_of_memory(run);
     run_set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_MEMORY,
                     text);
@@ -125,7 +126,7 @@ static void note_memory_kills(struct run *run, const struct container_end *end)
 
     /* A first process that dies slowly has been reported as one that the task survives. */
     if (has_new_kill || (end->status == STATUS_SIGNAL + SIGKILL && !run_is_killed(run)))
-        note_last_memory_kill(run, end->status);
+        note_last_memory_kill(run, end->status, has_new_kill);
 }
 
 static void on_container_end(const struct container_end *end, void *arg)
