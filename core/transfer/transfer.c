@@ -20,7 +20,6 @@
 #include "core/volumes/volume_use.h"
 
 #include <assert.h>
-#include <sys/param.h>
 
 enum {
     RETURN_MS = 20 * 1000, /* enough for an agent's process to restart */
@@ -236,7 +235,8 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
 /* A copy that is larger than the volume gets one that it fills to three quarters, which is below the problem's mark. */
 static void size_volume_for_copy(struct transfer *t)
 {
-    int64_t copy_mb = MIN(transfer_copy_bytes(&t->listed.api) >> 20, INT32_MAX / 2);
+    int64_t copy_mb = transfer_copy_bytes(&t->listed.api) >> 20;
+    if (copy_mb > INT32_MAX / 2) copy_mb = INT32_MAX / 2;
     if (copy_mb > t->wish.volume.size_mb) t->wish.volume.size_mb = copy_mb + copy_mb / 3 + 1;
 }
 

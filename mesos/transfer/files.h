@@ -11,11 +11,11 @@
 #include <stdio.h>
 
 struct copy_options {
-    int64_t size_mb;    /* of the volume that is filled */
-    bool is_live;       /* files may vanish while they are read */
-    bool verifies;      /* files_sum is wanted */
-    bool for_docker;    /* the volume's group must be able to write it */
-    bool keeps_owners;  /* the process may give files away */
+    int64_t size_mb;   /* of the volume that is filled */
+    bool is_live;      /* files may vanish while they are read */
+    bool verifies;     /* files_sum is wanted */
+    bool for_docker;   /* the volume's group must be able to write it */
+    bool keeps_owners; /* the process may give files away */
 
     /* Outside the volume, and so opened before it becomes the root directory. */
     int scratch_fd;       /* a file without a name, or -1 */

@@ -1,6 +1,5 @@
 #include "admin/server/backup/backup_file.h"
 
-#include "admin/server/offsite/locks.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "log/entry/backup.h"

@@ -10,6 +10,9 @@
 
 #include <stdatomic.h>
 
+/* The one file in -backup_dir that is no backup: admin/server/offsite/locks.h. */
+#define LOCKS_CHILDREN_FILE ".restic-children"
+
 #define BACKUP_TEMP_PREFIX "temp_"
 
 /* Appends the message for a value of errno, and returns ERR_NOSPACE, ERR_NOT_FOUND or ERR_IO. */

@@ -7,9 +7,6 @@
 
 #include <sys/types.h>
 
-/* In -backup_dir. */
-#define LOCKS_CHILDREN_FILE ".restic-children"
-
 /* On any thread. A failure is ignored, since the child's lock expires in any case. */
 void locks_note_child(const char *children_path, pid_t pid);
 /* Whether the lock, as `restic cat lock` prints it, has expired or is that of a dead child. */

@@ -1,8 +1,8 @@
 #include "admin/server/offsite/tasks.h"
 
+#include "admin/server/backup/backup_file.h"
 #include "admin/server/backup/state_copy.h"
 #include "admin/server/offsite/layout.h"
-#include "admin/server/offsite/locks.h"
 #include "admin/server/offsite/restic.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
