@@ -10,7 +10,7 @@ from typing import Any
 from .machine import Machine, bash
 from .steps import say
 
-PLACED_LABEL = "aurora.image-volumes"
+KEPT_LABEL = "aurora.image-volumes-kept"
 SANDBOX = "/mnt/mesos/sandbox"
 INSPECT_ALL = "docker ps --quiet | xargs --no-run-if-empty docker inspect --format '{{json .}}'"
 
@@ -22,16 +22,19 @@ def has_files(machine: Machine, directory: str, *tests: str) -> bool:
 def hidden_paths(machine: Machine, container: dict[str, Any]) -> Iterator[str]:
     sources = {mount["Destination"]: mount["Source"] for mount in container["Mounts"]}
     volume = sources.get(f"{SANDBOX}/data") or f"{sources[SANDBOX]}/data"
-    kept = [target for target, source in sources.items()
-            if f"{source}/".startswith(f"{volume}/") or "/aurora-storage/" in source]
-    is_empty = bool(kept) and machine.exists(volume) and not has_files(machine, volume)
+    shared = [target for target, source in sources.items() if "/aurora-storage/" in source]
+    has_volume = machine.exists(volume)
 
     for target, source in sources.items():
-        is_at_risk = is_empty or any(target.startswith(f"{mount}/") for mount in kept)
-        if not is_at_risk or not re.search(r"/[0-9a-f]{64}/_data$", source):
+        if not re.search(r"/[0-9a-f]{64}/_data$", source):
             continue
-        # An older file is the image's, and such a VOLUME is reset at each start.
-        if has_files(machine, source) and not has_files(machine, source, "!", "-newermt", container["Created"]):
+
+        # An older file is the image's. Below `storage`, such a VOLUME is reset at each start.
+        if any(target.startswith(f"{mount}/") for mount in shared):
+            is_kept = not has_files(machine, source, "!", "-newermt", container["Created"])
+        else:
+            is_kept = has_volume
+        if is_kept and has_files(machine, source, "-newermt", container["Created"]):
             yield target
 
 
@@ -41,7 +44,7 @@ def warn(machines: Iterable[Machine]) -> None:
             container = json.loads(line)
             sandbox = next((mount["Source"] for mount in container["Mounts"] if mount["Destination"] == SANDBOX), "")
             task = re.search(r"/executors/([\w.-]+)/", sandbox)
-            if not task or PLACED_LABEL in (container["Config"]["Labels"] or {}):
+            if not task or KEPT_LABEL in (container["Config"]["Labels"] or {}):
                 continue
             for path in hidden_paths(machine, container):
                 say(f"\nWarning: the task {task[1]} on {machine.name} has its files in {path} outside its volume, "

@@ -73,27 +73,6 @@ bool volume_line_next(struct str *lines, struct volume_line *ret)
     return false;
 }
 
-static const char *const outside_words[OUTSIDE_KINDS] = { [OUTSIDE_HIDES] = "hides", [OUTSIDE_BESIDE] = "beside" };
-
-void outside_line_write(struct buf *out, struct outside_line outside)
-{
-    struct str path = printable_notice(outside.path);
-    buf_addf(out, "%.*s %s %.*s\n", STR_ARG(outside.task_id), outside_words[outside.kind], STR_ARG(path));
-}
-
-bool outside_line_next(struct str *lines, struct outside_line *ret)
-{
-    while (lines->n) {
-        struct str line = str_cut(lines, '\n');
-        ret->task_id = str_cut(&line, ' ');
-        struct str word = str_cut(&line, ' ');
-        ret->path = printable_notice(line);
-        for (ret->kind = 0; ret->kind < OUTSIDE_KINDS; ret->kind++)
-            if (ret->path.n && str_eq(word, str_c(outside_words[ret->kind]))) return true;
-    }
-    return false;
-}
-
 const char *output_state_advice(enum output_state state)
 {
     return states[state].advice;

@@ -46,20 +46,6 @@ void volume_line_write(struct buf *out, struct volume_line volume);
 /* Takes the next one from the lines after the first, and skips what it cannot read. Returns false at the end. */
 bool volume_line_next(struct str *lines, struct volume_line *ret);
 
-/* A running task that has written into one of Docker's anonymous volumes, although it has `data` or `storage`. */
-enum outside_kind {
-    OUTSIDE_HIDES,  /* that lies below one of those mounts, so an older version has started the task */
-    OUTSIDE_BESIDE, /* it lies elsewhere or has files of the image, and `data` is empty */
-    OUTSIDE_KINDS
-};
-struct outside_line {
-    struct str task_id, path;
-    enum outside_kind kind;
-};
-void outside_line_write(struct buf *out, struct outside_line outside);
-/* Like volume_line_next(), on the same lines. The path is printable ASCII. */
-bool outside_line_next(struct str *lines, struct outside_line *ret);
-
 /* Why output may be unbounded in this state, and the remedy, without a final period. NULL if nothing is known to be
  * wrong. */
 const char *output_state_advice(enum output_state state);

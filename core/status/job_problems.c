@@ -300,27 +300,6 @@ static struct finding find_full_volume(const struct inquiry *q)
     return (struct finding){ reason, q->s->wall_ms };
 }
 
-static struct finding find_data_outside(const struct inquiry *q)
-{
-    struct outside_line found = volume_outside_writer(q->s, q->j->text);
-    if (!found.task_id.p) return NO_PROBLEM;
-    verdict_expire_within(q->v, MINUTE_MS);
-
-    int instance = store_task(q->s->store, found.task_id)->instance_id;
-    if (found.kind == OUTSIDE_HIDES)
-        return (
-            struct finding){ arena_strf(q->a,
-                                        "Instance %d has its files in %s outside its mount, and no backup has them: "
-                                        "an older version has started it. 'aurora job restart' moves them there.",
-                                        instance, found.path.p),
-                             q->s->wall_ms };
-    return (struct finding){ arena_strf(q->a,
-                                        "The volume of instance %d is empty, and it writes to the image's VOLUME %s, "
-                                        "which a restart may delete. Copy those files out, and mount \"data\" there.",
-                                        instance, found.path.p),
-                             q->s->wall_ms };
-}
-
 static struct finding find_small_volume(const struct inquiry *q)
 {
     const struct store *store = q->s->store;
@@ -453,7 +432,6 @@ static struct finding (*const finders[PROBLEM_KINDS])(const struct inquiry *q) =
     [PROBLEM_IMAGE_GONE] = find_gone_image,
     [PROBLEM_UPDATE_FAILED] = find_failed_update,
     [PROBLEM_UPDATE_STUCK] = find_stuck_update,
-    [PROBLEM_DATA_OUTSIDE_VOLUME] = find_data_outside,
     [PROBLEM_VOLUME_NEARLY_FULL] = find_full_volume,
     [PROBLEM_VOLUME_NOT_GROWN] = find_small_volume,
     [PROBLEM_JOB_CONCENTRATED] = find_concentration,

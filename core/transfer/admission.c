@@ -174,21 +174,6 @@ static bool admit_dump(struct admission *q, const struct task *t)
     return true;
 }
 
-/* A copy would lack the files that the job has elsewhere, and verify all the same. A stop might delete them. */
-static bool has_all_files(struct admission *q, const struct api_persistent_volume *v)
-{
-    struct outside_line outside = volume_outside_writer(q->s, job_key_text(v->job, q->a));
-    const struct task *writer = outside.task_id.p ? store_task(q->s->store, outside.task_id) : NULL;
-    if (!writer || v != store_instance_volume(q->s->store, v->job, v->instance)) return true;
-    if (outside.kind == OUTSIDE_HIDES)
-        return REJECT(q, "The job has files outside its volume. Run 'aurora job restart' first, which moves them in.");
-    if (writer->instance_id != v->instance) return true;
-    return REJECT(q,
-                  "The volume is empty, and the job writes to %.*s. If that is its data, copy it out with 'aurora task "
-                  "exec' before any restart, and mount \"data\" there. If not, put any file into the volume.",
-                  STR_ARG(outside.path));
-}
-
 static bool admit_export(struct admission *q)
 {
     const struct api_persistent_volume *v = find_volume(q);
@@ -198,7 +183,6 @@ static bool admit_export(struct admission *q)
     const struct job *j = store_job(q->s->store, v->job);
     const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
     if (t && q->request->access == ACCESS_DUMP) return admit_dump(q, t);
-    if (!has_all_files(q, v)) return false;
 
     q->order->spares_instance = q->order->is_live || v != store_instance_volume(q->s->store, v->job, v->instance);
     return may_stop(q);
@@ -249,8 +233,6 @@ static bool admit_move(struct admission *q)
     /* A move would settle the choice, perhaps for the older data. */
     struct str undecided = volume_transfer_obstacle(q->s, v->job, v->instance);
     if (undecided.p) return REJECT(q, "%s.", undecided.p);
-
-    if (!has_all_files(q, v)) return false;
 
     q->order->api.source_id = v->id;
     q->order->wish.leaves_agent = true;

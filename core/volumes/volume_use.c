@@ -86,82 +86,15 @@ static void note_use(struct sched *s, const struct api_persistent_volume *v, int
         job_changed(s, v->job);
 }
 
-/* ---------------- tasks that write outside their volumes ---------------- */
-
-struct outside_report {
-    struct map_link by_job; /* first member */
-    struct outside_line line;
-    int64_t reported_ms; /* on the monotonic clock */
-    struct arena arena;
-};
-
-static void forget_outside(struct sched *s, struct outside_report *r)
-{
-    map_remove(&s->volumes->outside, &r->by_job);
-    arena_release(&r->arena);
-    free(r);
-}
-
-struct outside_line volume_outside_writer(const struct sched *s, struct str job)
-{
-    const struct outside_report *r = (struct outside_report *)map_find(&s->volumes->outside, job);
-    bool is_recent = r && s->mono_ms - r->reported_ms < VOLUME_REPORT_KEPT_MS;
-    const struct task *t = is_recent ? store_task(s->store, r->line.task_id) : NULL;
-    return t && t->status == API_SCHEDULE_STATUS_RUNNING ? r->line : (struct outside_line){ 0 };
-}
-
-static void note_outside(struct sched *s, struct outside_line line)
-{
-    const struct task *t = store_task(s->store, line.task_id);
-    if (!t || t->status != API_SCHEDULE_STATUS_RUNNING) return;
-    struct str job = job_key_text(task_job(t), &s->step.scratch);
-
-    /* Keep to one task of a job, so that its problem does not change with each report. */
-    struct str known = volume_outside_writer(s, job).task_id;
-    if (known.p && !str_eq(known, t->id)) return;
-    if (!known.p) job_changed(s, task_job(t));
-
-    struct outside_report *r = (struct outside_report *)map_find(&s->volumes->outside, job);
-    if (r) forget_outside(s, r);
-    r = xcalloc(1, sizeof(*r));
-    r->line = (struct outside_line){ arena_str(&r->arena, t->id), arena_str(&r->arena, line.path), line.kind };
-    r->reported_ms = s->mono_ms;
-    map_add(&s->volumes->outside, &r->by_job, arena_str(&r->arena, job));
-}
-
-static void note_all_outside(struct sched *s, struct str lines)
-{
-    struct outside_line line;
-    for (int n = 0; n < OUTPUT_MAX_VOLUMES && outside_line_next(&lines, &line); n++) note_outside(s, line);
-
-    struct outside_report *oldest = (struct outside_report *)s->volumes->outside.first;
-    if (oldest && s->mono_ms - oldest->reported_ms > VOLUME_REPORT_KEPT_MS) forget_outside(s, oldest);
-}
-
-/* For a volume in the present report, which would also have named its task. */
-static void forget_if_not_repeated(struct sched *s, const struct api_persistent_volume *v)
-{
-    if (!s->volumes->outside.first) return;
-    struct outside_report *r =
-        (struct outside_report *)map_find(&s->volumes->outside, job_key_text(v->job, &s->step.scratch));
-    const struct task *t = r && r->reported_ms != s->mono_ms ? store_task(s->store, r->line.task_id) : NULL;
-    if (!t || v != store_instance_volume(s->store, v->job, t->instance_id) || r->line.kind != OUTSIDE_BESIDE) return;
-    forget_outside(s, r);
-    job_changed(s, v->job);
-}
-
 /* ---------------- events ---------------- */
 
 void volume_use_on_report(struct sched *s, struct str lines)
 {
-    note_all_outside(s, lines);
-
     struct volume_line line;
     for (int n = 0; n < OUTPUT_MAX_VOLUMES && volume_line_next(&lines, &line); n++) {
         const struct api_persistent_volume *v = store_volume(s->store, line.id);
         if (!v || !volume_is_kept(v) || v->incomplete) continue;
         note_use(s, v, line.used_bytes);
-        forget_if_not_repeated(s, v);
     }
     expire_reports(s, &s->volumes->expiry);
 }
@@ -181,7 +114,6 @@ void volume_use_release(struct sched *s)
 {
     struct map *all = &s->volumes->measured;
     sched_timer_cancel(s, &s->volumes->expiry);
-    while (s->volumes->outside.first) forget_outside(s, (struct outside_report *)s->volumes->outside.first);
     while (all->first) {
         struct map_link *m = all->first;
         map_remove(all, m);

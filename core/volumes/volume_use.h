@@ -16,8 +16,4 @@ int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_vol
 /* Of its size; 0 if there is no recent report. */
 int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
 
-/* A running task of the job that writes outside its volume, if there is a recent report of one. Otherwise its id is
- * unset. `job` is the key as text. */
-struct outside_line volume_outside_writer(const struct sched *s, struct str job);
-
 #endif

@@ -22,7 +22,6 @@ struct volumes {
     struct sched_timer sweep;  /* set while there may be records of deleted volumes */
     struct map measured;       /* struct measured_volume; the oldest report comes first */
     struct sched_timer expiry; /* of those */
-    struct map outside;        /* struct outside_report; likewise */
 };
 
 /* The last check of an idle volume (volume_check.h). Zero-initialized. */

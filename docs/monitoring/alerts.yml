@@ -163,11 +163,11 @@ groups:
         annotations:
           summary: "A volume of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} lacks a good off-site copy ({{ $labels.kind }})."
       - alert: AuroraVolumeProblem
-        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"data_outside_volume|volume_nearly_full|volume_not_grown"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"volume_nearly_full|volume_not_grown"}[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A volume of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} is too small, or misses its data ({{ $labels.kind }})."
+          summary: "A volume of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} is too small ({{ $labels.kind }})."
       - alert: AuroraRunFailed
         expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"run_failed|run_overdue"}[3m])) > 0
         labels: {severity: warning}

@@ -1,7 +1,6 @@
 #include "mesos/output/volume_meter.h"
 
 #include "mesos/output/disk_use.h"
-#include "mesos/output/outside.h"
 #include "mesos/output/paths.h"
 
 #include "core/base/uuid.h"
@@ -22,7 +21,6 @@ static void measure_volumes(void *meter)
     }
 
     buf_reset(&m->next_lines);
-    outside_find(m->work_dir, &m->next_lines);
     for (size_t i = 0, n = 0; i < found.gl_pathc && n < OUTPUT_MAX_VOLUMES; i++) {
         /* The ids of Aurora's volumes are UUIDs. */
         struct str id = str_c(strrchr(found.gl_pathv[i], '/') + 1);

@@ -1,4 +1,4 @@
-"""An image's VOLUME never hides `data` or `storage`, and a volume has one writer whatever Docker says."""
+"""An image's VOLUME lies on `data` or `storage`, and a volume has one writer whatever Docker says."""
 import json
 import os
 import signal
@@ -29,6 +29,8 @@ TIER = "full"
 ON_MESOS = "TEST_MESOS_BIN" in os.environ
 ENGINE = Engine("docker")
 IMAGE = "localhost/volumes:1"
+# The last release that gives a job with `data` anonymous volumes.
+RESETS_VOLUMES = "3b76c107"
 VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
 IDLE = "trap exit TERM; sleep 9999 & wait"
 # Each start adds a line to a file in each VOLUME.
@@ -44,6 +46,16 @@ def setUpModule():
     ENGINE.run("run", "--name=setup", "--network=none", BUSYBOX, "sh", "-c", setup)
     ENGINE.run("commit", f"--change=VOLUME {json.dumps(VOLUMES)}", "setup", IMAGE)
     ENGINE.run("rm", "setup")
+
+
+def add_edition(name: str, files: dict[str, str]) -> str:
+    """An image with those files in each of two VOLUMEs."""
+    writes = "".join(f"mkdir -p $(dirname {path}); echo {text} >{path}; " for path, text in files.items())
+    setup = f"for d in /srv/modules /beside; do mkdir -p $d; cd $d; {writes} done; chown -R 1234:1234 /srv/* /beside"
+    ENGINE.run("run", "--name=setup", "--network=none", BUSYBOX, "sh", "-c", setup)
+    ENGINE.run("commit", '--change=VOLUME ["/srv/modules", "/beside"]', "setup", f"localhost/edition:{name}")
+    ENGINE.run("rm", "setup")
+    return f"localhost/edition:{name}"
 
 
 def newest_container():
@@ -63,11 +75,6 @@ def starts():
     """As each VOLUME has counted them."""
     wait_until(lambda: inside("cat /srv-beside/log || true"), DEADLINE_S)
     return [inside(f"cat {path}/log").count("start") for path in VOLUMES]
-
-
-def problems(cluster):
-    found = cluster.rpc("getClusterStatus")["result"]["clusterStatusResult"].get("problems", [])
-    return " ".join(json.dumps(problem) for problem in found if "data_outside_volume" in json.dumps(problem))
 
 
 class AgentTest(TransferCase):
@@ -96,14 +103,40 @@ class AgentTest(TransferCase):
         self.aurora(f"job run @{name}", {field: value for field, value in job.items() if value is not None})
 
     @in_ci
-    def test_a_volume_below_data_lies_on_it(self):
+    def test_each_volume_lies_on_data(self):
         self.start()
         self.run_job()
         self.aurora("job restart @db")
-        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(starts(), [2, 2, 2, 2])
         self.assertEqual(inside("cat /srv/modules/index.js; stat -c '%u:%g %a' /srv/db /srv/db/wal"),
                          "code\n1234:1234 750\n1234:1234 755\n")
         self.assertEqual((self.files("db") / "deep/er/log").read_text(), "start\n" * 2)
+
+    def test_a_corrected_mount_shows_the_same_files(self):
+        self.start()
+        for name, mount in ("at", "/srv/db"), ("above", "/srv"), ("within", "/srv/db/wal"):
+            with self.subTest(name):
+                self.run_job(name, data={"size": 50, "mount": "/svr"})
+                inside("echo row >/srv/db/wal/rows")
+                self.run_job(name, data={"size": 50, "mount": mount})
+                self.assertEqual(inside("cat /srv/db/wal/rows; stat -c %u /srv/db/wal"), "row\n1234\n")
+                self.assertTrue((self.files(name) / Path("/srv/db/wal/rows").relative_to(mount)).exists())
+                self.aurora(f"job killall @{name}")
+
+    def test_unchanged_files_follow_the_image(self):
+        def run(image, command):
+            self.aurora("job run @db", service(IDLE, docker={"image": image}, data={"size": 50, "mount": "/srv"}))
+            container = ENGINE.run("ps", "--quiet", f"--filter=ancestor={image}").strip()
+            return [ENGINE.run("exec", f"--workdir={path}", container, "sh", "-c", command).split()
+                    for path in ("/srv/modules", "/beside")]
+
+        self.start()
+        run(add_edition("1", {"lib/code": "first", "gone/deep/file": "first", "settings": "first", ".keep": "first"}),
+            "echo edited >settings; echo own >lib/upload")
+        found = run(add_edition("2", {"lib/code": "second", "settings": "second", "new": "second"}),
+                    "grep -r . * | sort; ls -A; stat -c %u . new")
+        expected = "lib/code:second lib/upload:own new:second settings:edited lib new settings 1234 1234"
+        self.assertEqual(found, [expected.split()] * 2)
 
     def test_below_one_of_several_mounts_and_below_storage(self):
         self.start()
@@ -183,13 +216,13 @@ class AgentTest(TransferCase):
         give_helpers(self.c)
         agent.spawn()
         self.aurora("job restart @db")
-        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(starts(), [2, 2, 2, 2])
 
         # The agent removes the containers much later. The first one has files too, which are out of date.
         wrapper = Path(agent.settings).with_name("helpers") / "docker"
         for container in ENGINE.run("ps", "--quiet", "--filter=status=exited").split():
             subprocess.run([wrapper, "-H", "unix:///run/docker.sock", "rm", "-v", container], check=True)
-        self.assertEqual((starts(), inside("cat /srv/db/wal/rows")), ([2, 2, 1, 1], "row\n"))
+        self.assertEqual((starts(), inside("cat /srv/db/wal/rows")), ([2, 2, 2, 2], "row\n"))
 
 
 @in_ci
@@ -214,7 +247,7 @@ class WrapperTest(unittest.TestCase):
         subprocess.run([program or self.dir / "helpers/docker", "-H", "unix:///run/docker.sock", *words], cwd=sandbox,
                        check=True, stdout=subprocess.DEVNULL)
 
-    def launch(self, program: str = "") -> tuple[str, Path]:
+    def launch(self, *options: str, program: str = "") -> tuple[str, Path]:
         """Returns the container's name, and the directory of its records."""
         run = str(uuid.uuid4())
         records, sandbox = self.dir / "agent/meta/slaves/latest/frameworks/f/executors/db/runs" / run, self.dir / run
@@ -225,7 +258,8 @@ class WrapperTest(unittest.TestCase):
         self.addCleanup(subprocess.run, ["umount", "--lazy", sandbox / "data"], check=True)
 
         self.call("run", "-v", f"{sandbox}:/mnt/mesos/sandbox:rw", "-v", f"{sandbox}/data:/srv:rw", "--net", "none",
-                  "--name", f"mesos-{run}", "--detach", IMAGE, "sh", "-c", IDLE, program=program, sandbox=sandbox)
+                  "--name", f"mesos-{run}", "--detach", *options, IMAGE, "sh", "-c", IDLE, program=program,
+                  sandbox=sandbox)
         return f"mesos-{run}", records
 
     def test_the_successor_of_an_older_task_has_its_files(self) -> None:
@@ -246,8 +280,16 @@ class WrapperTest(unittest.TestCase):
                 self.call("stop", "-t", "5", new)
                 self.call("rm", "-v", new)
 
+    def test_the_files_beside_the_mount_of_a_task_of_0_10_are_rescued(self) -> None:
+        old, _ = self.launch("--label=aurora.image-volumes=yes", program="docker")
+        inside("echo row >/srv-beside/rows; echo upload >/srv/modules/upload")
+        self.start_agent()
+        self.call("stop", "-t", "5", old)
+        self.launch()
+        self.assertEqual(inside("cat /srv-beside/rows /srv/modules/*"), "row\ncode\nupload\n")
+
     def test_files_that_were_not_rescued_outlast_their_container(self) -> None:
-        old, records = self.launch(program="docker")
+        old, records = self.launch("--label=aurora.image-volumes=yes", program="docker")
         inside("echo old >/srv/db/rows")
         rows = anonymous_volume(old, "/srv/db") / "rows"
         ENGINE.run("kill", old)
@@ -260,9 +302,12 @@ class WrapperTest(unittest.TestCase):
         self.call("rm", "-f", "-v", old)
         self.assertEqual((rows.read_text(), inside("cat /srv/db/rows")), ("old\n", "new\n"))
 
-        scratch = anonymous_volume(new, "/srv-beside")
-        self.call("stop", "-t", "5", new)
-        self.call("rm", "-v", new)
+    def test_the_anonymous_volumes_of_a_task_without_data_are_removed(self) -> None:
+        self.start_agent()
+        self.call("run", "--net", "none", "--name", "mesos-web", "--detach", IMAGE, "sh", "-c", IDLE, sandbox=self.dir)
+        scratch = anonymous_volume("mesos-web", "/srv-beside")
+        self.call("stop", "-t", "5", "mesos-web")
+        self.call("rm", "-v", "mesos-web")
         self.assertEqual((scratch.exists(), ENGINE.containers()), (False, []))
 
 
@@ -274,8 +319,8 @@ class ServerTest(Case):
         self.program = self.c.programs / "mesos-local.once"
         self.present = self.program.read_text()
 
-    def start_under_0_9(self, command=COUNTS, **fields):
-        self.program.write_text(self.present.replace(str(self.c.build), build_release(HIDES_VOLUMES)))
+    def start_under(self, release, command=COUNTS, **fields):
+        self.program.write_text(self.present.replace(str(self.c.build), build_release(release)))
         self.c.start()
         self.deploy("db", command, docker={"image": IMAGE}, **fields)
         wait_until(lambda: inside("find /srv/db /srv-beside -name log"), DEADLINE_S)
@@ -291,35 +336,48 @@ class ServerTest(Case):
         (path,) = self.c.work_dir.glob("volumes/*/roles/*/*")
         return path.resolve()
 
-    def test_the_files_of_an_older_task_are_reported_and_rescued(self):
-        self.start_under_0_9(data={"size": 50, "mount": "/srv"})
+    def test_the_files_of_an_older_task_are_rescued(self):
+        self.start_under(HIDES_VOLUMES, data={"size": 50, "mount": "/srv"})
         inside("echo row >/srv/db/wal/rows; chown 77:78 /srv/db/wal/rows")
         (self.volume() / "db/stale").touch()
-        beside = anonymous_volume(newest_container(), "/srv-beside")
         self.upgrade()
-        self.assertIn("/srv/d", wait_until(lambda: problems(self.c), DEADLINE_S))
-
         self.restart()
-        self.assertEqual(starts(), [2, 2, 1, 1])
+        self.assertEqual(starts(), [2, 2, 2, 2])
         self.assertEqual(inside("ls /srv/db; stat -c '%u:%g %a' /srv/db /srv/db/wal/rows"),
                          "log\nwal\n1234:1234 750\n77:78 644\n")
         self.assertEqual(len(list(self.volume().glob("db.hidden.*/stale"))), 1)
-        self.assertEqual((beside / "log").read_text(), "start\n")
-        wait_until(lambda: not problems(self.c), DEADLINE_S)
+
+    def test_the_way_back_to_0_10_and_forward_again_loses_no_file(self):
+        self.start_under(RESETS_VOLUMES, data={"size": 50, "mount": "/srv"})
+        inside("touch /srv-beside/first /srv/modules/first")
+        earlier = self.program.read_text()
+        self.upgrade()
+        self.restart()
+
+        with self.c.mesos_down(signal.SIGHUP):
+            self.program.write_text(earlier)
+        self.restart()
+        inside("test -f /srv-beside/first && touch /srv-beside/second /srv/modules/second")
+
+        # That version resets a VOLUME with files of the image, so there the log would have two versions.
+        (self.volume() / "modules/log").unlink()
+        self.upgrade()
+        self.restart()
+        self.assertEqual(inside("ls /srv-beside; ls /srv/modules").split(),
+                         ["first", "log", "second", "first", "index.js", "log", "second"])
 
     def test_storage_is_merged(self):
-        self.start_under_0_9(storage={"up": "/srv"})
+        self.start_under(HIDES_VOLUMES, storage={"up": "/srv"})
         inside("echo row >/srv/db/wal/rows")
         (shared,) = self.c.work_dir.glob("storage/aurora-storage/*/prod/up")
         (shared / "db/wal").mkdir()
         (shared / "db/wal/other").write_text("other\n")
         self.upgrade()
-        wait_until(lambda: problems(self.c), DEADLINE_S)
         self.restart()
         wait_until(lambda: inside("cat /srv/db/wal/* || true") == "other\nrow\n", DEADLINE_S)
 
     def test_files_that_docker_cannot_list_are_not_taken_for_none(self):
-        self.start_under_0_9(data={"size": 50, "mount": "/srv"}, files={"a": {"text": "a", "mount": "/etc/a.conf"}})
+        self.start_under(HIDES_VOLUMES, data={"size": 50, "mount": "/srv"}, files={"a": {"text": "a", "mount": "/etc/a.conf"}})
         inside("echo row >/srv/db/rows")
         with self.c.mesos_down(signal.SIGKILL):
             (container,) = ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()
@@ -334,7 +392,7 @@ class ServerTest(Case):
 
     def reboot_with_a_full_disk(self):
         """Returns the checksum of the rows, and the volume."""
-        self.start_under_0_9(data={"size": 50, "mount": "/srv"})
+        self.start_under(HIDES_VOLUMES, data={"size": 50, "mount": "/srv"})
         inside("head -c 3000000 /dev/urandom >/srv/db/rows")
         rows, volume = inside("md5sum /srv/db/rows"), self.volume()
         with self.c.mesos_down(signal.SIGKILL):
@@ -369,9 +427,8 @@ class ServerTest(Case):
 
     def test_a_mount_that_misses_the_volume(self):
         writes = f"echo start >>/srv-beside/log; {IDLE}"
-        self.start_under_0_9(writes, data={"size": 50, "mount": "/data"})
+        self.start_under(HIDES_VOLUMES, writes, data={"size": 50, "mount": "/data"})
         self.upgrade()
-        self.assertRegex(wait_until(lambda: problems(self.c), DEADLINE_S), "is empty.* /srv-beside")
         for n in 2, 3:
             self.restart()
             wait_until(lambda n=n: inside("cat /srv-beside/log") == "start\n" * n, DEADLINE_S)
@@ -380,15 +437,6 @@ class ServerTest(Case):
         self.aurora("job", "killall", f"{self.ROLE}/prod/db")
         self.deploy("db", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/srv-beside"})
         wait_until(lambda: inside("cat /srv-beside/log") == "start\n" * 4, DEADLINE_S)
-
-        self.deploy("new", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/data"})
-        wait_until(lambda: "prod/new" in problems(self.c), DEADLINE_S)
-
-        # An archive would be empty, and its stop would delete the files.
-        refusal = self.aurora("volume", "export", "--stop", f"{self.ROLE}/prod/new/0", "-", status=10)
-        self.assertIn(b"the job writes to /srv-beside", refusal.stderr)
-        inside("touch /data/first")
-        wait_until(lambda: "prod/new" not in problems(self.c), DEADLINE_S)
 
     def test_the_user_of_an_image_can_list_its_volume(self):
         self.c.start()
@@ -442,7 +490,6 @@ class PackagesTest(one_server.ServerTest):
         for option in "--dry-run", "":
             self.assertRegex(self.type(f"sudo aurora-setup upgrade {option}"),
                              "shop-prod-db-0.* /var/lib/postgresql/data")
-        self.until("the problem", lambda: "/var/lib/postgresql/data" in self.type("aurora status", None))
         for _ in range(2):
             self.type("aurora job restart shop/prod/db")
             self.assertEqual(self.type(f"{psql} 'select count(*) from orders'").strip(), "500")

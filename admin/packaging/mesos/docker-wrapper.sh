@@ -139,7 +139,7 @@ add_mount_options() {
   for ((at += 2; at < $#; at++)); do [[ ${words[at]} == --* ]] || break; done
 
   found=$(prepare_launch "$name" "${words[at]}" "${@:4:at-3}") || return
-  options+=("--label=$placed_label=yes")
+  options+=("--label=$placed_label=yes" "--label=$kept_label=yes")
   [[ ! $found ]] || mapfile -t -O ${#options[@]} options <<<"$found"
 }
 

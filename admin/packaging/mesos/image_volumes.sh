@@ -1,15 +1,20 @@
 # shellcheck shell=bash disable=SC2154 # the caller sets $engine, the words that call Docker or Podman
-# Keeps an image's VOLUME from hiding a task's `data` or `storage`, under mesos-local and on a Mesos agent.
+# Puts each VOLUME of an image on the task's `data` or `storage`, under mesos-local and on a Mesos agent.
 #
 # Docker mounts an anonymous volume at each VOLUME that has no mount of its own, and deletes it with the container. So a
-# VOLUME below such a mount gets the matching subdirectory, unless the image ships files in it.
+# VOLUME below such a mount gets the matching subdirectory, and any other one a directory of the task's volume.
 #
 # This runs as root in directories that a job writes. It changes only its current directory, which enter() has checked.
 
-# A container without this label was started by version 0.9.0 or older, and may have its files in anonymous volumes.
+# A container without this label was started by version 0.9.0 or older, whose anonymous volumes also hide `storage`.
 placed_label=aurora.image-volumes
-# In a volume or a shared directory: the files of such containers, by the path of their VOLUME.
+# One without this label was started by version 0.10.0 or older, and may have the files of `data` in anonymous volumes.
+kept_label=aurora.image-volumes-kept
+# In a volume: the VOLUMEs that no mount covers, by their paths. Version 0.10.0 mounts them from there too. The files of
+# an anonymous volume also pass through it, in a volume or a shared directory.
 rescued=.aurora-rescued
+# In a volume: for each VOLUME, the list of the files that it has got from an image.
+lists=$rescued/.image-files
 # A volume has this link from the beginning of a rescue to its success. aurora-volume copies no such volume.
 rescuing=.aurora-rescuing
 pins=/run/aurora-pins
@@ -78,7 +83,7 @@ lacks_files() (
   "${engine[@]}" cp "$1:$2" - 2>/dev/null | tar -tv 2>/dev/null | awk '!/^d/ { exit 1 }'
 )
 
-# ---------------- the files of a container that an older version has started ----------------
+# ---------------- moving files ----------------
 
 # move_entries BASE FROM TO: merges one directory into another. An entry whose name is taken stays where it is.
 move_entries() (
@@ -95,12 +100,21 @@ move_entries() (
   done
 )
 
-# Moves the rescued files of the VOLUME $1 to their place below `base`. It may be interrupted and repeated.
+# collide FROM TO: whether two directories of the volume have a file of the same name. They may be two versions of a
+# database, which must not mix.
+collide() {
+  [[ $(find "$volume/$1" "$volume/$2" ! -type d -printf '%P\0' 2>/dev/null | LC_ALL=C sort -z | uniq -zd | head -c 1) ]]
+}
+
+# Moves the files of the path $1 from $rescued to their place below `base`. It may be interrupted and repeated.
 settle() (
   [[ -d $base/$rescued$1 ]] || exit 0
   enter "$base" "$rescued$1" && exec {files}<. && enter "$base" "$below" || exit
-  chown --reference="/proc/self/fd/$files" . && chmod --reference="/proc/self/fd/$files" .
-  move_entries "$base" "$rescued$1" "$below" && enter "$base" "$rescued${1%/*}" || exit
+  if [[ $base != "$volume" ]] || ! collide "$rescued$1" "$below"; then
+    chown --reference="/proc/self/fd/$files" . && chmod --reference="/proc/self/fd/$files" .
+    move_entries "$base" "$rescued$1" "$below" || exit
+  fi
+  enter "$base" "$rescued${1%/*}" || exit
 
   # What is left must not be merged again later.
   rmdir -- "${1##*/}" 2>/dev/null || mv -T -- "${1##*/}" "${1##*/}.$(date +%s%N)" || exit
@@ -111,10 +125,86 @@ settle() (
   rmdir "$base/$rescued" 2>/dev/null || :
 )
 
-# Two versions of a database must not mix, so what the anonymous volume has hidden in a volume gets another name.
+# ---------------- the files that an image has in a VOLUME ----------------
+
+# The name in $lists for the VOLUME $1.
+list_name() {
+  sha256sum <<<"$1" | head -c 32
+}
+
+has_list() {
+  [[ $base == "$volume" && -f $volume/$lists/$(list_name "$1") ]]
+}
+
+# Prints DIRECTORY//NAME//STATE for all below the current directory. A file that is written gets another state.
+describe_files() {
+  find . -mindepth 1 -depth -type d -printf '%h//%f//d\0' -o -type l -printf '%h//%f//l %l\0' -o -printf '%h//%f//%y %s %Ts\0'
+}
+
+# remove_names DIRECTORY NAME...: the directory's path has no link. Directories with files stay.
+remove_names() {
+  (($# > 1)) && cd -P -- "$1" && [[ $(env pwd -P) == "$1" ]] || return 0
+  printf '%s\0' "${@:2}" | xargs -0 rm -df -- 2>/dev/null || :
+}
+
+# Removes from `below` what the VOLUME $1 has got from an image, unless the job has changed it.
+remove_unchanged() (
+  has_list "$1" || exit 0
+  declare -A listed=()
+  mapfile -td '' entries <"$volume/$lists/$(list_name "$1")" && enter "$volume" "$below" || exit
+  for entry in "${entries[@]}"; do listed[$entry]=yes; done
+
+  top=$(env pwd -P) directory=. names=()
+  mapfile -td '' entries < <(describe_files)
+  for entry in "${entries[@]}"; do
+    [[ ${listed[$entry]-} ]] || continue
+    if [[ ${entry%%//*} != "$directory" ]]; then
+      remove_names "$top${directory#.}" "${names[@]}"
+      directory=${entry%%//*} names=()
+    fi
+    entry=${entry#*//}
+    names+=("${entry%%//*}")
+  done
+  remove_names "$top${directory#.}" "${names[@]}"
+)
+
+# Unpacks the helper's VOLUME $1 into the current directory, without what other mounts cover. Like an import, it drops
+# devices and set-id bits.
+unpack_image_files() (
+  set -o pipefail
+  covered=()
+  for target in "${!sources[@]}"; do [[ $target != "$1"/* ]] || covered+=("--exclude=${1##*/}${target#"$1"}"); done
+  "${engine[@]}" cp "$helper:$1/" - | tar -xp --numeric-owner --anchored --no-wildcards "${covered[@]}" || exit
+  find . -type b,c -delete -o -type f -perm /6000 -exec chmod ug-s {} + || exit
+  ((EUID == 0)) || chmod -R a+rwX ./"${1##*/}"
+)
+
+# follow_image PATH, with a helper of `image`: gives `below` the files that the image has at PATH, in place of those of
+# an earlier image. What the job has written stays. It may be interrupted and repeated.
+follow_image() (
+  list=$(list_name "$1") heading="${image#sha256:} $below"
+  enter "$volume" "$lists" || exit
+  [[ ! -f $list || ! -d $volume$below ]] || ! IFS= read -rd '' first <"$list" || [[ $first != "$heading" ]] || exit 0
+
+  # No other user can enter this directory, and put a link in the way.
+  rm -rf new && mkdir -m 700 new && enter . new && [[ -O . ]] && exec {new}<. && unpack_image_files "$1" || exit
+  files=$lists/new/${1##*/}
+  enter "$volume" "$files" && { printf '%s\0' "$heading" && describe_files; } >"/proc/self/fd/$new/.$list" || exit
+
+  exec {top}<. && enter "$volume" "$below" || exit
+  if [[ $(find . -maxdepth 0 -empty -user $EUID) ]]; then
+    chown --reference="/proc/self/fd/$top" . && chmod --reference="/proc/self/fd/$top" . || exit
+  fi
+  remove_unchanged "$1" && move_entries "$volume" "$files" "$below" || exit
+  enter "$volume" "$lists" && sync -f . && mv -T "/proc/self/fd/$new/.$list" "$list" && rm -rf new
+)
+
+# ---------------- the files of a container that an older version has started ----------------
+
+# set_aside PATH [SUFFIX]: two versions of a database must not mix, so what an anonymous volume has hidden gets another name.
 set_aside() (
   enter "$base" "${1%/*}" || exit
-  [[ ! -e ${1##*/} ]] || rmdir -- "${1##*/}" 2>/dev/null || mv -T -- "${1##*/}" "${1##*/}.hidden.$(date +%s%N)"
+  [[ ! -e ${1##*/} ]] || rmdir -- "${1##*/}" 2>/dev/null || mv -T -- "${1##*/}" "${1##*/}${2:-.hidden.$(date +%s%N)}"
 )
 
 # take_files CONTAINER PATH SOURCE: the anonymous volume at PATH becomes a directory below $rescued, whole or not at all.
@@ -138,9 +228,13 @@ take_files() (
   keeps_owners=()
   [[ $("${engine[@]}" --version) != [Pp]odman* ]] || keeps_owners=(--archive=false)
   mkdir .partial || exit
-  if "${engine[@]}" cp "$1:$2" - | "${engine[@]}" cp "${keeps_owners[@]}" - "$helper:/.base/$rescued${2%/*}/.partial"; then
+
+  # The engine's archive would also have what is mounted below the VOLUME.
+  pack=("${engine[@]}" cp "$1:$2" -) top=${2##*/}
+  ((EUID != 0)) || [[ ! -d $3 ]] || pack=(tar -c --numeric-owner -C "${3%/*}" _data) top=_data
+  if "${pack[@]}" | "${engine[@]}" cp "${keeps_owners[@]}" - "$helper:/.base/$rescued${2%/*}/.partial"; then
     enter . .partial && exec {partial}<. && sync -f . && enter "$base" "$rescued${2%/*}" || exit
-    mv -T "/proc/self/fd/$partial/${2##*/}" "./${2##*/}" && rmdir .partial
+    mv -T "/proc/self/fd/$partial/$top" "./${2##*/}" && rmdir .partial
   else
     rm -rf .partial
     exit 1
@@ -149,49 +243,69 @@ take_files() (
 
 # rescue_volume CONTAINER PATH SOURCE, with a helper.
 rescue_volume() {
-  # The older version has reset such a VOLUME at each start, and this one does too.
-  ! has_files "$helper" "$2" || return 0
+  local has_image_files='' hidden
+  ! has_files "$helper" "$2" || has_image_files=yes
 
+  # Below `storage`, such a VOLUME is reset at each start.
+  [[ $base == "$volume" || ! $has_image_files ]] || return 0
+
+  hidden=.hidden.$(date +%s%N)
   if [[ ! -r ${3%/*} || -d $3 ]] && ! lacks_files "$1" "$2"; then
-    [[ $base != "$volume" || ! $below ]] || set_aside "$below" || return
+    [[ $base != "$volume" ]] || { remove_unchanged "$2" && set_aside "$below" "$hidden"; } || return
     take_files "$@" || return
   fi
-  [[ ! $below ]] || settle "$2" || return
+  [[ $below == "/$rescued$2" ]] || settle "$2" || return
+
+  # After a way back, version 0.10.0 has hidden the files that the job had written beside those of its image.
+  if has_list "$2" && [[ -d $base$below$hidden ]] && ! collide "$below$hidden" "$below"; then
+    move_entries "$base" "$below$hidden" "$below" || return
+    (enter "$base" "${below%/*}" && rmdir -- "${below##*/}$hidden")
+  fi
+  [[ ! $has_image_files ]] || follow_image "$2" || return
   sync -f "$base"
 }
 
-# Sets `sources`, `image`, and `anonymous`, which has the sources of the anonymous volumes that may need a rescue.
+# Whether the inspected container has had a volume. Mesos leaves its mount point in the sandbox, until it removes that.
+may_have_volume() {
+  local sandbox=${sources[$in_sandbox]-}
+  [[ ${sources[$in_sandbox/data]-} || ($sandbox && (-d $sandbox/data || ! -d $sandbox)) ]]
+}
+
+# Sets `sources`, `image`, `is_placed`, and `anonymous`, which has the sources of the anonymous volumes that may need a
+# rescue.
 inspect_container() {
-  local lines type source target label
-  lines=$("${engine[@]}" container inspect --format "{{.Image}} {{index .Config.Labels \"$placed_label\"}}
+  local lines type source target is_kept
+  lines=$("${engine[@]}" container inspect --format "{{.Image}},{{index .Config.Labels \"$placed_label\"}},\
+{{index .Config.Labels \"$kept_label\"}}
 {{range .Mounts}}{{printf \"%s\\t%s\\t%s\\n\" .Type .Source .Destination}}{{end}}" "$1") || return
-  read -r image label <<<"$lines"
+  IFS=, read -r image is_placed is_kept <<<"$lines"
   while IFS=$'\t' read -r type source target; do
     if [[ $type == volume && $source =~ /[0-9a-f]{64}/_data$ ]]; then
-      if [[ $label != yes ]] && is_plain_path "$target"; then anonymous[$target]=$source; fi
+      if is_plain_path "$target"; then anonymous[$target]=$source; fi
     elif [[ $target ]]; then
       sources[$target]=$source
     fi
   done <<<"$lines"
+  if [[ $is_kept == yes ]] || { [[ $is_placed == yes ]] && ! may_have_volume; }; then anonymous=(); fi
 }
 
-# Precedes the removal of the container $1, after inspect_container. It saves the anonymous volumes below `data` and
-# `storage`, and all of them if `data` has stayed empty.
+# Like locate, but a path that neither `data` nor `storage` covers lies in $rescued of the volume, if there is one.
+locate_volume() {
+  ! locate "$1" || return 0
+  [[ $volume && $mount != "$1" ]] || return
+  base=$volume below=/$rescued$1 mount=
+}
+
+# Precedes the removal of the container $1, after inspect_container. It saves the anonymous volumes.
 rescue_files() {
-  local paths path mount base below is_empty=
+  local paths path mount base below
   ((${#anonymous[@]})) || return 0
   "${engine[@]}" stop "$1" >/dev/null || return
-  if [[ -d $volume ]]; then
-    [[ $(find "$volume" -path "$volume/$rescued" -prune -o ! -type d ! -name "$rescuing" -print -quit 2>&1) ]] || is_empty=yes
-  fi
 
   # An outer directory comes before those in it.
   mapfile -t paths < <(printf '%s\n' "${!anonymous[@]}" | LC_ALL=C sort)
   for path in "${paths[@]}"; do
-    if ! locate "$path"; then
-      [[ $is_empty ]] || continue
-      base=$volume below=
-    fi
+    locate_volume "$path" || continue
     [[ -d $base ]] || continue
     [[ ! -d $volume ]] || ln -sfT pending "$volume/$rescuing"
     with_helper "$image" rescue_volume "$1" "$path" "${anonymous[$path]}" ||
@@ -200,11 +314,11 @@ rescue_files() {
   [[ ! -d $volume ]] || rm -f "$volume/$rescuing"
 }
 
-# Whether the anonymous volumes of the container $1 may be removed with it. Without our label, they may have the only
+# Whether the anonymous volumes of the container $1 may be removed with it. Those of an older version may have the only
 # copy of files that no rescue has taken.
-has_disposable_volumes() {
-  [[ $("${engine[@]}" container inspect --format "{{index .Config.Labels \"$placed_label\"}}" "$1" 2>/dev/null) == yes ]]
-}
+has_disposable_volumes() (
+  inspect_container "$1" 2>/dev/null && [[ $is_placed == yes && ${#anonymous[@]} == 0 ]]
+)
 
 # The job would start without its files. $1: what else the operator must delete, if anything.
 complain_of_removed_container() {
@@ -298,8 +412,11 @@ has_newer_postgresql() {
 # place_volume NAME TRUSTED PATH, with a helper. Prints the option for the VOLUME at PATH.
 place_volume() {
   local source
-  ! has_files "$helper" "$3" || return 0
-  if [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
+  if has_list "$3" || has_files "$helper" "$3"; then
+    # Tasks with different images may share a directory of `storage`, so there each keeps a copy of its own.
+    [[ $base == "$volume" ]] || return 0
+    follow_image "$3" || return
+  elif [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
     # Since version 18, PostgreSQL keeps its files beside the VOLUME of older versions, which would start without rows.
     [[ $3 != */postgresql/data ]] || ! has_newer_postgresql "$base${below%/*}" ||
       complain "the volume has the files of a newer PostgreSQL, which this image cannot read" || return
@@ -308,25 +425,31 @@ place_volume() {
   source=$(fixed_source "$1" "$2") && echo "--volume=$source:$3${read_only[${mount:-/}]-}"
 }
 
+# A mount within the VOLUME $1 would hide what the job has written there before it had that mount.
+settle_inner_mounts() {
+  local target mount base below
+  for target in "${!sources[@]}"; do
+    [[ $target == "$1"/* && -d $volume/$rescued$target ]] || continue
+    locate "$target" || continue
+    [[ $base != "$volume" || ! $(find "$volume/$rescued$target" ! -type d -print -quit) ]] || settle "$target" || return
+  done
+}
+
 # Prints further options for the container $1 of the image $2, one in each line, after read_mounts.
 # $3: the directories in which nobody replaces anything during a launch: "all", "volume" or "none".
 prepare_mounts() {
-  local paths path mount base below
+  local paths path image mount base below
   # shellcheck disable=SC2016 # the variables are those of the template
-  paths=$("${engine[@]}" image inspect --format '{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
+  paths=$("${engine[@]}" image inspect --format '{{println .Id}}{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
     return
+  read -r image <<<"$paths"
 
   while IFS= read -r path; do
     path=${path%/}
     is_plain_path "$path" || continue
-    if locate "$path"; then
-      settle "$path" || return
-      [[ $mount != "$path" ]] || continue
-    elif [[ $volume && -d $volume/$rescued$path && $mount != "$path" ]]; then
-      base=$volume below=/$rescued$path mount=
-    else
-      continue
-    fi
+    locate_volume "$path" || continue
+    if [[ $mount ]]; then settle "$path"; else settle_inner_mounts "$path"; fi || return
+    [[ $mount != "$path" ]] || continue
     with_helper "$2" place_volume "$1" "$3" "$path" || complain "cannot mount the image's VOLUME $path" || return
   done <<<"$paths"
 }

@@ -376,7 +376,7 @@ void engine_create_words(const struct engine *e, const char *name, bool is_detac
     WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--stop-timeout=0",
               "--security-opt=label=disable");
     words_addf(out, "--label=" LABEL "=%s", e->work_dir);
-    WORDS_ADD(out, "--label=aurora.image-volumes=yes"); /* image_volumes.sh */
+    WORDS_ADD(out, "--label=aurora.image-volumes=yes", "--label=aurora.image-volumes-kept=yes"); /* image_volumes.sh */
 
     /* The log bridges the time in which mesos-local does not copy the output. */
     if (is_detached && engine_keeps_containers(e))
