@@ -8,7 +8,7 @@
 #include "core/jobs/commands.h"
 #include "core/jobs/docker_owner.h"
 #include "core/jobs/per_agent_jobs.h"
-#include "core/jobs/storage_changes.h"
+#include "core/jobs/kept_paths.h"
 #include "core/jobs/surge_preview.h"
 #include "core/jobs/unplaceable.h"
 #include "core/jobspec/jobspec.h"
@@ -309,6 +309,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     if (!d->update.diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->update.diff))
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
     if (c->s->config.dns_domain.n) warn_of_names(d, c);
+    if (d->request->start_empty) (void)kept_paths_admit(c, d->job->task_config, PATHS_START_EMPTY);
     routes_warn(c, d->job->task_config, claim_of_routes(d));
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->under_way) warn_of_raised_stop(d, c);
     if (d->action == API_DEPLOY_ACTION_NONE)
@@ -344,11 +345,10 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(d->job->key, c->a).p,
                             obstacle);
 
-    /* An earlier version returns to the files that it had. */
+    /* A rollback must not fail here. The commands for reverts make the check themselves. */
     bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;
-    bool must_keep_files = !d->request->start_empty && !is_known_version;
-    if (must_keep_files && !(storage_keeps_files(c, d->job->task_config) && mounts_keep_files(c, d->job->task_config)))
-        return false;
+    bool must_keep_paths = !d->request->start_empty && !is_known_version;
+    if (must_keep_paths && !kept_paths_admit(c, d->job->task_config, PATHS_NEW_CONFIG)) return false;
     if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
@@ -404,6 +404,8 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
             record_settings_changed(c->s, d->job->key, version_begin(c->s, d->settings_version, terms));
         break;
     }
+    if (!c->is_dry && !terms->kept_version && c->response->response_code == API_RESPONSE_CODE_OK)
+        kept_paths_commit(c->s, d->job->task_config);
     if (d->request->take_routes) routes_take(c, d->job->task_config);
     return started ? started->key : NULL;
 }

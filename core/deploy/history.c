@@ -4,7 +4,7 @@
 #include "core/deploy/openings.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
-#include "core/jobs/storage_changes.h"
+#include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
@@ -264,9 +264,8 @@ void cmd_revert_job(struct command *c)
     if (!job_is_known(c, args->job) || !deployment_may_begin(c, args->job)) return;
     const struct api_job_record *record = load_settled_record(c, args->job);
     const struct api_stored_job_version *v = choose_version(c, args, record);
-    if (!v) return;
+    if (!v || !kept_paths_admit(c, v->job->task_config, PATHS_REVERT)) return;
     warn_of_openings(c, v->job->task_config);
-    storage_warn_of_return(c, v->job->task_config);
 
     bool keeps_size = !args->version && record->instances;
     struct str message = arena_strf(c->a, REVERT_MESSAGE "%d%s%.*s", v->info->number, args->message.n ? ": " : "",

@@ -2,7 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/jobs/docker_owner.h"
-#include "core/jobs/storage_changes.h"
+#include "core/jobs/kept_paths.h"
 #include "core/jobs/volume_commands.h"
 #include "core/placement/offers/resources.h"
 #include "core/record/record.h"
@@ -46,12 +46,23 @@ static bool group_accepts(struct command *c, const struct api_task_config *task)
     return !field || command_group_ok(c, field);
 }
 
+/* These methods have no way to confirm a loss. applyJob has, and so makes the check itself. */
+static bool deploys_without_options(const struct command *c)
+{
+    static const enum api_method methods[] = { API_METHOD_CREATE_JOB, API_METHOD_START_JOB_UPDATE,
+                                               API_METHOD_SCHEDULE_CRON_JOB, API_METHOD_REPLACE_CRON_TEMPLATE };
+    for (size_t i = 0; i < sizeof(methods) / sizeof(*methods); i++)
+        if (c->method && c->method->idl == &api_methods[methods[i]]) return true;
+    return false;
+}
+
 static bool features_accept(struct command *c, const struct api_task_config *task)
 {
     if (!group_accepts(c, task)) return false;
 
     warn_if_confined(c, task);
     if (!storage_accept(c, task) || !data_accept(c, task)) return false;
+    if (deploys_without_options(c) && !kept_paths_admit(c, task, PATHS_STRICT)) return false;
     for (const struct sched_feature *const *f = sched_features; *f; f++)
         if ((*f)->accepts_config && !(*f)->accepts_config(c, task)) return false;
     return true;

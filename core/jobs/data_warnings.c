@@ -11,50 +11,6 @@ enum { MAX_JOBS_COMPARED = 50, MAX_JOBS_NAMED = 3 };
 
 /* ---------------- paths ---------------- */
 
-/* Where the image has this subdirectory of the volume; unset: nowhere. */
-static struct str path_of_name(const struct launch_plan *plan, struct str name)
-{
-    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
-        if (str_eq(plan->data_mounts[i].name, name)) return plan->data_mounts[i].path;
-    return (struct str){ 0 };
-}
-
-static void warn_of_whole_volume(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
-{
-    if (after->n_data_mounts) {
-        WARN(c,
-             "the files of \"%s\" stay at the top of the volume, where \"data.mounts\" does not show them; first move "
-             "them into subdirectories with those names",
-             before->data_mount.p ? "data.mount" : "data");
-        return;
-    }
-    if (!before->data_mount.p || str_eq(before->data_mount, after->data_mount)) return;
-
-    struct str place = after->data_mount.p ? after->data_mount : STR("\"" DATA_DIRECTORY "\" in the sandbox");
-    WARN(c, "the files of the volume will be at %.*s, and no longer at %.*s", STR_ARG(place),
-         STR_ARG(before->data_mount));
-}
-
-static void warn_of_subdirectories(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
-{
-    if (after->data_mount.p) {
-        command_warn(c, STR("the files of \"data.mounts\" stay in their subdirectories, below \"data.mount\""));
-        return;
-    }
-    for (uint32_t i = 0; i < before->n_data_mounts; i++) {
-        const struct launch_data_mount *old = &before->data_mounts[i];
-        struct str path = path_of_name(after, old->name);
-        if (!path.p)
-            WARN(c,
-                 "the files of %.*s stay in the volume, but no path will show them; to keep using them, keep the name "
-                 "\"%.*s\" in \"data.mounts\"",
-                 STR_ARG(old->path), STR_ARG(old->name));
-        else if (!str_eq(path, old->path))
-            WARN(c, "the files of \"%.*s\" in the volume will be at %.*s, and no longer at %.*s", STR_ARG(old->name),
-                 STR_ARG(path), STR_ARG(old->path));
-    }
-}
-
 static bool is_data_path(const struct launch_plan *plan, struct str path)
 {
     for (uint32_t i = 0; i < plan->n_data_mounts; i++)
@@ -177,10 +133,4 @@ void data_warn_of_changes(struct command *c, const struct launch_plan *after)
     const struct launch_plan *before = launch_plan_make(last, c->a);
     warn_of_host_paths(c, before, after);
     data_warn_of_retention(c, after->task);
-    if (!has_volume || !before->has_data) return;
-
-    if (before->n_data_mounts)
-        warn_of_subdirectories(c, before, after);
-    else
-        warn_of_whole_volume(c, before, after);
 }

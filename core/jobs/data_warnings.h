@@ -1,5 +1,5 @@
-/* Warnings for a config with `data` that would hide files, start without them, or resize volumes. No change of a job
- * moves a file. core/placement/explain/stranded.h warns of the volumes that lose their instances. */
+/* Warnings for a config with `data` that would hide a host's files, may have been renamed, or resizes volumes.
+ * core/placement/explain/stranded.h warns of the volumes that lose their instances. */
 #ifndef AURORA_CORE_JOBS_DATA_WARNINGS_H
 #define AURORA_CORE_JOBS_DATA_WARNINGS_H
 

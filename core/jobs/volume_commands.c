@@ -42,6 +42,29 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     return true;
 }
 
+/* ---------------- jobs with `storage` ---------------- */
+
+static void warn_of_limit(struct command *c, const struct launch_plan *plan)
+{
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        if (directory_fits(c->s->store, &key)) continue;
+        command_warn(c, arena_strf(c->a,
+                                   "the cluster has %d shared directories, so \"%.*s\" is neither listed nor backed up",
+                                   LIMIT_SHARED_DIRECTORIES, STR_ARG(key.name)));
+    }
+}
+
+bool storage_accept(struct command *c, const struct api_task_config *task)
+{
+    if (!task_is_extended(task)) return true;
+    const struct launch_plan *plan = launch_plan_make(task, c->a);
+    if (storage_count(plan) && !c->s->config.shared_storage.n)
+        return REJECT(c, "Field \"storage\" requires the scheduler's flag -shared_storage.");
+    warn_of_limit(c, plan);
+    return true;
+}
+
 /* ---------------- listVolumes ---------------- */
 
 static int by_instance(const void *a, const void *b)
@@ -90,7 +113,8 @@ static void list_directories(struct command *c, struct str role, const struct ap
         if (!d || !d->key || (role.p && !str_eq(role, d->key->role))) continue;
         if (job && !job_key_eq(job, d->key) && !(plan && storage_is_mounted(plan, d->key))) continue;
         if (!r->has_directories) THRIFT_SET(r, directories, ARENA_ARRAY(c->a, struct api_shared_directory, n_all));
-        r->directories[r->n_directories++] = *d;
+        r->directories[r->n_directories] = *d;
+        r->directories[r->n_directories++].has_paths = false;
     }
 }
 
@@ -128,6 +152,7 @@ void cmd_list_volumes(struct command *c)
         struct api_persistent_volume *shown = &r->volumes[r->n_volumes++];
         const struct task *user = volume_user(store, v);
         *shown = *v;
+        shown->has_layout = shown->has_former_layout = false;
         /* A task that awaits its agent is not shown, since it does not keep the volume from being deleted. */
         if (user && !task_awaits_agent(c->s, user)) shown->task_id = user->id;
         bool has_new_agent = !user && is_of_earlier_agent(store, v);

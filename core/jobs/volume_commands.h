@@ -9,6 +9,8 @@ void cmd_delete_volume(struct command *c);
 
 /* For a task that is otherwise valid. Returns false with the reason in the response. */
 bool data_accept(struct command *c, const struct api_task_config *task);
+/* The same for `storage`. */
+bool storage_accept(struct command *c, const struct api_task_config *task);
 /* Names each volume on these hosts, since a drain moves none. */
 void volumes_warn_of_drain(struct command *c, const struct api_hosts *hosts);
 

@@ -41,6 +41,7 @@ struct output_status output_status_parse(struct str line, int64_t now_secs);
 struct volume_line {
     struct str id;
     int64_t used_bytes;
+    bool is_empty; /* it has no file, apart from those of the image's VOLUMEs that no mount covers */
 };
 void volume_line_write(struct buf *out, struct volume_line volume);
 /* Takes the next one from the lines after the first, and skips what it cannot read. Returns false at the end. */

@@ -5,7 +5,7 @@
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
-#include "core/jobs/storage_changes.h"
+#include "core/jobs/kept_paths.h"
 #include "core/record/record.h"
 
 static struct str abort_reason(struct command *c)
@@ -124,7 +124,7 @@ static struct api_release_request revert_request(struct command *c, const struct
         *restored = job_with_present_backup(c->s, job->description, c->a);
         job->description = restored;
         job->take_routes = false;
-        THRIFT_SET(job, start_empty, true); /* it returns to the files that it had */
+        THRIFT_SET(job, start_empty, true); /* the revert checks its paths before its first change */
         THRIFT_SET(job, even_if_blocked, args->even_if_blocked);
     }
     return request;
@@ -289,7 +289,7 @@ void cmd_revert_application(struct command *c)
     for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++) {
         const struct api_task_config *restored = request_job(&request, j->key)->description->task_config;
         warn_of_openings(c, restored);
-        storage_warn_of_return(c, restored);
+        if (j->state != API_RELEASE_JOB_STATE_KEPT && !kept_paths_admit(c, restored, PATHS_REVERT)) return;
     }
     release_note_lock(c, draft->info, &request);
     if (!args->number) note_mere_abort(c, app, target);

@@ -8,7 +8,7 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_backup.h"
 #include "core/transfer/transfer_impl.h"
-#include "core/volumes/volume_use.h"
+#include "core/volumes/layout.h"
 
 struct admission {
     struct sched *s;
@@ -247,6 +247,9 @@ static bool spare_ok(struct admission *q, const struct api_persistent_volume *v)
                          "backup, give --force.");
 
     const struct task *writer = transfer_writer(q->s, v->job, v->instance);
+    struct str misfit = writer ? volume_layout_obstacle(q->s, v, writer->config) : (struct str){ 0 };
+    if (misfit.p) return REJECT(q, "Stop the job first. %s.", misfit.p);
+
     struct buf why = { 0 };
     bool fits = !writer || spare_has_room(q->s, v, writer, &why) ||
                 REJECT(q, "The instance could not start on %.*s (%s). To switch anyway, stop the job first.",

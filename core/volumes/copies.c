@@ -1,6 +1,7 @@
 #include "core/volumes/copies.h"
 
 #include "core/thrift/job_key.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volumes_impl.h"
 
 #include <assert.h>
@@ -158,7 +159,8 @@ struct str directories_obstacle(struct sched *s, const struct config *config)
 
 /* ---------------- records ---------------- */
 
-void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct offer *o)
+void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct config *config,
+                       const struct offer *o)
 {
     assert(!store_volume(s->store, draft.id));
     draft.state = API_VOLUME_STATE_CREATING;
@@ -166,6 +168,14 @@ void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, cons
     draft.agent_id = o->agent_id;
     draft.mesos_role = s->config.mesos_role;
     THRIFT_SET(&draft, incomplete, true);
+
+    const struct listed_transfer *t = transfer_of_instance(s, draft.job, draft.instance);
+    const struct api_persistent_volume *source =
+        t && t->api.kind == API_TRANSFER_KIND_MOVE ? store_volume(s->store, t->api.source_id) : NULL;
+    if (source)
+        volume_copy_layouts(&draft, source);
+    else if (config)
+        volume_draft_layout(s, &draft, config);
     volume_save(s, draft);
 }
 

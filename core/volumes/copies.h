@@ -52,8 +52,10 @@ bool directory_has_vanished(const struct sched *s, const struct api_job_key *key
 /* The id of the task that renames a shared directory begins with this. */
 #define SWITCH_TASK_PREFIX VOLUME_OPENER_PREFIX "switch."
 
-/* Stores the intent to create a further, incomplete volume on the offer's agent. */
-void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct offer *o);
+/* Stores the intent to create a further, incomplete volume on the offer's agent. It gets the layout of the volume that
+ * is being moved, or else that of the config, which may be NULL. */
+void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct config *config,
+                       const struct offer *o);
 /* Removes that intent, after Mesos has rejected it. */
 void volume_cancel_copy(struct sched *s, const struct api_persistent_volume *v);
 /* It becomes a spare, or the instance's volume if that has none. */

@@ -10,7 +10,7 @@
 
 #define SPARE_KEPT_MS (INT64_C(7) * 24 * 3600 * 1000)
 
-enum { KEY_SIZE = 3 * (LIMIT_IDENTIFIER_BYTES + 1), MARKED_PER_STEP = 50 };
+enum { KEY_SIZE = 3 * (LIMIT_IDENTIFIER_BYTES + 1), PATHS_KEPT = 64, MARKED_PER_STEP = 50 };
 
 bool config_mounts(const struct config *config, const struct api_job_key *directory)
 {
@@ -67,6 +67,26 @@ const struct api_directory_copy *directory_find_copy(const struct api_shared_dir
     return NULL;
 }
 
+struct str directory_path_of_job(const struct api_shared_directory *d, const struct api_job_key *job)
+{
+    if (!str_eq(d->key->role, job->role) || !str_eq(d->key->environment, job->environment)) return (struct str){ 0 };
+    for (uint32_t i = 0; i < d->n_paths; i++)
+        if (str_eq(d->paths_keys[i], job->name)) return d->paths[i];
+    return (struct str){ 0 };
+}
+
+const struct api_shared_directory *directory_next_of_job(const struct store *s, const struct api_job_key *job,
+                                                         const struct api_shared_directory *after)
+{
+    char text[KEY_SIZE];
+    const struct api_feature_record *r = after ? store_record(s, KIND, write_key(text, after->key)) : NULL;
+    while ((r = store_next_record(s, KIND, r))) {
+        const struct api_shared_directory *d = r->shared_directory;
+        if (d && d->key && directory_path_of_job(d, job).p && is_valid(r)) return d;
+    }
+    return NULL;
+}
+
 bool directory_fits(const struct store *s, const struct api_job_key *key)
 {
     return store_record_count(s, KIND) < LIMIT_SHARED_DIRECTORIES || directory_find(s, key);
@@ -101,6 +121,7 @@ static void save(struct sched *s, struct api_shared_directory *d)
     d->has_absent = d->absent;
     d->has_for_docker = d->for_docker;
     d->has_copies = d->n_copies > 0;
+    d->has_paths = d->n_paths > 0;
     if (d->absent && !d->n_copies)
         step_remove_record(&s->step, KIND, key);
     else
@@ -131,6 +152,49 @@ void directories_note_mounted(struct sched *s, const struct config *config)
     }
 }
 
+/* An unset path removes the job's entry. Jobs that run once would fill the record, so those that are gone give way. */
+static void set_path(struct sched *s, const struct api_job_key *key, struct str job_name, struct str path)
+{
+    struct api_shared_directory *d = edit(s, key);
+    struct str *names = ARENA_ARRAY(&s->step.scratch, struct str, (size_t)d->n_paths + 1);
+    struct str *paths = ARENA_ARRAY(&s->step.scratch, struct str, (size_t)d->n_paths + 1);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < d->n_paths; i++) {
+        struct api_job_key job = { key->role, key->environment, d->paths_keys[i] };
+        if (str_eq(job.name, job_name) || (n >= PATHS_KEPT && !store_job(s->store, &job))) continue;
+        names[n] = job.name;
+        paths[n++] = d->paths[i];
+    }
+    if (path.p) {
+        names[n] = job_name;
+        paths[n++] = path;
+    }
+    d->paths_keys = names;
+    d->paths = paths;
+    d->n_paths = n;
+    save(s, d);
+}
+
+void directories_note_paths(struct sched *s, const struct config *config)
+{
+    const struct launch_plan *plan = config_plan(config);
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        const struct api_shared_directory *d = directory_find(s->store, &key);
+        struct str path = storage_mount_at(plan, i).path;
+        if (d && directory_has_files(d) && !str_eq(directory_path_of_job(d, config->api->job), path))
+            set_path(s, &key, config->api->job->name, path);
+    }
+}
+
+const struct api_shared_directory *directory_forget_path(struct sched *s, const struct api_shared_directory *d,
+                                                         const struct api_job_key *job)
+{
+    const struct api_job_key *key = thrift_clone(&api_job_key_desc, d->key, &s->step.scratch);
+    set_path(s, key, job->name, (struct str){ 0 });
+    return directory_find(s->store, key);
+}
+
 void directories_note_inherited(struct sched *s, const struct config *config)
 {
     const struct launch_plan *plan = config_plan(config);
@@ -138,6 +202,7 @@ void directories_note_inherited(struct sched *s, const struct config *config)
         struct api_job_key key = directory_key_at(plan, i);
         if (!directory_find(s->store, &key)) save_present(s, &key, plan->has_image);
     }
+    directories_note_paths(s, config);
 }
 
 void directory_note_present(struct sched *s, const struct api_job_key *key)
@@ -195,6 +260,7 @@ void directory_begin_deletion(struct sched *s, const struct api_job_key *key, st
     struct api_shared_directory *d = edit(s, key);
     if (spare_id.p) THRIFT_SET(&d->copies[d->n_copies - 1], expires_ms, s->wall_ms + SPARE_KEPT_MS);
     d->spare_id = spare_id;
+    d->n_paths = 0;
     d->lost = false;
     d->absent = true;
     d->deletion_id = id;

@@ -27,6 +27,11 @@ static inline bool directory_has_files(const struct api_shared_directory *d)
 {
     return !d->lost && !d->absent;
 }
+/* The directories for which this job has a path. A walk begins with NULL. */
+const struct api_shared_directory *directory_next_of_job(const struct store *s, const struct api_job_key *job,
+                                                         const struct api_shared_directory *after);
+/* The path at which the job has had the directory; unset: none. */
+struct str directory_path_of_job(const struct api_shared_directory *d, const struct api_job_key *job);
 /* Whether it has a record, or may get one. */
 bool directory_fits(const struct store *s, const struct api_job_key *key);
 /* -shared_storage, which must exist if a directory has files there. */
@@ -34,8 +39,13 @@ struct storage_site directories_site(const struct sched *s);
 
 /* A task with this config has found its directories. Those that are lost stay so. */
 void directories_note_mounted(struct sched *s, const struct config *config);
-/* A task that had found them under an earlier leader. It changes no record that exists. */
+/* A task that had found them under an earlier leader. A record that exists only gets its path. */
 void directories_note_inherited(struct sched *s, const struct config *config);
+/* A task with this config runs. Its directories store their paths in it. */
+void directories_note_paths(struct sched *s, const struct config *config);
+/* Returns the new record. */
+const struct api_shared_directory *directory_forget_path(struct sched *s, const struct api_shared_directory *d,
+                                                         const struct api_job_key *job);
 /* After either of these the directory is not lost. */
 void directory_note_present(struct sched *s, const struct api_job_key *key);
 void directory_note_absent(struct sched *s, const struct api_job_key *key);

@@ -6,6 +6,7 @@
 #include "core/tasks/reconcile.h"
 #include "core/tasks/status.h"
 #include "core/tasks/tasks.h"
+#include "core/volumes/directories.h"
 #include "core/volumes/volumes_impl.h"
 
 enum {
@@ -260,6 +261,9 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    if (c->task->status == API_SCHEDULE_STATUS_RUNNING && config_has_storage(c->task->config))
+        directories_note_paths(s, c->task->config);
+
     if (c->task->status != API_SCHEDULE_STATUS_PARTITIONED) return;
     const struct api_persistent_volume *v = store_instance_volume(s->store, task_job(c->task), c->task->instance_id);
     if (v) volume_dismiss_user(s, v);

@@ -5,6 +5,7 @@
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
 #include "core/tasks/status.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volumes_impl.h"
 
 #include <assert.h>
@@ -40,7 +41,8 @@ bool volume_is_checked(struct sched *s, const struct api_persistent_volume *v, c
 
 struct str volume_check_obstacle(struct sched *s, const struct api_persistent_volume *v, const struct config *config)
 {
-    if (!config_plan(config)->n_data_mounts) return (struct str){ 0 };
+    struct str misfit = volume_layout_obstacle(s, v, config);
+    if (misfit.p || !config_plan(config)->n_data_mounts) return misfit;
     const struct volume_check *check = check_for(s, v->id, config);
     if (!check || check->state == CHECK_PASSED || s->mono_ms >= check->retry_ms) return (struct str){ 0 };
 

@@ -12,6 +12,7 @@ struct measured_volume {
     struct map_link by_id; /* first member */
     int64_t reported_ms;   /* on the monotonic clock */
     struct stat *used_bytes, *size_mb;
+    bool is_empty;
     char name[]; /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
 };
 
@@ -30,6 +31,12 @@ int64_t volume_used_percent(const struct sched *s, const struct api_persistent_v
 {
     int64_t bytes = volume_used_bytes(s, v);
     return bytes > 0 && v->size_mb > 0 ? data_percent(bytes, v->size_mb) : 0;
+}
+
+bool volume_is_empty(const struct sched *s, const struct api_persistent_volume *v)
+{
+    const struct measured_volume *m = find_measured(s, v->id);
+    return m && m->is_empty;
 }
 
 static struct measured_volume *new_measured(struct sched *s, const struct api_persistent_volume *v)
@@ -68,7 +75,7 @@ static void expire_reports(struct sched *s, struct sched_timer *t)
     }
 }
 
-static void note_use(struct sched *s, const struct api_persistent_volume *v, int64_t used_bytes)
+static void note_use(struct sched *s, const struct api_persistent_volume *v, struct volume_line line)
 {
     int64_t before = volume_used_percent(s, v);
     struct measured_volume *m = find_measured(s, v->id);
@@ -78,7 +85,8 @@ static void note_use(struct sched *s, const struct api_persistent_volume *v, int
         m = new_measured(s, v);
     map_add(&s->volumes->measured, &m->by_id, (struct str){ m->name, v->id.n });
     m->reported_ms = s->mono_ms;
-    stat_set(m->used_bytes, used_bytes);
+    m->is_empty = line.is_empty;
+    stat_set(m->used_bytes, line.used_bytes);
 
     /* The job's problem may begin, change or end. */
     int64_t now = volume_used_percent(s, v);
@@ -94,7 +102,7 @@ void volume_use_on_report(struct sched *s, struct str lines)
     for (int n = 0; n < OUTPUT_MAX_VOLUMES && volume_line_next(&lines, &line); n++) {
         const struct api_persistent_volume *v = store_volume(s->store, line.id);
         if (!v || !volume_is_kept(v) || v->incomplete) continue;
-        note_use(s, v, line.used_bytes);
+        note_use(s, v, line);
     }
     expire_reports(s, &s->volumes->expiry);
 }

@@ -1,5 +1,5 @@
 /* How full the volumes are, as their machines report it (core/launch/output_status.h), and the metrics of that. It is
- * not stored, and decides nothing. */
+ * not stored. */
 #ifndef AURORA_CORE_VOLUMES_VOLUME_USE_H
 #define AURORA_CORE_VOLUMES_VOLUME_USE_H
 
@@ -15,5 +15,7 @@ enum { VOLUME_REPORT_KEPT_MS = 15 * 60 * 1000 };
 int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_volume *v);
 /* Of its size; 0 if there is no recent report. */
 int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
+/* Whether the last report has found no file in its mounts. */
+bool volume_is_empty(const struct sched *s, const struct api_persistent_volume *v);
 
 #endif

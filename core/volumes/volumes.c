@@ -5,6 +5,7 @@
 #include "core/launch/sandbox.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volumes_impl.h"
 
 #include <assert.h>
@@ -77,7 +78,7 @@ static void sweep_later(struct sched *s)
         sched_timer_set(s, &s->volumes->sweep, TIMER_NEEDS_NOTHING, HOUR_MS, volumes_sweep);
 }
 
-static void record(struct sched *s, struct api_persistent_volume *v)
+void volume_record(struct sched *s, struct api_persistent_volume *v)
 {
     struct api_remove_tasks carrier = { .has_task_ids = true, .volume = v };
     step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
@@ -88,7 +89,7 @@ const struct api_persistent_volume *volume_save(struct sched *s, struct api_pers
     struct api_persistent_volume *copy = thrift_clone(&api_persistent_volume_desc, &v, &s->step.scratch);
     copy->has_state = copy->has_instance = copy->has_size_mb = true;
     THRIFT_SET(copy, changed_ms, s->wall_ms);
-    record(s, copy);
+    volume_record(s, copy);
     volume_use_on_record(s, copy);
     logline(LOG_INFO, "volume", "id=%s instance=%s/%d state=%s host=%s inferred=%d size_mb=%lld",
             log_value(copy->id).text, job_key_text(copy->job, &s->step.scratch).p, copy->instance,
@@ -100,7 +101,7 @@ const struct api_persistent_volume *volume_save(struct sched *s, struct api_pers
 void volume_forget(struct sched *s, const struct api_persistent_volume *v)
 {
     forget_idle(s, v->id);
-    record(s, &(struct api_persistent_volume){ .id = arena_str(&s->step.scratch, v->id) });
+    volume_record(s, &(struct api_persistent_volume){ .id = arena_str(&s->step.scratch, v->id) });
 }
 
 void volume_set_quota_class(struct api_persistent_volume *v, enum quota_class class)
@@ -140,6 +141,7 @@ struct api_persistent_volume volume_draft(struct sched *s, const struct config *
                                        .size_mb = task_data_mb(config->api),
                                        .mesos_role = s->config.mesos_role };
     volume_set_quota_class(&v, config->quota_class);
+    volume_draft_layout(s, &v, config);
     return v;
 }
 
@@ -160,6 +162,8 @@ void volume_on_launch(struct sched *s, const struct api_persistent_volume *v, co
 {
     assert(volume_is_kept(v) && !volume_busy_ms(s, v));
     forget_idle(s, v->id);
+    struct str id = arena_str(&s->step.scratch, v->id);
+    if (volume_note_layout(s, v, config_plan(config))) v = store_volume(s->store, id);
     if (volume_quota_class(v) == config->quota_class) return;
     struct api_persistent_volume changed = *v;
     volume_set_quota_class(&changed, config->quota_class);
@@ -380,6 +384,19 @@ static void add_role(struct sched *s, const struct api_persistent_volume *v)
     volume_save(s, changed);
 }
 
+/* Releases up to 0.10.0 store no layouts, and change mounts without regard to those that they find. So a volume gets
+ * that of the task that uses it, or if it has none, that of its job's last config. Returns whether it has changed. */
+static bool migrate_layout(struct sched *s, const struct api_persistent_volume *v)
+{
+    if (store_instance_volume(s->store, v->job, v->instance) != v) return false;
+    const struct task *user = volume_user(s->store, v);
+    if (user) return volume_note_layout(s, v, config_plan(user->config));
+
+    if (v->n_layout || v->n_former_layout) return false;
+    const struct api_task_config *last = volumes_last_config(s->store, v->job);
+    return task_data_mb(last) && volume_note_layout(s, v, launch_plan_make(last, &s->step.scratch));
+}
+
 void volumes_sweep(struct sched *s, struct sched_timer *t)
 {
     const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_CLUSTER, STR("")), *next;
@@ -389,13 +406,15 @@ void volumes_sweep(struct sched *s, struct sched_timer *t)
             return;
         }
         next = store_next_volume(s->store, VOLUMES_OF_CLUSTER, v);
-        if (volume_is_kept(v) && !v->mesos_role.p && s->config.mesos_role.p) {
-            add_role(s, v);
-            n_changed++;
-        } else if (!volume_is_kept(v) && has_expired(s, v)) {
+        if (volume_is_kept(v)) {
+            struct str id = arena_str(&s->step.scratch, v->id);
+            bool lacks_role = !v->mesos_role.p && s->config.mesos_role.p;
+            if (lacks_role) add_role(s, v);
+            if (migrate_layout(s, store_volume(s->store, id)) || lacks_role) n_changed++;
+        } else if (has_expired(s, v)) {
             volume_forget(s, v);
             n_changed++;
-        } else if (!volume_is_kept(v)) {
+        } else {
             sweep_later(s);
         }
     }

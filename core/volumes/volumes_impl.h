@@ -52,6 +52,8 @@ void volume_note_idle(struct sched *s, struct str id, int64_t busy_ms);
 struct volume_check *volume_check_of(const struct sched *s, struct str id);
 /* Stores a copy, with the present time as that of its last change. */
 const struct api_persistent_volume *volume_save(struct sched *s, struct api_persistent_volume v);
+/* Stores the record as it is. It must be in the step's scratch memory. */
+void volume_record(struct sched *s, struct api_persistent_volume *v);
 void volume_forget(struct sched *s, const struct api_persistent_volume *v);
 /* A record with a new id and no state. */
 struct api_persistent_volume volume_draft(struct sched *s, const struct config *config, int32_t instance);

@@ -10,6 +10,19 @@
 
 enum { MIN_PAUSE_MS = 5000, MAX_PAUSE_MS = 5 * 60 * 1000, CORE_PARTS = 100 };
 
+enum { MAX_EMPTY_DIRECTORIES = 64 };
+
+/* Whether the list, which it closes, is known to have only directories. It may be NULL. `skipped` does not count. */
+static bool lacks_files(DIR *list, const char *skipped, int *n_left)
+{
+    if (!list) return false;
+    bool lacks = --*n_left > 0;
+    for (const char *name; lacks && (name = path_next_name(list));)
+        lacks = strcmp(name, skipped) == 0 || lacks_files(path_list_beneath(dirfd(list), name), "", n_left);
+    closedir(list);
+    return lacks;
+}
+
 static void measure_volumes(void *meter)
 {
     struct volume_meter *m = meter;
@@ -28,7 +41,10 @@ static void measure_volumes(void *meter)
 
         struct disk_use use = disk_use_measure(found.gl_pathv[i], NULL, &(struct streams){ 0 });
         if (use.is_partial) continue;
-        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use) });
+
+        /* See admin/packaging/mesos/image_volumes.sh. */
+        bool is_empty = lacks_files(opendir(found.gl_pathv[i]), ".aurora-rescued", &(int){ MAX_EMPTY_DIRECTORIES });
+        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), is_empty });
         n++;
     }
     globfree(&found);

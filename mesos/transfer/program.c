@@ -11,6 +11,7 @@
 #include "core/thrift/task_data.h"
 
 #include <curl/curl.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <iconv.h>
@@ -116,20 +117,43 @@ static void open_outside_files(struct copy_options *o)
     o->groups = fopen("/etc/group", "re");
 }
 
-/* An archive of one volume of Docker has its files where no mount shows them, and lacks those of the others. */
-static void look_for_mounts(struct copier *c)
+static bool has_entries(void)
+{
+    DIR *list = opendir(".");
+    const struct dirent *entry = NULL;
+    while (list && (entry = readdir(list)))
+        if (entry->d_name[0] != '.') break;
+    bool found = entry != NULL;
+    if (list) closedir(list);
+    return found;
+}
+
+/* An archive of one volume of Docker has its files where no mount shows them. One that only lacks some directories may
+ * be older than their mounts. */
+static bool look_for_mounts(struct copier *c)
 {
     struct buf missing = { 0 };
+    bool has_some = false;
     for (struct str rest = str_c(getenv(TRANSFER_MOUNTS)); rest.n;) {
         const char *name = arena_str(&c->arena, str_cut(&rest, ' ')).p;
-        if (faccessat(AT_FDCWD, name, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+        if (faccessat(AT_FDCWD, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+            has_some = true;
+        else
             buf_addf(&missing, "%s%s", missing.len ? ", " : "", name);
     }
-    if (missing.len)
+
+    bool is_hidden = missing.len && !has_some && has_entries();
+    if (is_hidden)
+        (void)copy_fail(c->result,
+                        "the job would see none of the files, since the archive has no directory of \"data.mounts\" "
+                        "(%s). Put them there, or stop the job and give its earlier file with --job-file",
+                        buf_cstr(&missing));
+    else if (missing.len)
         (void)snprintf(c->result->remark, sizeof(c->result->remark),
                        "the archive lacks these directories of \"data.mounts\", so the job finds them empty: %s",
                        buf_cstr(&missing));
     buf_release(&missing);
+    return !is_hidden;
 }
 
 static bool copy_files(struct copier *c, const char *directory, int fd)
@@ -153,8 +177,7 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
         return copy_fail(c->result, "the volume has .aurora-rescuing, so files of an earlier container are still "
                                     "outside it. Start the job, which moves them or says what to do");
     if (!o->size_mb) return files_pack(fd, o, c->result);
-    if (!files_unpack(fd, o, c->result)) return false;
-    look_for_mounts(c);
+    if (!files_unpack(fd, o, c->result) || !look_for_mounts(c)) return false;
     return !o->verifies || files_pack(-1, o, c->result);
 }
 

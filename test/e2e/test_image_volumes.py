@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import unittest
 import uuid
+from functools import partial
 from pathlib import Path
 
 import one_server
@@ -118,7 +119,10 @@ class AgentTest(TransferCase):
             with self.subTest(name):
                 self.run_job(name, data={"size": 50, "mount": "/svr"})
                 inside("echo row >/srv/db/wal/rows")
-                self.run_job(name, data={"size": 50, "mount": mount})
+                corrected = service(COUNTS, docker={"image": IMAGE}, data={"size": 50, "mount": mount})
+                plan = partial(self.aurora, f"job plan @{name}", corrected, status=None)
+                self.wait(lambda plan=plan: "--start-empty" not in plan(), "the report that the mount is empty")
+                self.aurora(f"job run @{name}", corrected)
                 self.assertEqual(inside("cat /srv/db/wal/rows; stat -c %u /srv/db/wal"), "row\n1234\n")
                 self.assertTrue((self.files(name) / Path("/srv/db/wal/rows").relative_to(mount)).exists())
                 self.aurora(f"job killall @{name}")
@@ -152,15 +156,15 @@ class AgentTest(TransferCase):
         self.aurora("job killall @web")
         self.wait(lambda: "/prod/up/db " not in Path("/proc/self/mountinfo").read_text(), "no mount is left")
 
-    def test_an_archive_without_the_directories_of_its_mounts_gets_a_warning(self):
+    def test_an_archive_without_the_directories_of_its_mounts_is_refused(self):
         self.start()
         self.run_job(data={"size": 50, "mounts": {"uploads": "/srv"}})
         source = Path(self.c.dir, "source")
         source.mkdir()
         (source / "photo").write_text("teapot")
-        for options, is_seen in ([], False), (["--transform", r"s,^\.,./uploads,S"], True):
-            archive = subprocess.check_output(["tar", *options, "-C", source, "-c", "."])
-            self.assertEqual("finds them empty: uploads" not in self.load("@db/0", archive), is_seen)
+        pack = ["tar", "-C", source, "-c", "."]
+        self.assertIn("would see none of the files", self.load("@db/0", subprocess.check_output(pack), status=4))
+        self.load("@db/0", subprocess.check_output([*pack, "--transform", r"s,^\.,./uploads,S"]))
         self.assertEqual(inside("cat /srv/photo"), "teapot")
 
     def test_a_link_in_the_volume_is_not_followed(self):
@@ -377,7 +381,8 @@ class ServerTest(Case):
         wait_until(lambda: inside("cat /srv/db/wal/* || true") == "other\nrow\n", DEADLINE_S)
 
     def test_files_that_docker_cannot_list_are_not_taken_for_none(self):
-        self.start_under(HIDES_VOLUMES, data={"size": 50, "mount": "/srv"}, files={"a": {"text": "a", "mount": "/etc/a.conf"}})
+        self.start_under(HIDES_VOLUMES, data={"size": 50, "mount": "/srv"},
+                         files={"a": {"text": "a", "mount": "/etc/a.conf"}})
         inside("echo row >/srv/db/rows")
         with self.c.mesos_down(signal.SIGKILL):
             (container,) = ENGINE.run("ps", "--quiet", f"--filter=ancestor={IMAGE}").split()
@@ -434,6 +439,7 @@ class ServerTest(Case):
             wait_until(lambda n=n: inside("cat /srv-beside/log") == "start\n" * n, DEADLINE_S)
 
         # The files follow when the mount is corrected.
+        wait_until(lambda: "usedBytes" in json.dumps(self.c.rpc("listVolumes")), DEADLINE_S)
         self.aurora("job", "killall", f"{self.ROLE}/prod/db")
         self.deploy("db", writes, docker={"image": IMAGE}, data={"size": 50, "mount": "/srv-beside"})
         wait_until(lambda: inside("cat /srv-beside/log") == "start\n" * 4, DEADLINE_S)

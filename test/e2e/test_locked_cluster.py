@@ -109,7 +109,7 @@ class ReadySettingsTest(Attempts):
                 script = f"touch {path}/{name} && ! touch {path}2/x && cat {path}/file"
                 output = self.submit(f"daemon/prod/{name}", command=script, service=False, **fields)
                 self.assertIn("of-the-victim", output)
-                self.assertEqual(self.attempt(name, fields), set())
+                self.assertEqual(self.attempt(f"{name}-storage", fields), set())
 
     def test_2_each_parameter(self):
         for name, values in PARAMETERS.items():

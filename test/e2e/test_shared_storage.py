@@ -164,13 +164,14 @@ class SharedStorageTest(test_launch_table.OnAgents):
         self.wait_task("second", "FINISHED")
 
     @extended
-    def test_a_plan_warns_of_files_that_stay_behind(self):
+    def test_a_path_keeps_its_directory(self):
         job = self.job("command", IDLE, storage={"old": "up"})
         self.apply("renamed", **job)
+        self.wait_task("renamed", "RUNNING")
         self.assertNotIn("shared directory", str(self.c.rpc("planJob", job="www-data/prod/renamed", **job)))
-        plan = str(self.c.rpc("planJob", job="www-data/prod/renamed", **job | {"storage": {"new": "up"}}))
-        self.assertIn('no longer mounts the shared directory "old"', plan)
-        self.assertIn('"new" hides the files at up', plan)
+        for storage in {"new": "up"}, {"old": "elsewhere"}:
+            response = self.c.rpc("applyJob", job="www-data/prod/renamed", **job | {"storage": storage})
+            self.assertIn('at up, where it has had the shared directory "old"', response["details"][0]["message"])
 
 
 @extended

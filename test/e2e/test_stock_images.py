@@ -102,8 +102,11 @@ class StockImages(OnAgents):
 
         def change(earlier, command, **data):
             self.wait_updates()
-            warnings = self.run_job(key, command=f"{command}; {IDLE}", data={"size": "10 MB", **data}, **job)
-            return warnings, self.wait_next("parts", *earlier)
+            file = {"job": key, "cpus": 0.1, "ram": "64 MB", "command": f"{command}; {IDLE}",
+                    "data": {"size": "10 MB", **data}, **job}
+            response = self.c.rpc("applyJob", request={"file": json.dumps(file), "startEmpty": True})
+            self.assertEqual(response["responseCode"], "OK", response)
+            return str(response.get("details")), self.wait_next("parts", *earlier)
 
         setup = "cd /all; mkdir a; echo top >top; echo old >a/f; ln -s /etc link; echo done"
         _, first = change([], setup, mount="/all")
@@ -111,7 +114,7 @@ class StockImages(OnAgents):
 
         use = "echo new >/b/f; cat /a/f /b/f $MESOS_SANDBOX/data/top 2>&1; echo done"
         warnings, second = change([first], use, mounts={"a": "/a", "b": "/b"})
-        self.assertIn("stay at the top of the volume", warnings)
+        self.assertIn("no longer has the files of its volume at /all", warnings)
         self.wait_output(second, "old\nnew\n")
 
         self.wait_updates()

@@ -234,27 +234,52 @@ class WarningTest(GrowthCase):
         self.assertNotIn("volume", self.run_client("job plan www-data/prod/new", service("other")))
         self.assertNotIn("volume", self.run_client("job plan www-data/test/whole", jobs["whole"]))
 
-        cases = [("parts", service(mounts={"c": "/srv/a", "b": "/srv/b"}), 'keep the name "a"'),
-                 ("parts", service(mounts={"b": "/srv/a", "a": "/srv/b"}), "at /srv/b, and no longer at /srv/a"),
-                 ("parts", service(), "no path will show them"),
-                 ("whole", service(mount="/srv/b"), "no longer at /srv/a"),
-                 ("whole", service(), "no longer at /srv/a"),
-                 ("whole", service(mounts={"a": "/srv/a"}), "stay at the top"),
-                 ("whole", service(size=5, mount="/srv/a"), "never shrink"),
-                 ("whole", {"docker": {"image": "db:1"}}, "1 volume will be unused"),
+        cases = [("whole", service(size=5, mount="/srv/a"), "never shrink"),
                  ("host", service(mount="/srv/a"), "without the files of the host's /opt/a"),
                  ("renamed", service("db:2", mount="/srv/a"), "volume export --stop www-data/prod/whole/0")]
+        losses = [("parts", service(mounts={"c": "/srv/a", "b": "/srv/b"})),
+                  ("parts", service(mounts={"b": "/srv/a", "a": "/srv/b"})),
+                  ("parts", service()),
+                  ("whole", service(mount="/srv/b")),
+                  ("whole", service(mount="/srv")),
+                  ("whole", service(mounts={"a": "/srv/a"})),
+                  ("whole", {"docker": {"image": "db:1"}})]
         for _ in "running", "stopped":
             for name, job, warning in cases:
                 self.assertIn(warning, self.run_client(f"job plan www-data/prod/{name}", job))
-            nested = ("whole", service(mount="/srv")), ("whole", service(mounts={"up": "/srv/a/up/files"}))
-            for name, job, *_ in cases[0], cases[1], cases[5], *nested:
+            for name, job in losses:
                 self.assertIn("would start without its files at /srv/a",
                               self.run_client(f"job run www-data/prod/{name}", job, status=10))
             for name, job in jobs.items():
                 said = self.run_client(f"job plan www-data/prod/{name}", job | {"env": {"A": "b"}})
                 self.assertNotRegex(said, "(?i)warning.*(volume|files)")
                 self.run_client(f"job stop www-data/prod/{name}")
+
+    @unittest.skipIf(IS_REAL, "its agents are simulated")
+    def test_no_command_drops_a_path(self):
+        self.c = self.enterContext(Cluster(flags=FLAGS, simulate=True))
+        whole, part = service(mount="/srv/a"), service(mounts={"a": "/srv/a"})
+
+        def release(job, options="", status=0):
+            application = {"application": "www-data/prod/site", "jobs": [job | {"job": "www-data/prod/web"}]}
+            return self.run_client(f"job run {options}", application, status=status)
+
+        release(whole)
+        self.assertIn("--start-empty", self.run_client("update start www-data/prod/web", part, status=10))
+        self.assertIn("no longer has the files of its volume at /srv/a", release(part, "--start-empty"))
+        self.assertIn("--start-empty", self.run_client("app revert www-data/prod/site", status=10))
+
+        # Another spelling shows the same directory, and an earlier version may lack a later path.
+        release(service(mount="/srv"))
+        self.run_client("job run www-data/prod/more", part)
+        self.run_client("job run www-data/prod/more", service(mounts={"a": "/srv/a", "b": "/srv/b"}))
+        self.assertIn("at /srv/b; none is deleted", self.run_client("job revert www-data/prod/more"))
+
+        self.run_client("app destroy --yes www-data/prod/site")
+        self.c.scheduler.kill9()
+        self.c.scheduler.start()
+        self.assertIn("--start-empty", release(whole, status=10))
+        release(service(mount="/srv"))
 
     @extended
     def test_a_drain_and_a_deletion_name_what_they_affect(self):

@@ -583,6 +583,39 @@ static void a_record_without_a_role_gets_the_present_one(void **state)
     assert_true(list_volumes(m)->volumes[0].other_role);
 }
 
+/* Stores the volume as another leader has left it, with this path at its top; NULL: without a layout. */
+static void restore_with_layout(struct model *m, const char *path)
+{
+    struct api_persistent_volume v = *store_first_volume(m->rig.mirror, VOLUMES_OF_CLUSTER, STR(""));
+    v.n_layout = v.has_layout = path != NULL;
+    v.layout_keys = &(struct str){ path, path ? (uint32_t)strlen(path) : 0 };
+    struct store *state = rig_copy_store(m->rig.mirror);
+    assert_int_equal(store_apply_volume(state, &v), 0);
+    model_restore(m, state);
+    store_free(state);
+    model_run(m, 5 * SECOND);
+}
+
+static void a_volume_of_an_earlier_release_gets_its_layout(void **state)
+{
+    struct model *m = *state;
+    stop_job(m, 0);
+    restore_with_layout(m, NULL);
+    assert_false(deploy(m, "applyJob", (struct file){ .size = 1 }));
+    assert_true(deploy(m, "applyJob", (struct file){ .size = 1, .data_mb = DATA_MB }));
+}
+
+static void no_task_starts_on_a_volume_with_another_layout(void **state)
+{
+    struct model *m = *state;
+    stop_job(m, 0);
+    restore_with_layout(m, "/srv");
+    assert_true(call_on_job(m, "startJob", 0, ""));
+    model_run(m, 60 * SECOND);
+    assert_null(model_process(m, instance_name(m, 0, 0)));
+    assert_says(explanation(m, 0), "has had at /srv");
+}
+
 /* Stops job 0, leaves no task of it, and fills all agents with job 2. */
 static void fill_all_agents(struct model *m)
 {
@@ -855,6 +888,8 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(denied_operations_leave_the_agent_to_other_jobs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_volume_that_its_agent_never_had_is_created_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_record_without_a_role_gets_the_present_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_volume_of_an_earlier_release_gets_its_layout, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(no_task_starts_on_a_volume_with_another_layout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_agent_hides_no_volume_after_a_rollback, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_agent_delays_no_volume_after_a_failover, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_agent_full_of_unknown_tasks_hides_no_volume, set_up, tear_down),

@@ -264,15 +264,15 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     offer_accept(s, o, op, 1);
 }
 
-static struct volume_operation *begin_creation(struct sched *s, const struct api_persistent_volume *v,
-                                               struct held_offer *o)
+static struct volume_operation *begin_creation(struct sched *s, const struct copy_wish *w, struct held_offer *o)
 {
+    const struct api_persistent_volume *v = &w->volume;
     struct arena *a = &s->step.update->arena;
     assert(o);
     struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
     assert(disk);
     disk->res.amount -= v->size_mb * MILLI;
-    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, &o->offer);
+    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, w->config, &o->offer);
 
     struct volume_operation *creation = ARENA_NEW(a, struct volume_operation);
     creation->creates = true;
@@ -291,7 +291,7 @@ void copy_launch_receiver(struct sched *s, struct operation *op, const struct co
 {
     const struct api_persistent_volume *v = &w->volume;
     struct held_offer *o = offer_of_agent(s, offer->agent_id);
-    struct volume_operation *creation = begin_creation(s, v, o);
+    struct volume_operation *creation = begin_creation(s, w, o);
 
     /* The receiver keeps room for the instance, unless that has its room there and may need it during the copy. */
     const struct hold *h = hold_of(s, v->job, v->instance);
@@ -316,7 +316,7 @@ const char *copy_launch_beside(struct sched *s, struct operation *op, const stru
 void copy_create_volume(struct sched *s, const struct copy_wish *w, const struct offer *offer)
 {
     struct held_offer *o = offer_of_agent(s, offer->agent_id);
-    struct volume_operation *creation = begin_creation(s, &w->volume, o);
+    struct volume_operation *creation = begin_creation(s, w, o);
     creation->opens = w->volume.for_docker;
     offer_accept(s, o, creation, 1);
 }

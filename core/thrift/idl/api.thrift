@@ -826,6 +826,10 @@ struct PersistentVolume {
   37: optional i64 usedBytes
   /** Its machine is gone. The instance waits for importVolume, or for deleteVolume. */
   49: optional bool lost
+  /** Only stored: what each path of the job shows. That is "/" or "/NAME" of this volume, or a shared directory's name. */
+  60: optional map<string, string> layout
+  /** Only stored: the layout before the last change, with which a rollback may start. */
+  61: optional map<string, string> formerLayout
 }
 
 /** Files beside a shared directory, which no task mounts. */
@@ -855,6 +859,8 @@ struct SharedDirectory {
   20: optional string deletionId
   /** With deletionId: the files become this spare instead. */
   21: optional string spareId
+  /** Only stored: the path at which each job has had it, by the job's name. */
+  30: optional map<string, string> paths
 }
 
 /** What an instance does while its volume is copied off-site. */

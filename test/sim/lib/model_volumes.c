@@ -149,7 +149,7 @@ void model_survey_volumes(struct model *m)
     EACH_RESERVATION(m, r)
     {
         if (!r->used_mb || r->state != DISK_IS_VOLUME || m->agents[r->agent].is_cut_off) continue;
-        volume_line_write(&lines, (struct volume_line){ r->id, (int64_t)r->used_mb << 20 });
+        volume_line_write(&lines, (struct volume_line){ .id = r->id, .used_bytes = (int64_t)r->used_mb << 20 });
         r->reported_mb = r->used_mb;
     }
     if (lines.len)
