@@ -61,12 +61,18 @@ locate() {
   fi
 }
 
+is_podman() {
+  [[ $("${engine[@]}" --version) == [Pp]odman* ]]
+}
+
 # with_helper IMAGE COMMAND...: runs the command with a container of the image in `helper`. That has `base` at /.base,
 # and is never started.
 with_helper() {
-  local helper status=0
-  helper=$("${engine[@]}" create --network=none --entrypoint=/none "--volume=$base:/.base" "${helper_options[@]}" "$1") ||
-    return
+  local helper status=0 settings=(--network=none --entrypoint=/none "--volume=$base:/.base")
+
+  # Podman fills an anonymous volume only when its container starts, so it would hide the image's files.
+  ! is_podman || settings+=(--image-volume=ignore)
+  helper=$("${engine[@]}" create "${settings[@]}" "${helper_options[@]}" "$1") || return
   ("${@:2}") || status=$?
   "${engine[@]}" rm --force --volumes "$helper" >/dev/null
   return $status
@@ -226,7 +232,7 @@ take_files() (
 
   # The engine copies inside the container, where no link leads to the host.
   keeps_owners=()
-  [[ $("${engine[@]}" --version) != [Pp]odman* ]] || keeps_owners=(--archive=false)
+  ! is_podman || keeps_owners=(--archive=false)
   mkdir .partial || exit
 
   # The engine's archive would also have what is mounted below the VOLUME.
@@ -374,7 +380,13 @@ read_mounts() {
 copy_directories() (
   skeleton=$(mktemp -d) || exit
   trap 'rm -rf "$skeleton"' EXIT
-  "${engine[@]}" cp "$helper:$1" - | tar -xp --numeric-owner -C "$skeleton" || exit
+
+  # Podman's helper lacks a VOLUME that the image does not have as a directory.
+  if is_podman && ! "${engine[@]}" cp "$helper:$1" - &>/dev/null; then
+    mkdir -m 755 "$skeleton/empty" || exit
+  else
+    "${engine[@]}" cp "$helper:$1" - | tar -xp --numeric-owner -C "$skeleton" || exit
+  fi
   while IFS=' ' read -rd '' owner mode name; do
     enter "$base" "$below/$name" || exit
     if ((EUID == 0)); then chown "$owner" . && chmod "$mode" .; else chmod 777 .; fi || exit
@@ -440,7 +452,7 @@ settle_inner_mounts() {
 prepare_mounts() {
   local paths path image mount base below
   # shellcheck disable=SC2016 # the variables are those of the template
-  paths=$("${engine[@]}" image inspect --format '{{println .Id}}{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
+  paths=$("${engine[@]}" image inspect --format '{{.Id}}{{println}}{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
     return
   read -r image <<<"$paths"
 
