@@ -137,7 +137,7 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 
 # Each script NAME.sh becomes the string SCRIPT_NAME.
 $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh) \
-    admin/client/task/enter_container.sh admin/packaging/mesos/image_volumes.sh
+    admin/client/task/enter_container.sh admin/packaging/mesos/image_volumes.sh admin/packaging/mesos/guarded_pull.sh
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \

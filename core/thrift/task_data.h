@@ -9,6 +9,8 @@
 #define OPTION_DATA_MOUNT "aurora.data.mount"
 /* Where the volume appears in the sandbox. */
 #define DATA_DIRECTORY "data"
+/* In a volume: the VOLUMEs of the image that no mount covers (admin/packaging/mesos/image_volumes.sh). */
+#define IMAGE_VOLUMES_DIRECTORY ".aurora-rescued"
 
 /* In place of an instance's number: the job key is that of a shared directory (core/volumes/directories.h). */
 enum { SHARED_DIRECTORY = -1 };

@@ -4,6 +4,7 @@
 #include "mesos/output/paths.h"
 #include "mesos/proto.h"
 
+#include "core/launch/output_status.h"
 #include "core/launch/transfer_task.h"
 
 #include <assert.h>
@@ -67,12 +68,27 @@ static int64_t sandbox_disk(Mesos__Resource *const *resources, size_t n)
     return llround(fmin(mb, MAX_DISK_MB) * (double)MEGABYTE);
 }
 
+static bool has_label(const Mesos__Checkpoint__Task *task, const char *key)
+{
+    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
+        if (strcmp(task->labels->labels[i]->key, key) == 0) return true;
+    return false;
+}
+
 /* The framework's name is the operator's choice, but every release, and Java Aurora, sets this label. */
 static bool is_of_aurora(const Mesos__Checkpoint__Task *task)
 {
-    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
-        if (strcmp(task->labels->labels[i]->key, "org.apache.aurora.tier") == 0) return true;
-    return false;
+    return has_label(task, "org.apache.aurora.tier");
+}
+
+static void note_volume(struct checkpoint *c, Mesos__Resource *const *resources, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        const Mesos__Resource *r = resources[i];
+        if (!r->disk || !r->disk->persistence || !r->scalar) continue;
+        c->volume_id = arena_str(&c->arena, str_c(r->disk->persistence->id)).p;
+        c->volume_bytes = llround(fmin(r->scalar->value, MAX_DISK_MB) * (double)MEGABYTE);
+    }
 }
 
 static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, const Mesos__ExecutorInfo *executor)
@@ -80,6 +96,8 @@ static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, 
     struct str id = arena_str(&c->arena, str_c(task->task_id->value)), sidecar;
     c->tasks[c->n_tasks++] = id.p;
     c->disk_bytes += sandbox_disk(task->resources, task->n_resources);
+    note_volume(c, task->resources, task->n_resources);
+    c->has_routes |= has_label(task, LABEL_HAS_ROUTES);
 
     /* The id of a loader has dots too, and its sandbox has a job's secrets. */
     (void)member_id_split(id, &sidecar);
@@ -97,6 +115,7 @@ static enum checkpoint_result read_records(struct checkpoint *c, const char *exe
         first_record(arena_strf(scratch, "%s/executor.info", executor).p, &mesos__executor_info__descriptor, scratch);
     if (!info) return CHECKPOINT_INCOMPLETE;
     c->disk_bytes = sandbox_disk(info->resources, info->n_resources);
+    note_volume(c, info->resources, info->n_resources);
 
     bool is_foreign = false;
     glob_t files = path_glob(c->run, "tasks/*/task.info");
@@ -128,6 +147,7 @@ enum checkpoint_result checkpoint_read(const char *work_dir, const char *executo
     const char *container = path_link_name(AT_FDCWD, arena_strf(a, "%s/runs/latest", executor).p, a);
     if (!container) return CHECKPOINT_INCOMPLETE;
 
+    ret->container = container;
     ret->run = arena_strf(a, "%s/runs/%s", executor, container).p;
     ret->sandbox = arena_strf(a, "%s/slaves/%s/runs/%s", work_dir, from_agent_id(work_dir, executor), container).p;
     ret->layer = arena_strf(a, "%s/provisioner/containers/%s/backends/overlay/scratch", work_dir, container).p;

@@ -9,6 +9,8 @@
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -91,4 +93,25 @@ struct descriptor_path path_of_descriptor(int fd)
     struct descriptor_path path;
     (void)snprintf(path.text, sizeof(path.text), "/proc/self/fd/%d", fd);
     return path;
+}
+
+glob_t path_glob_volumes(const char *work_dir, const char *id_pattern)
+{
+    struct arena a = { 0 };
+    glob_t found = path_glob(work_dir, arena_strf(&a, "volumes/roles/*/%s", id_pattern).p);
+    if (!found.gl_pathc) {
+        /* mesos-local has a directory for each of its agents. */
+        globfree(&found);
+        found = path_glob(work_dir, arena_strf(&a, "volumes/[0-9]*/roles/*/%s", id_pattern).p);
+    }
+    arena_release(&a);
+    return found;
+}
+
+struct disk_space disk_space_of(const char *path)
+{
+    struct statvfs fs;
+    if (statvfs(path, &fs) != 0) return (struct disk_space){ 0 };
+    return (struct disk_space){ .free_bytes = (int64_t)(fs.f_bavail * fs.f_frsize),
+                                .reserve_bytes = MIN((int64_t)(fs.f_blocks * fs.f_frsize / 50), 256 * MEGABYTE) };
 }

@@ -24,6 +24,8 @@ const char *path_link_name(int directory, const char *path, struct arena *a);
 /* The paths that match `pattern` below `directory`, whose own name is no pattern. It follows links, so it is only for
  * directories that no job can write. The caller calls globfree(). */
 glob_t path_glob(const char *directory, const char *pattern);
+/* The persistent volumes in a work directory whose ids match the pattern. */
+glob_t path_glob_volumes(const char *work_dir, const char *id_pattern);
 /* The element of gl_pathv with this path, or NULL. */
 char **path_glob_find(const glob_t *paths, const char *path);
 
@@ -35,6 +37,12 @@ struct descriptor_path {
     char text[32];
 };
 struct descriptor_path path_of_descriptor(int fd);
+
+/* The reserve is for the agent, and for the tasks that stay within their sizes. Both are 0 if they are unknown. */
+struct disk_space {
+    int64_t free_bytes, reserve_bytes;
+};
+struct disk_space disk_space_of(const char *path);
 
 /* What `du`, and so an agent, counts for a file. */
 static inline int64_t allocated_bytes(const struct stat *st)

@@ -3,6 +3,7 @@
 #include "mesos/output/file_system.h"
 #include "mesos/output/links.h"
 #include "mesos/output/paths.h"
+#include "mesos/output/reserve.h"
 #include "mesos/output/trim.h"
 #include "mesos/output/trimmer.h"
 #include "mesos/output/volume_meter.h"
@@ -34,6 +35,8 @@ static const char usage[] =
     "  --links_dir=DIR           where to keep hard links to the output, for a shipper; on the same file system\n"
     "  --terminated_output=SIZE  for the output of all terminated tasks, like 20GB (a tenth of the file system)\n"
     "  --notice_file=FILE        while it exists, report its first line to the scheduler; may be given twice\n"
+    "  --docker=PROGRAM          the agent's --docker, which removes a container that has filled the disk\n"
+    "  --docker_socket=PATH      the agent's --docker_socket (/var/run/docker.sock)\n"
     "  --no-trim                 remove no output\n"
     "  --help                    show this help\n";
 
@@ -43,6 +46,8 @@ struct program {
     const char *notice_files[2];    /* the first that has a notice counts */
     const char *file_system_notice; /* or NULL */
     struct volume_meter volumes;
+    struct reserve_guard reserve;
+    const char *reserve_notice; /* or NULL */
     bool wants_help;
     enum output_state state;
     int status_fd;
@@ -82,6 +87,8 @@ static bool parse_options(struct program *p, int argc, char **argv)
         { "links_dir", required_argument, NULL, 'l' },
         { "terminated_output", required_argument, NULL, 't' },
         { "notice_file", required_argument, NULL, 'f' },
+        { "docker", required_argument, NULL, 'd' },
+        { "docker_socket", required_argument, NULL, 's' },
         { "no-trim", no_argument, NULL, 'n' },
         { "help", no_argument, NULL, 'h' },
         { 0 },
@@ -93,6 +100,8 @@ static bool parse_options(struct program *p, int argc, char **argv)
         if (option == 'w') s->work_dir = optarg;
         if (option == 'l') s->links_dir = optarg;
         if (option == 'f') p->notice_files[p->notice_files[0] != NULL] = optarg;
+        if (option == 'd') s->docker = optarg;
+        if (option == 's') s->docker_socket = optarg;
         if (option == 'n') p->state = OUTPUT_TURNED_OFF;
         if (option == 'h') p->wants_help = true;
     }
@@ -161,6 +170,7 @@ static bool prepare(struct program *p, struct arena *a)
 
     probe(p, a);
     p->volumes.work_dir = s->work_dir;
+    p->reserve.settings = s;
     s->trims = p->state == OUTPUT_BOUNDED;
 
     /* Each stream takes a descriptor. */
@@ -197,6 +207,7 @@ static void write_status(const struct program *p, enum output_state state)
 {
     struct output_status status = { .state = state };
     char notice[OUTPUT_NOTICE_BYTES];
+    status.notice = str_c(p->reserve_notice);
     for (int i = 0; i < 2 && p->notice_files[i] && !status.notice.n; i++)
         status.notice = read_notice(p->notice_files[i], notice);
     if (!status.notice.n && p->file_system_notice) status.notice = str_c(p->file_system_notice);
@@ -231,7 +242,9 @@ static void run_until_signal(struct program *p)
         clock_gettime(CLOCK_MONOTONIC, &now);
         int64_t now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
         bool is_able = trimmer_tick(trimmer, now_ms);
-        if (volume_meter_tick(&p->volumes, now_ms) || now.tv_sec >= status_secs) {
+        bool has_stopped_task = reserve_guard_tick(&p->reserve, now_ms);
+        if (volume_meter_tick(&p->volumes, now_ms) || has_stopped_task || now.tv_sec >= status_secs) {
+            p->reserve_notice = reserve_guard_notice(&p->reserve, now_ms);
             p->file_system_notice = file_system_prepare(p->work_dir);
             write_status(p, is_able ? p->state : OUTPUT_UNABLE);
             status_secs = now.tv_sec + OUTPUT_STATUS_INTERVAL_SECS;
@@ -248,7 +261,8 @@ static void print_line(enum log_level level, const char *line, void *arg)
 
 int output_program(int argc, char **argv)
 {
-    struct program p = { .settings.work_dir = "", .state = OUTPUT_BOUNDED };
+    struct program p = { .settings = { .work_dir = "", .docker_socket = "/var/run/docker.sock" },
+                         .state = OUTPUT_BOUNDED };
     if (!parse_options(&p, argc, argv)) return EXIT_USAGE;
     if (p.wants_help) return fputs(usage, stdout) < 0;
 

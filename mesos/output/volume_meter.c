@@ -5,6 +5,7 @@
 
 #include "core/base/uuid.h"
 #include "core/launch/output_status.h"
+#include "core/thrift/task_data.h"
 
 #include <sys/param.h>
 
@@ -26,13 +27,7 @@ static bool lacks_files(DIR *list, const char *skipped, int *n_left)
 static void measure_volumes(void *meter)
 {
     struct volume_meter *m = meter;
-    glob_t found = path_glob(m->work_dir, "volumes/roles/*/*");
-    if (!found.gl_pathc) {
-        /* mesos-local has a directory for each of its agents. */
-        globfree(&found);
-        found = path_glob(m->work_dir, "volumes/[0-9]*/roles/*/*");
-    }
-
+    glob_t found = path_glob_volumes(m->work_dir, "*");
     buf_reset(&m->next_lines);
     for (size_t i = 0, n = 0; i < found.gl_pathc && n < OUTPUT_MAX_VOLUMES; i++) {
         /* The ids of Aurora's volumes are UUIDs. */
@@ -42,8 +37,8 @@ static void measure_volumes(void *meter)
         struct disk_use use = disk_use_measure(found.gl_pathv[i], NULL, &(struct streams){ 0 });
         if (use.is_partial) continue;
 
-        /* See admin/packaging/mesos/image_volumes.sh. */
-        bool is_empty = lacks_files(opendir(found.gl_pathv[i]), ".aurora-rescued", &(int){ MAX_EMPTY_DIRECTORIES });
+        int n_left = MAX_EMPTY_DIRECTORIES;
+        bool is_empty = lacks_files(opendir(found.gl_pathv[i]), IMAGE_VOLUMES_DIRECTORY, &n_left);
         volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), is_empty });
         n++;
     }

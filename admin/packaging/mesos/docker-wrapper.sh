@@ -164,11 +164,18 @@ fi
 # ---------------- the call ----------------
 
 [[ ${3-} != inspect || ! -d $volumes ]] || note_owners 2>/dev/null
+if [[ ${3-} == pull ]]; then
+  guarded_pull "$(image_directory ask_docker)" "$docker" "$@"
+  exit
+fi
 [[ ${3-} == run ]] || exec "$docker" "$@"
 
 restore_owner "$@"
 forget_deleted_volumes
 add_mount_options "$@" || exit 125 # as Docker does if it cannot run a container
+
+# The rules of a drill know a container on the host's network by this slice (admin/setup/restore_drill.py).
+[[ ! -e /etc/aurora-setup/drill.nft ]] || options+=(--cgroup-parent=aurora.slice)
 
 # A job's own options come later, and win.
 if needs_log_limit "$@" 2>/dev/null; then options+=(--log-opt=max-size=1m --log-opt=max-file=2); fi

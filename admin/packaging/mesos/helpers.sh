@@ -48,6 +48,7 @@ $(<"$here/image_volumes.sh")
 socket_option=("\${@:1:2}")
 ask_docker() { env -i PATH="\$PATH" HOME=/nonexistent "\$docker" "\${socket_option[@]}" "\$@"; }
 $(<"$here/images.sh")
+$(<"$here/guarded_pull.sh")
 if [[ \${3-} == run ]] && label=\$(digests_option "\$@" 2>/dev/null); then options+=("\$label"); fi
 $(<"$here/docker-wrapper.sh")
 END

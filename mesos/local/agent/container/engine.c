@@ -50,7 +50,7 @@ static const char sweep_script[] =
                                       "[ -n \"$left\" ] || stop_leftovers\n"
                                       "remove_leftovers\n";
 
-static const char prune_script[] = SCRIPT_PULLED_IMAGES "program=$1; shift; prune_images \"$@\"\n";
+static const char prune_script[] = SCRIPT_GUARDED_PULL SCRIPT_PULLED_IMAGES "program=$1; shift; prune_images \"$@\"\n";
 
 /* Arguments: the program and the prefix. A line of input means that nothing is left. A daemon may still be creating a
  * container for a client that has been killed, hence the repetition. */
@@ -61,7 +61,7 @@ static const char janitor_script[] =
     "  \"$1\" ps --all --quiet --filter \"name=$2\" | xargs -r \"$1\" rm --force --volumes\n"
     "done\n";
 
-static const char image_script[] = SCRIPT_PULLED_IMAGES SCRIPT_GET_IMAGE;
+static const char image_script[] = SCRIPT_GUARDED_PULL SCRIPT_PULLED_IMAGES SCRIPT_GET_IMAGE;
 
 struct path {
     char text[PATH_MAX];

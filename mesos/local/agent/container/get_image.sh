@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# engine_get_image(). It follows pulled_images.sh. $source is the image's name for a pull.
+# engine_get_image(). It follows guarded_pull.sh and pulled_images.sh. $source is the image's name for a pull.
 program=$1 image=$2 source=$3 pull=$4 logins=$5 wanted_id=$6 keeper=$7 empty_image=$8
 
 is_podman() {
@@ -19,13 +19,14 @@ inspect() {
 
 # Docker also finds its daemon through the directory of the logins, so it is asked for the address first.
 download() {
+    set -- guarded_pull "$(image_directory "$program")" "$program"
     if [ -z "$logins" ]; then
-        "$program" pull --quiet -- "$source"
+        "$@" pull --quiet -- "$source"
     elif is_podman; then
-        "$program" pull --quiet --authfile "$logins/config.json" -- "$source"
+        "$@" pull --quiet --authfile "$logins/config.json" -- "$source"
     else
         host=$("$program" context inspect --format '{{.Endpoints.docker.Host}}') &&
-            "$program" --host "$host" --config "$logins" pull --quiet -- "$source"
+            "$@" --host "$host" --config "$logins" pull --quiet -- "$source"
     fi
 }
 

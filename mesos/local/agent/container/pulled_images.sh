@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # the caller sets $program, which is the engine
+# shellcheck shell=sh disable=SC2154 # the caller sets $program, which is the engine. guarded_pull.sh precedes this
 # Only images that mesos-local has pulled are removed. For each, the file images/ID in the work directory lists the names
 # under which it was pulled, and has the time of its last use. Without that directory, nothing is recorded.
 #
@@ -51,11 +51,7 @@ remove_image() {
 }
 
 free_percent() {
-    root=$("$program" info --format '{{.DockerRootDir}}' 2>/dev/null || "$program" info --format '{{.Store.GraphRoot}}')
-    case $("$program" info --format '{{.DriverStatus}}' 2>/dev/null) in
-    *io.containerd.snapshotter*) [ -d "$root/containerd" ] || root=/var/lib/containerd ;;
-    esac
-    formula=$(stat --file-system --format '100 * %a / (%b + 1)' -- "$root") || formula=100
+    formula=$(stat --file-system --format '100 * %a / (%b + 1)' -- "$(image_directory "$program")") || formula=100
     # shellcheck disable=SC2004 # dash evaluates only numbers in variables
     echo $(($formula))
 }

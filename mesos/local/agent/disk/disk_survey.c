@@ -4,10 +4,10 @@
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/output/disk_use.h"
 #include "mesos/output/paths.h"
+#include "mesos/output/processes.h"
 
 #include "core/base/logline.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A task may end while it is measured, so this has only copies. */
@@ -35,23 +35,16 @@ struct disk_survey {
 
 /* ---------------- in the pool ---------------- */
 
-/* Every engine mounts an overlay as the container's root, unless it copies whole images. */
 static void add_layer(struct disk_use *use, pid_t container)
 {
-    char path[sizeof("/proc/2147483647/mounts")], *line = NULL;
-    (void)snprintf(path, sizeof(path), "/proc/%d/mounts", (int)container);
-    FILE *mounts = fopen(path, "re");
-    if (!mounts) return;
-
-    bool is_root_overlay = getline(&line, &(size_t){ 0 }, mounts) > 0 && str_has_prefix(str_c(line), "overlay / ");
-    char *option = is_root_overlay ? strstr(line, ",upperdir=/") : NULL;
-    if (option) {
-        char *directory = strchr(option, '/');
-        directory[strcspn(directory, ", ")] = 0;
-        disk_use_add_layer(use, directory);
-    }
-    free(line);
-    (void)fclose(mounts);
+    struct arena a = { 0 };
+    struct buf list = { 0 };
+    process_list_writable(container, &list, &a);
+    const struct writable *all = (const struct writable *)list.data;
+    for (size_t i = 0; i < list.len / sizeof(*all); i++)
+        if (all[i].kind == WRITABLE_OWN) disk_use_add_layer(use, all[i].path);
+    buf_release(&list);
+    arena_release(&a);
 }
 
 static void measure_executor(const struct disk_survey *s, struct measured *m)
