@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
-from . import restore_accounts, restore_owners, restore_plan, restore_settings
+from . import restore_accounts, restore_drill, restore_owners, restore_plan, restore_settings
 from . import restore_calls as calls
 from .machine import Failure, Machine
 from .mesos_cluster import Cluster
@@ -23,6 +23,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("offsite", type=features.offsite_content, metavar="FILE", help="the old cluster's file of variables for restic")
     add("--rehearse", action="store_true",
         help="the old cluster still runs: write no copy, start no cron run, order no certificate, notify nobody")
+    add("--with-network", action="store_true", help="let the tasks of a rehearsal call other machines")
     add("--at", type=time_ms, metavar="TIME", help="use no copy that is newer than this day or time")
     add("--state-at", type=time_ms, metavar="TIME", help="the same for the state alone, so that it matches the data")
     add("--generation", type=int, metavar="NUMBER", help="which one, if not the newest: each restore begins one")
@@ -230,6 +231,19 @@ def find_status(machine: Machine, is_mesos: bool) -> calls.Status:
         return calls.Status({}, "")
 
 
+def drill_steps(agents: Sequence[Machine], plan: Plan, options: argparse.Namespace) -> Iterator[Step]:
+    if options.with_network:
+        return restore_drill.opening_steps(agents)
+    if not is_on_mesos(Machine()):
+        return restore_drill.closing_steps(agents, plan.roles, [])
+
+    # An agent that ssh does not reach would run its tasks with a network.
+    cluster = Cluster()
+    agents = addresses.agents_of(cluster)
+    members = sorted({cluster.address_of(machine) for machine in (*cluster.servers(), *agents)})
+    return restore_drill.closing_steps(agents, plan.roles, members)
+
+
 def restore(local: Machine, repository: Repository, options: argparse.Namespace, directory: str) -> None:
     is_mesos = is_on_mesos(local)
     schedulers = [local, *Cluster().servers()[1:]] if is_mesos else [local]
@@ -245,7 +259,7 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     checks.require(found)
 
     plan = restore_plan.make(repository, options, status.restore, directory)
-    restore_plan.show(local, plan, options.rehearse)
+    restore_plan.show(local, plan, options.rehearse, options.with_network)
     if not options.dry_run and not options.yes:
         confirm()
 
@@ -263,6 +277,8 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
 
     agents = list(restore_accounts.reachable(addresses.agents_of(Cluster()))) if is_mesos else [local]
     perform(restore_accounts.steps(agents, plan.roles, restore_accounts.of_state(plan.state)), options.dry_run)
+    if options.rehearse:
+        perform(drill_steps(agents, plan, options), options.dry_run)
     if not plan.is_resumed:
         perform(state_steps(schedulers, plan, options), options.dry_run)
     perform(addresses.restored_steps(local), options.dry_run)
@@ -289,6 +305,9 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
 
 
 def run(options: argparse.Namespace) -> None:
+    if options.with_network and not options.rehearse:
+        raise Failure("--with-network needs --rehearse")
+
     # The repository's keys stay in memory, so that not even a killed run leaves them on the disk.
     offsite_file = os.memfd_create("offsite")
     os.fchmod(offsite_file, 0o600)

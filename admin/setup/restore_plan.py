@@ -154,7 +154,7 @@ def advice_on_dump(name: str, loaded: Copy | None) -> str:
             f"`aurora volume restore --id {loaded.id[:8]} {name}`.")
 
 
-def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
+def show(machine: Machine, plan: Plan, is_rehearsal: bool, has_network: bool) -> None:
     parts: dict[str, Copy | None] = {"state (already restored)" if plan.is_resumed else "state and settings": plan.copy}
     parts |= {title(name): copy for name, copy in plan.data.items()}
     width = max(map(len, parts))
@@ -182,8 +182,9 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool) -> None:
             "does too.")
     if plan.summary["active_updates"]:
         say("Updates that were in progress come back paused: see `aurora status`.")
-    if is_rehearsal:
+    if has_network:
         say("The services will start with their real secrets, and can reach whatever this machine can.")
-        say("Close it off from each bucket to which a job writes, such as the archive of a database's log.")
+    elif is_rehearsal:
+        say("The services will start with their real secrets, but cannot call other machines.")
     else:
         say("If the old cluster still runs, each job will run twice. To practice, give --rehearse.")

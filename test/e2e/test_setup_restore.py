@@ -229,7 +229,7 @@ class RestoreTest(unittest.TestCase):
         self.is_rejected(new, f"{RESTORE} --at 2001-01-01", "no copy of a state")
         self.is_rejected(new, "aurora-setup restore --yes <(sed s/word#/x/ /srv/restic.env)", "wrong password")
 
-        self.fails(new, f"{shown('--rehearse')} --yes", f"volume {NOTES}/0: it has no copy")
+        self.fails(new, f"{shown('--rehearse')} --with-network --yes", f"volume {NOTES}/0: it has no copy")
         self.shop.compare(new)
         self.is_rejected(new, RESTORE, "this is a rehearsal")
         self.is_rejected(new, "aurora-setup init --offsite /srv/restic.env", "this is a rehearsal")
