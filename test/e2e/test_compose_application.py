@@ -444,7 +444,7 @@ class Application(TaskClientTest):
         backups = {name: job["data"]["backup"] for name, job in self.jobs.items()}
         self.assertEqual({name: b.get("dump") or b["while"] for name, b in backups.items()},
                          {"db": "postgres", "maria": "mysql", "locked": "stopped", "other": "stopped",
-                          "mongo": "stopped", "client": "running", "cache": "running", "sqlite": "stopped"})
+                          "mongo": "stopped", "client": "running", "cache": "stopped", "sqlite": "stopped"})
         self.assertEqual(self.notes.count("gets no dump"), 2)
 
     def test_a_database_in_an_anonymous_volume(self):
@@ -630,10 +630,9 @@ class Application(TaskClientTest):
         self.load(db={"image": "pgvector/pgvector:pg16", "volumes": ["/srv/dumps:/var/lib/postgresql/backups"]})
         self.assertEqual(self.jobs["db"]["data"]["mount"], "/var/lib/postgresql")
 
-    def test_a_client_of_a_database_with_files_of_sqlite_is_stopped_for_its_backup(self):
-        self.load(db=DB, web={"depends_on": ["db"], "volumes": ["/srv/web:/data"],
-                              "environment": {"QUEUE": "sqlite:///data/queue"}})
-        self.assertEqual(self.jobs["web"]["data"]["backup"]["while"], "stopped")
+    def test_a_program_with_sqlite_is_not_stopped_for_its_backup(self):
+        self.load(web={"volumes": ["/srv/web:/data"], "environment": {"QUEUE": "sqlite:///data/queue"}})
+        self.assertEqual(self.jobs["web"]["data"]["backup"]["while"], "running")
 
     def test_a_program_beside_an_object_store_may_have_a_database_of_its_own(self):
         for used, variables in ({"image": "minio/minio"}, {}), (DB, {"QUEUE": "file:/data/app.db"}):

@@ -129,12 +129,18 @@ static bool names_database_file(struct str value)
     return (str_has_prefix(path, "file:") || memchr(path.p, '/', path.n)) && name_ends_in(path, ".db .db3 .duckdb");
 }
 
+static bool has_sqlite(const struct service *s)
+{
+    EACH_ITEM (variable, s->variables)
+        if (variable->text.p && strcasestr(variable->text.p, "sqlite")) return true;
+    return service_has_image(s, "grafana");
+}
+
 static bool has_embedded_database(const struct service *s)
 {
     EACH_ITEM (variable, s->variables)
-        if (variable->text.p && (strcasestr(variable->text.p, "sqlite") || names_database_file(variable->text)))
-            return true;
-    return service_has_image(s, "grafana meilisearch");
+        if (variable->text.p && names_database_file(variable->text)) return true;
+    return service_has_image(s, "meilisearch");
 }
 
 static bool uses_database(const struct project *p, const struct service *s)
@@ -156,13 +162,15 @@ static bool has_database_files(const struct service *s, const struct mount *m)
 
 static bool can_copy_while_running(const struct project *p, const struct service *s)
 {
-    /* Redis replaces its snapshot atomically, and accepts a journal whose end is cut off. */
-    if (service_has_image(s, "redis valkey keydb caddy nginx")) return true;
+    if (service_has_image(s, "caddy nginx")) return true;
     if (service_is_backend(s) && !runs_client(s)) return false;
     for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
         if (has_database_files(s, m) && (!runs_client(s) || m->fate == FATE_DATA)) return false;
 
-    /* A program with a database server keeps only files, such as uploads. Any other may have SQLite. */
+    /* A backup copies SQLite's files through SQLite. */
+    if (has_sqlite(s)) return true;
+
+    /* A program with a database server keeps only files, such as uploads. Any other may have a database of its own. */
     return uses_database(p, s) && !has_embedded_database(s);
 }
 
@@ -180,10 +188,6 @@ static bool add_dump(struct project *p, const struct service *s, struct item *ba
     item_set_text(backup, "dump", str_c(kind));
     if (lacks_root_password(s))
         note_add(p, s->from, "a dump omits the accounts, and the databases of other users; give root a known password");
-    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
-        if (m->fate == FATE_DATA && !has_database_files(s, m))
-            note_add(p, m->at, "%s gets no backup, since a dump has only the databases; \"while: stopped\" copies all",
-                     m->target.p);
     return true;
 }
 
@@ -197,8 +201,6 @@ static void note_other_mounts(struct project *p, const struct service *s)
         if (database_kind(s) && has_database_files(s, m))
             note_action(p, m->at, "remove %s from the other services: a shared database gets no safe backup",
                         m->source.p);
-        else if (!database_kind(s) && !can_copy_while_running(p, s))
-            note_add(p, m->at, "%s is shared, and so backed up while it changes; keep no database there", m->source.p);
     }
 }
 
