@@ -174,8 +174,9 @@ static void check_combinations(struct draft *d, const struct node *object)
     }
 }
 
-/* With `routes`, an update starts an extra instance unasked. A job with several instances shares its files anyway. */
-static void warn_of_second_writer(struct draft *d, const struct node *object)
+/* With `routes`, an update would start an extra instance unasked, on files that the program may expect to have alone.
+ * A job with several instances shares its files anyway. */
+static void avoid_second_writer(struct draft *d, const struct node *object)
 {
     if (!task_has_routes(d->task) || task_data_mb(d->task) || task_is_per_agent(d->task)) return;
     if (d->job->instance_count != 1 || given_field(given_field(object, "update"), "surge")) return;
@@ -183,9 +184,7 @@ static void warn_of_second_writer(struct draft *d, const struct node *object)
     for (uint32_t i = 0; i < d->command->n_storage; i++) {
         const char *mode = strrchr(d->command->storage[i].p, ':');
         if (mode && strcmp(mode, ":ro") == 0) continue;
-        report_warning(d->report, node_member(object, "storage"),
-                       "in an update, two instances use \"storage\" at the same time; set \"update.surge\" to 0 if the "
-                       "program locks its files, and otherwise to 1");
+        *DRAFT_APPEND(d, &d->update, metadata) = (struct api_metadata){ STR(OPTION_SURGE), STR("0") };
         return;
     }
 }
@@ -234,7 +233,7 @@ void short_format_read(struct draft *d, const struct node *object)
     if (d->report->error.text.p) return;
 
     complete_lifecycle(d, object);
-    warn_of_second_writer(d, object);
+    avoid_second_writer(d, object);
     if (d->task->executor_config) return;
 
     /* An image of the Docker containerizer needs no executor by itself, and earlier releases store it without one. */

@@ -170,13 +170,24 @@ static void test_what_may_be_meant_is_kept_with_a_warning(void **state)
         { "'ports':'a,b'", "'namedPort':'a,b'", "write a list" },
         { "'ram':0.5", "'ramMb':1}", "is read as 1 MB" },
         { "'health':{'command':'c','path':'/'}", "'command':'c'", "are ignored" },
-        { "'ports':'http','routes':'a.org','storage':{'a':'a'}", "'a':'a'", "set 'update.surge' to 0 if" },
         { "'retries':1", "'isService':true", "no effect on a service" },
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         assert_contains(meaning(cases[i][0]), cases[i][1]);
         assert_contains(report.warnings[0].text.p, cases[i][2]);
     }
+}
+
+static void test_a_lone_writer_of_storage_gets_no_extra_instance(void **state)
+{
+    (void)state;
+    (void)meaning("'ports':'http','routes':'a.org','storage':{'a':'a'}");
+    assert_int_equal(spec.n_update_metadata, 1);
+    assert_string_equal(spec.update_metadata[0].key.p, OPTION_SURGE);
+    assert_string_equal(spec.update_metadata[0].value.p, "0");
+
+    (void)meaning("'ports':'http','routes':'a.org','storage':{'a':'a:ro'}");
+    assert_int_equal(spec.n_update_metadata, 0);
 }
 
 static bool same_data(const char *left, const char *right)
@@ -229,6 +240,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fields_are_stored_and_exported),
         cmocka_unit_test(test_ordinary_spellings_mean_the_same),
+        cmocka_unit_test(test_a_lone_writer_of_storage_gets_no_extra_instance),
         cmocka_unit_test(test_errors_name_line_field_rule_and_value),
         cmocka_unit_test(test_what_may_be_meant_is_kept_with_a_warning),
         cmocka_unit_test(test_executor_data_is_compared_as_json),
