@@ -8,6 +8,8 @@
 #include "mesos/proto.h"
 #include "mesos/task_names.h"
 
+#include "core/launch/output_status.h"
+#include "core/thrift/task_routes.h"
 #include "core/base/err.h"
 #include "core/launch/transfer_task.h"
 #include "core/launch/wall.h"
@@ -87,7 +89,7 @@ static Mesos__Labels *labels_new(size_t n, struct arena *a)
 static void set_labels(struct builder *b, const struct launch_task *lt)
 {
     const struct api_task_config *c = b->config;
-    Mesos__Labels *m = labels_new(4 + c->n_metadata, b->a);
+    Mesos__Labels *m = labels_new(5 + c->n_metadata, b->a);
     m->labels[m->n_labels++] = label(STR("org.apache.aurora.tier"), lt->tier, b->a);
 
     /* The images of releases that fail before they come to a job must not displace those that the job has run. */
@@ -98,6 +100,7 @@ static void set_labels(struct builder *b, const struct launch_task *lt)
     }
     if (lt->image.id.p) m->labels[m->n_labels++] = label(STR(LABEL_IMAGE_ID), lt->image.id, b->a);
     if (lt->pull == PULL_NEVER) m->labels[m->n_labels++] = label(STR(LABEL_NEVER_PULLS), STR("true"), b->a);
+    if (lt->volume && task_has_routes(c)) m->labels[m->n_labels++] = label(STR(LABEL_HAS_ROUTES), STR("true"), b->a);
     for (uint32_t i = 0; i < c->n_metadata; i++) {
         struct str key = arena_strf(b->a, "org.apache.aurora.metadata.%.*s", STR_ARG(c->metadata[i].key));
         m->labels[m->n_labels++] = label(key, c->metadata[i].value, b->a);
@@ -365,7 +368,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
 {
     const struct task *t = lt->task;
     struct builder b = { .task = t, .config = t->config->api, .offer = offer, .c = c, .a = a };
-    b.plan = config_plan(t->config);
+    b.plan = lt->plan ? lt->plan : config_plan(t->config);
     assert(b.config->job != NULL);
     b.info = proto_new(&mesos__task_info__descriptor, a);
     *ret_why = "the task has no tier";

@@ -10,7 +10,7 @@
 
 #include <assert.h>
 
-enum { MAX_VARIABLES = 12 };
+enum { MAX_VARIABLES = 14 };
 enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota, and Mesos enforces that of a loader */
 
 struct str transfer_ticket(struct str key, struct str transfer_id, enum transfer_side side, struct arena *a)
@@ -80,10 +80,11 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
-    if (t->mount_names.n) set_variable(e, TRANSFER_MOUNTS, t->mount_names, a);
+    if (t->layout.n) set_variable(e, TRANSFER_LAYOUT, t->layout, a);
     if (t->dump.script.p) {
         share_processes(info, a);
         set_variable(e, TRANSFER_SCRIPT, t->dump.script, a);
+        if (t->dump.cover_script.p) set_variable(e, TRANSFER_COVER, t->dump.cover_script, a);
         set_variable(e, TRANSFER_TASK, t->dump.task_id, a);
         set_variable(e, TRANSFER_LAUNCH, str_c(t->dump.launch), a);
         if (t->side == SIDE_SENDER) set_variable(e, TRANSFER_HEARTBEAT, STR("1"), a);

@@ -13,12 +13,33 @@ static bool begins_like(const void *piece, size_t n, const char *text)
 
 bool dump_begins(const void *piece, size_t n)
 {
-    return begins_like(piece, n, DUMP_HEAD) || begins_like(piece, n, DUMP_BYTE_ORDER_MARK DUMP_HEAD);
+    static const char *const heads[] = { DUMP_HEAD, DUMP_BYTE_ORDER_MARK DUMP_HEAD, DUMP_HEAD_WITH_FILES,
+                                         DUMP_BYTE_ORDER_MARK DUMP_HEAD_WITH_FILES };
+    for (size_t i = 0; i < sizeof(heads) / sizeof(*heads); i++)
+        if (begins_like(piece, n, heads[i])) return true;
+    return false;
 }
 
-size_t dump_head_bytes(uint8_t first)
+static bool skip(const uint8_t *bytes, size_t n, size_t *at, const char *text)
 {
-    return DUMP_HEAD_BYTES + (first == (uint8_t)DUMP_BYTE_ORDER_MARK[0] ? strlen(DUMP_BYTE_ORDER_MARK) : 0);
+    if (n - *at < strlen(text) || !begins_like(bytes + *at, n - *at, text)) return false;
+    *at += strlen(text);
+    return true;
+}
+
+size_t dump_read_head(const uint8_t *bytes, size_t n, char ret_boundary[DUMP_BOUNDARY_BYTES + 1])
+{
+    size_t at = 0;
+    *ret_boundary = '\0';
+    (void)skip(bytes, n, &at, DUMP_BYTE_ORDER_MARK);
+    if (skip(bytes, n, &at, DUMP_HEAD)) return at;
+    if (!skip(bytes, n, &at, DUMP_HEAD_WITH_FILES DUMP_ANNOUNCEMENT) || n - at < DUMP_BOUNDARY_DIGITS) return 0;
+
+    memcpy(ret_boundary, DUMP_BOUNDARY, sizeof(DUMP_BOUNDARY));
+    memcpy(ret_boundary + strlen(DUMP_BOUNDARY), bytes + at, DUMP_BOUNDARY_DIGITS);
+    ret_boundary[DUMP_BOUNDARY_BYTES] = '\0';
+    at += DUMP_BOUNDARY_DIGITS;
+    return skip(bytes, n, &at, "\n") ? at : 0;
 }
 
 bool dump_is_converted(const void *piece, size_t n)
@@ -28,7 +49,8 @@ bool dump_is_converted(const void *piece, size_t n)
     for (size_t i = 0; i < MIN(n, 3 * DUMP_HEAD_BYTES) && matched < DUMP_HEAD_BYTES; i++) {
         uint8_t byte = ((const uint8_t *)piece)[i];
         if (!byte || byte == '\r' || byte > '~') continue;
-        if (byte != (uint8_t)DUMP_HEAD[matched++]) return false;
+        if (byte != (uint8_t)DUMP_HEAD[matched] && byte != (uint8_t)DUMP_HEAD_WITH_FILES[matched]) return false;
+        matched++;
     }
     return matched == DUMP_HEAD_BYTES && !dump_begins(piece, n);
 }

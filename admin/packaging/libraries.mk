@@ -30,4 +30,4 @@ PC_CLIENT := libcurl libcrypto libuv libcjson yaml-0.1 zlib libisal
 LIBRARY_CPPFLAGS := $(if $(LLHTTP_ARCHIVE),-I/usr/share/include/llhttp) $(call pkg_config,--cflags $(PC_SERVER) $(PC_CLIENT))
 LDLIBS := $(call pkg_config,--libs $(PC_SERVER)) $(ZOOKEEPER_LIBS) -lpthread -lm
 LDLIBS_client := $(call pkg_config,--libs $(PC_CLIENT)) $(ZOOKEEPER_LIBS) -lm
-LDLIBS_volume := $(call pkg_config,--libs libcurl libarchive libisal sqlite3) -lm
+LDLIBS_volume := $(call pkg_config,--libs libcurl libarchive libcrypto libisal sqlite3) -lm

@@ -270,6 +270,14 @@ static struct update_request describe_update(struct command *c, const struct dep
     return r;
 }
 
+static enum path_terms path_terms_of(const struct deployment *d)
+{
+    /* An unchanged job may have the later paths that a revert has left it. */
+    bool is_unchanged = d->action == API_DEPLOY_ACTION_NONE && !d->request->start_empty;
+    if (d->update.terms.kept_version || d->update.terms.reverts_to || is_unchanged) return PATHS_REVERT;
+    return d->request->start_empty ? PATHS_START_EMPTY : PATHS_NEW_CONFIG;
+}
+
 bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request,
                      struct change_terms terms)
 {
@@ -309,7 +317,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     if (!d->update.diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->update.diff))
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
     if (c->s->config.dns_domain.n) warn_of_names(d, c);
-    if (d->request->start_empty) (void)kept_paths_admit(c, d->job->task_config, PATHS_START_EMPTY);
+    if (path_terms_of(d) == PATHS_START_EMPTY) (void)kept_paths_admit(c, d->job->task_config, PATHS_START_EMPTY);
     routes_warn(c, d->job->task_config, claim_of_routes(d));
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->under_way) warn_of_raised_stop(d, c);
     if (d->action == API_DEPLOY_ACTION_NONE)
@@ -347,8 +355,8 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
 
     /* A rollback must not fail here. The commands for reverts make the check themselves. */
     bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;
-    bool must_keep_paths = !d->request->start_empty && !is_known_version;
-    if (must_keep_paths && !kept_paths_admit(c, d->job->task_config, PATHS_NEW_CONFIG)) return false;
+    if (path_terms_of(d) == PATHS_NEW_CONFIG && !kept_paths_admit(c, d->job->task_config, PATHS_NEW_CONFIG))
+        return false;
     if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
@@ -385,6 +393,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
     if (d->under_way || !deployment_is_possible(d, c)) return d->under_way;
 
     const struct change_terms *terms = &d->update.terms;
+    enum path_terms path_terms = kept_paths_settle_terms(c->s, d->job->task_config, path_terms_of(d));
     const struct api_job_update_summary *started = NULL;
     switch (d->action) {
     case API_DEPLOY_ACTION_CREATE:
@@ -405,7 +414,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
         break;
     }
     if (!c->is_dry && !terms->kept_version && c->response->response_code == API_RESPONSE_CODE_OK)
-        kept_paths_commit(c->s, d->job->task_config);
+        kept_paths_commit(c->s, d->job->task_config, path_terms);
     if (d->request->take_routes) routes_take(c, d->job->task_config);
     return started ? started->key : NULL;
 }

@@ -9,27 +9,6 @@
 
 enum { MAX_JOBS_COMPARED = 50, MAX_JOBS_NAMED = 3 };
 
-/* ---------------- paths ---------------- */
-
-static bool is_data_path(const struct launch_plan *plan, struct str path)
-{
-    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
-        if (str_eq(plan->data_mounts[i].path, path)) return true;
-    return str_eq(plan->data_mount, path) || str_eq(STR(DATA_DIRECTORY), path);
-}
-
-static void warn_of_host_paths(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
-{
-    struct launch_volumes volumes = launch_volumes(before);
-    const struct api_volume *v = volumes.v;
-    for (uint32_t i = 0; i < volumes.n; i++)
-        if (is_data_path(after, v[i].container_path))
-            WARN(c,
-                 "%.*s will show the volume, without the files of the host's %.*s; 'aurora volume import' copies files "
-                 "in",
-                 STR_ARG(v[i].container_path), STR_ARG(v[i].host_path));
-}
-
 /* ---------------- sizes ---------------- */
 
 /* Returns whether the job has a volume. */
@@ -95,9 +74,7 @@ static bool may_replace(struct command *c, const struct launch_plan *after, cons
     /* An idle volume may have been left behind, unless it only waits for the next run of its cron job. */
     if (store_volume_is_idle(c->s->store, v) && !store_cron_job(c->s->store, v->job)) return true;
 
-    /* The same job in another environment runs beside it. */
-    if (!other || !str_eq(v->job->environment, after->task->job->environment)) return false;
-    return str_eq(program_of(launch_plan_make(other, c->a)), program_of(after));
+    return other && str_eq(program_of(launch_plan_make(other, c->a)), program_of(after));
 }
 
 static void warn_of_predecessors(struct command *c, const struct launch_plan *after)
@@ -110,7 +87,7 @@ static void warn_of_predecessors(struct command *c, const struct launch_plan *af
          v = store_next_volume(store, VOLUMES_OF_ROLE, v)) {
         /* Instance 0 stands for its job. */
         if (v->instance != 0 || store_instance_volume(store, v->job, 0) != v) continue;
-        if (!str_eq(v->job->environment, job->environment) && !str_eq(v->job->name, job->name)) continue;
+        if (!str_eq(v->job->environment, job->environment)) continue;
         n_compared++;
         if (!may_replace(c, after, v)) continue;
 
@@ -128,9 +105,5 @@ void data_warn_of_changes(struct command *c, const struct launch_plan *after)
     const struct api_task_config *last = volumes_last_config(c->s->store, after->task->job);
     bool has_volume = warn_of_sizes(c, after->task, task_data_mb(last));
     if (!has_volume && !task_data_mb(last)) warn_of_predecessors(c, after);
-    if (!last) return;
-
-    const struct launch_plan *before = launch_plan_make(last, c->a);
-    warn_of_host_paths(c, before, after);
     data_warn_of_retention(c, after->task);
 }

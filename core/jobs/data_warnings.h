@@ -1,4 +1,4 @@
-/* Warnings for a config with `data` that would hide a host's files, may have been renamed, or resizes volumes.
+/* Warnings for a config with `data` that may have been renamed, or resizes volumes.
  * core/placement/explain/stranded.h warns of the volumes that lose their instances. */
 #ifndef AURORA_CORE_JOBS_DATA_WARNINGS_H
 #define AURORA_CORE_JOBS_DATA_WARNINGS_H

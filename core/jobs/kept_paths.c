@@ -1,5 +1,6 @@
 #include "core/jobs/kept_paths.h"
 
+#include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
@@ -19,6 +20,37 @@ static struct layout layout_to_keep(const struct api_persistent_volume *v, const
 {
     if (v->n_layout || !plan->has_data) return layout_of_volume(v);
     return former_layout_of_volume(v);
+}
+
+enum path_terms kept_paths_settle_terms(struct sched *s, const struct api_task_config *task, enum path_terms terms)
+{
+    const struct api_task_config *last = terms == PATHS_START_EMPTY ? volumes_last_config(s->store, task->job) : NULL;
+    if (!last) return terms;
+
+    /* The option covers a whole file, and must not undo an earlier renaming in another of its jobs. */
+    struct arena *a = &s->step.scratch;
+    struct layout before = layout_of_plan(launch_plan_make(last, a), a);
+    return layout_includes(before, layout_of_plan(launch_plan_make(task, a), a)) ? terms : PATHS_AS_SPELLED;
+}
+
+/* The layout that the volume gets if this config is deployed. */
+static struct layout layout_after(struct sched *s, const struct api_persistent_volume *v,
+                                  const struct launch_plan *plan, enum path_terms terms)
+{
+    struct arena *a = &s->step.scratch;
+    struct layout wanted = layout_of_plan(plan, a);
+
+    /* A method without a commit leaves the former layout in force. */
+    if (terms == PATHS_STRICT && layout_includes(former_layout_of_volume(v), wanted)) return wanted;
+
+    if (terms == PATHS_AS_SPELLED) return wanted;
+
+    /* Only a revert keeps the paths that its config lacks. */
+    if (terms != PATHS_REVERT) return layout_keeping(layout_to_keep(v, plan), wanted, a);
+    struct api_persistent_volume settled = *v;
+    volume_draft_layout(&settled, layout_to_keep(v, plan));
+    settled.n_former_layout = 0;
+    return volume_layout_for(&settled, plan, a);
 }
 
 /* A report is some seconds old, so it excuses only a change after which each directory is still in sight. */
@@ -75,16 +107,15 @@ static bool report_loss(struct command *c, const struct api_job_key *job, struct
 static bool volumes_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
 {
     const struct store *store = c->s->store;
-    struct layout after = layout_of_plan(plan, c->a);
     bool has_warned = false;
     for (const struct api_persistent_volume *v = store_first_job_volume(store, plan->task->job); v;
          v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
         if (!is_current(store, v)) continue;
-        struct layout before = layout_to_keep(v, plan);
+        struct layout before = layout_to_keep(v, plan), after = layout_after(c->s, v, plan, terms);
         struct str path = layout_dropped_path(before, after, c->a);
         if (!path.p || (terms != PATHS_STRICT && corrects_mounts(c->s, v, before, after))) continue;
 
-        bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
+        bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
         if (is_accepted && has_warned) continue;
         if (!report_loss(c, v->job, path, "its volume", is_accepted)) return false;
         has_warned = true;
@@ -99,11 +130,46 @@ static bool directories_admit(struct command *c, const struct launch_plan *plan,
         if (!directory_has_files(d) || keeps_directory(c->s, d, plan)) continue;
 
         bool is_only_absent = !storage_is_mounted(plan, d->key) && !hides_directory(c->s, d, plan);
-        bool is_accepted = terms == PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
+        bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && is_only_absent);
         const char *owner = arena_strf(c->a, "the shared directory \"%.*s\"", STR_ARG(d->key->name)).p;
         if (!report_loss(c, job, directory_path_of_job(d, job), owner, is_accepted)) return false;
     }
     return true;
+}
+
+/* The files of a host are in no layout, so only the last config tells of them. */
+static bool host_paths_admit(struct command *c, const struct launch_plan *plan, enum path_terms terms)
+{
+    const struct api_task_config *last = volumes_last_config(c->s->store, plan->task->job);
+    if (!last || terms == PATHS_REVERT) return true;
+
+    struct launch_volumes before = launch_volumes(launch_plan_make(last, c->a));
+    struct layout after = layout_of_plan(plan, c->a);
+    for (const struct api_volume *v = before.v; v < before.v + before.n; v++) {
+        for (uint32_t i = 0; i < after.n; i++) {
+            if (!str_eq(after.paths[i], v->container_path)) continue;
+
+            /* An import has brought the files. */
+            if (store_first_job_volume(c->s->store, plan->task->job) && !task_data_mb(last)) continue;
+            const char *owner = arena_strf(c->a, "the host's %.*s", STR_ARG(v->host_path)).p;
+            if (!report_loss(c, plan->task->job, after.paths[i], owner, terms >= PATHS_START_EMPTY)) return false;
+        }
+    }
+    return true;
+}
+
+bool kept_paths_admit_successor(struct command *c, const struct api_task_config *task, const struct api_job_key *left)
+{
+    const struct store *store = c->s->store;
+    const struct api_persistent_volume *v = store_instance_volume(store, left, 0);
+    if (!task_data_mb(task) || store_first_job_volume(store, task->job) || !v || !is_current(store, v)) return true;
+
+    const char *name = job_key_text(task->job, c->a).p, *old = job_key_text(left, c->a).p;
+    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                        "Job %s would start with an empty volume, while %s, which has one, has left the file. If it "
+                        "was renamed, keep the old name, or run 'aurora volume export --stop %s/0 DATA' and 'aurora "
+                        "volume import --job-file FILE %s/0 DATA'. Otherwise confirm with --start-empty.",
+                        name, old, old, name);
 }
 
 static bool has_kept_paths(const struct store *store, const struct api_job_key *job)
@@ -113,12 +179,13 @@ static bool has_kept_paths(const struct store *store, const struct api_job_key *
 
 bool kept_paths_admit(struct command *c, const struct api_task_config *task, enum path_terms terms)
 {
-    if (!has_kept_paths(c->s->store, task->job)) return true;
+    if (!has_kept_paths(c->s->store, task->job) && !task_is_extended(task)) return true;
     const struct launch_plan *plan = launch_plan_make(task, c->a);
-    return volumes_admit(c, plan, terms) && directories_admit(c, plan, terms);
+    terms = kept_paths_settle_terms(c->s, task, terms);
+    return volumes_admit(c, plan, terms) && directories_admit(c, plan, terms) && host_paths_admit(c, plan, terms);
 }
 
-void kept_paths_commit(struct sched *s, const struct api_task_config *task)
+void kept_paths_commit(struct sched *s, const struct api_task_config *task, enum path_terms terms)
 {
     if (!has_kept_paths(s->store, task->job)) return;
     struct arena *a = &s->step.scratch;
@@ -126,14 +193,19 @@ void kept_paths_commit(struct sched *s, const struct api_task_config *task)
     for (const struct api_shared_directory *d = NULL; (d = directory_next_of_job(s->store, task->job, d));)
         if (directory_has_files(d) && !keeps_directory(s, d, plan)) d = directory_forget_path(s, d, task->job);
 
-    struct layout after = plan->has_data ? layout_of_plan(plan, a) : (struct layout){ 0 };
     for (const struct api_persistent_volume *v = store_first_job_volume(s->store, task->job), *next; v; v = next) {
         next = store_next_volume(s->store, VOLUMES_OF_JOB, v);
 
         /* A restore deploys its file just before this volume becomes a spare, which must keep its own layout. */
         const struct listed_transfer *t = transfer_of_instance(s, v->job, v->instance);
         if (t && t->api.kind == API_TRANSFER_KIND_IMPORT) continue;
-        if (is_current(s->store, v) && layout_dropped_path(layout_of_volume(v), after, a).p)
-            volume_set_layout(s, v, after);
+        if (!is_current(s->store, v)) continue;
+
+        struct layout before = layout_to_keep(v, plan), none = { 0 };
+        struct layout after = plan->has_data ? layout_after(s, v, plan, terms) : none;
+        if (layout_dropped_path(before, after, a).p)
+            volume_set_layout(s, v, after, before);
+        else if (plan->has_data && v->n_former_layout)
+            volume_set_layout(s, v, before, none);
     }
 }

@@ -24,8 +24,8 @@ static double stop_secs(const struct launch_plan *plan)
 
 /* ---------------- the scripts ---------------- */
 
-/* Defines aurora_data, a directory of the volume, and aurora_find_in_data, which runs `find` in all that the job sees
- * of the volume. A container uses its own mounts, since its user may be unable to enter the sandbox. */
+/* Defines aurora_data, a directory of the volume, and aurora_with_data, which runs a command with all that the job
+ * sees of the volume. A container uses its own mounts, since its user may be unable to enter the sandbox. */
 static void add_data_paths(struct buf *script, const struct launch_plan *plan)
 {
     if (plan->in_docker && plan->n_data_mounts)
@@ -35,13 +35,13 @@ static void add_data_paths(struct buf *script, const struct launch_plan *plan)
     else
         buf_adds(script, "aurora_data=$MESOS_SANDBOX/" DATA_DIRECTORY);
 
-    buf_adds(script, "\naurora_find_in_data() { find \"$aurora_data/\"");
+    buf_adds(script, "\naurora_with_data() { \"$@\" \"$aurora_data/\"");
     for (uint32_t i = 1; plan->in_docker && i < plan->n_data_mounts; i++)
         add_shell_word(script, " ", plan->data_mounts[i].path);
-    buf_adds(script, " \"$@\"; }\n");
+    buf_adds(script, "; }\n");
 }
 
-/* Defines aurora_save and aurora_load. */
+/* Defines aurora_save, aurora_load and aurora_cover. */
 static struct buf begin_script(const struct launch_plan *plan, const struct api_dump_method *dump)
 {
     struct buf script = { 0 };
@@ -53,7 +53,7 @@ static struct buf begin_script(const struct launch_plan *plan, const struct api_
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
         add_shell_word(&script, "aurora_save() { aurora_command ", dump->save);
         add_shell_word(&script, "; }\naurora_load() { aurora_command ", dump->load);
-        buf_adds(&script, "; }\n");
+        buf_adds(&script, "; }\naurora_cover() { aurora_with_data aurora_cover_mounts; }\n");
     }
     return script;
 }
@@ -72,11 +72,16 @@ static bool is_official_image(const struct launch_plan *plan, const struct api_d
     return plan->in_docker && dump->kind != API_DUMP_KIND_COMMANDS;
 }
 
+static void add_port_check(struct buf *script, const struct launch_plan *plan, const struct api_dump_method *dump)
+{
+    if (is_official_image(plan, dump))
+        buf_adds(script, "aurora_retry 30 aurora_listens || aurora_fail 'the database has opened no TCP port'\n");
+}
+
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a)
 {
     struct buf script = begin_script(plan, dump);
-    if (is_official_image(plan, dump))
-        buf_adds(&script, "aurora_retry 30 aurora_listens || aurora_fail 'the database has opened no TCP port'\n");
+    add_port_check(&script, plan, dump);
     buf_adds(&script, SCRIPT_DUMP_SAVE "aurora_run_save");
     return finish_script(&script, plan, a);
 }
@@ -100,7 +105,8 @@ static struct buf begin_loader_script(const struct launch_plan *plan, const stru
     buf_adds(&script, SCRIPT_DUMP_LOAD);
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
         buf_addf(&script, "aurora_original_kb=%lld\n", (long long)(options.original_bytes >> 10));
-        buf_adds(&script, SCRIPT_DUMP_COMMANDS);
+        add_shell_word(&script, "aurora_directories=", options.directories.p ? options.directories : STR(""));
+        buf_adds(&script, "\n" SCRIPT_DUMP_COMMANDS);
     }
     if (options.ram_mb) buf_adds(&script, "trap 'aurora_report_kill \"" DUMP_NO_MEMORY "\"' EXIT\n");
     return script;
@@ -137,12 +143,26 @@ static void add_stop(struct buf *script, const struct launch_plan *plan)
     buf_addf(script, "aurora_stop_server %d %.0f\n", signal, stop_secs(plan));
 }
 
+struct str dump_cover_script(const struct launch_plan *plan, const struct api_dump_method *dump, enum dumped_task task,
+                             struct arena *a)
+{
+    struct buf script = begin_script(plan, dump);
+    if (task == DUMPS_LOADER) {
+        buf_adds(&script, SCRIPT_DUMP_LOAD);
+        add_start(&script, plan, dump, false);
+    }
+    add_port_check(&script, plan, dump);
+    buf_adds(&script, "(aurora_cover) </dev/null");
+    return finish_script(&script, plan, a);
+}
+
 struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump,
                             struct loader_options options, struct arena *a)
 {
     struct buf script = begin_loader_script(plan, dump, options);
     add_start(&script, plan, dump, true);
     buf_adds(&script, dump->kind == API_DUMP_KIND_COMMANDS ? "aurora_run_measured_load\n" : "aurora_run_load\n");
+    buf_adds(&script, "(aurora_cover) </dev/null || exit\n");
     if (!plan->in_docker) {
         add_stop(&script, plan);
         add_start(&script, plan, dump, false);

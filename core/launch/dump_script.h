@@ -12,20 +12,34 @@
 #define DUMP_NO_SPACE "the agent's disk has too little free space"
 /* Likewise, of a loader with less memory than its job, if the kernel has killed one of its processes. */
 #define DUMP_NO_MEMORY "a process was killed for memory"
+/* On the volume, from a load until its check. */
+#define DUMP_NOTES_FILE ".aurora-loaded"
+/* In a sender's last report, this precedes loader_options.directories. */
+#define DUMP_DIRECTORIES_MARK "\naurora-dump-directories: "
+enum { DUMP_DIRECTORIES_BYTES = 300 };
 
+enum dumped_task {
+    DUMPS_INSTANCE,
+    DUMPS_LOADER, /* a container that has just been started on the instance's volume */
+};
+
+/* Prints the directories of the volume that a dump covers. It precedes the dump, and waits for a loader's server. */
+struct str dump_cover_script(const struct launch_plan *plan, const struct api_dump_method *dump, enum dumped_task task,
+                             struct arena *a);
 /* Writes the dump to standard output. It gives up when its input ends. */
 struct str dump_save_script(const struct launch_plan *plan, const struct api_dump_method *dump, struct arena *a);
 
 /* How a loader differs from its job, besides its isolation. */
 struct loader_options {
     bool is_rehearsal;
+    struct str directories; /* of a rehearsal: those with files that the dump should have, each before a slash */
     bool is_restarted;      /* the dump has been loaded, and is now checked */
     int64_t ram_mb;         /* less than the job's; 0: the job's */
     int64_t original_bytes; /* of a rehearsal: what the volume took when the dump was made; 0: unknown */
 };
 
-/* Reads the dump from standard input. Without Docker, it also restarts the job's command, and checks the data. `plan`
- * is that of the job, not of its loader. */
+/* Reads the dump from standard input, and prints its cover. Without Docker, it also restarts the job's command, and
+ * checks the data. `plan` is that of the job, not of its loader. */
 struct str dump_load_script(const struct launch_plan *plan, const struct api_dump_method *dump,
                             struct loader_options options, struct arena *a);
 /* Checks the data in a container that has been restarted. It is run like a script that saves. */

@@ -47,14 +47,25 @@ static bool is_granted(struct str list, struct str role, struct str path, bool i
     return false;
 }
 
-static bool overlaps_other_mount(const struct launch_plan *plan, uint32_t index)
+static bool overlaps_files_or_first(const struct launch_plan *plan, struct str path, uint32_t n_volumes)
 {
     struct launch_volumes volumes = launch_volumes(plan);
-    struct str path = volumes.v[index].container_path;
-    for (uint32_t i = 0; i < index; i++)
+    for (uint32_t i = 0; i < n_volumes; i++)
         if (paths_overlap(path, volumes.v[i].container_path)) return true;
     for (uint32_t i = 0; i < plan->n_files; i++)
         if (paths_overlap(path, plan->files[i].file->mount)) return true;
+    return false;
+}
+
+bool path_overlaps_files_or_host(const struct launch_plan *plan, struct str path)
+{
+    return overlaps_files_or_first(plan, path, launch_volumes(plan).n);
+}
+
+static bool overlaps_other_mount(const struct launch_plan *plan, uint32_t index)
+{
+    struct str path = launch_volumes(plan).v[index].container_path;
+    if (overlaps_files_or_first(plan, path, index)) return true;
     for (uint32_t i = 0; i < plan->n_data_mounts; i++)
         if (paths_overlap(path, plan->data_mounts[i].path)) return true;
     return paths_overlap(path, plan->data_mount);

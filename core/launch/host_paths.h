@@ -13,4 +13,7 @@ const char *host_paths_problem(struct str list, const struct launch_plan *plan, 
 /* The rule that the list breaks, or NULL. */
 const char *host_paths_flag_problem(struct str list);
 
+/* Whether the plan mounts one of its `files`, or a path of the host, at, above or below this path. */
+bool path_overlaps_files_or_host(const struct launch_plan *plan, struct str path);
+
 #endif

@@ -14,6 +14,10 @@
 /* A transfer's script ends with this. The arguments are variables: mesos/transfer/program.h. */
 #define TRANSFER_COMMAND "exec aurora-volume"
 
+/* In a receiver's last report, this precedes the layout that its archive has. */
+#define TRANSFER_LAYOUT_MARK "\naurora-layout: "
+enum { TRANSFER_LAYOUT_BYTES = 32 << 10 };
+
 enum transfer_side { SIDE_SENDER, SIDE_RECEIVER, TRANSFER_SIDES };
 
 struct transfer_task {
@@ -26,11 +30,12 @@ struct transfer_task {
     bool is_live;       /* files may change while they are read */
     bool verifies;      /* it reports a checksum of the files on its disk */
     bool for_docker;
-    struct str mount_names; /* the directories in which the job looks for imported files, with spaces between */
+    struct str layout; /* of the volume: layout_text() */
 
     /* If this is set, the task copies no files, but runs the script inside another task. */
     struct {
         struct str task_id, script;
+        struct str cover_script; /* only for a backup */
         const char *launch; /* script_launch_word() */
     } dump;
 };

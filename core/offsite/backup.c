@@ -267,6 +267,7 @@ static void on_copied(struct sched *s, struct lane *lane, const struct offsite_r
         if (lane->has_timed_out && it.api->job) offsite_keep_uploads(s, &it);
     } else {
         if (t) it.api->warning = t->warning;
+        it.stored.dumped_directories = transfer_dumped_directories(s, lane->work->transfer_id);
         note_success(s, &it, lane, result);
     }
     offsite_save_item(s, &it);

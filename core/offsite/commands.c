@@ -13,7 +13,7 @@
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
-enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8, ID_DIGITS = 64 };
+enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8 };
 
 /* ---------------- checks ---------------- */
 
@@ -192,14 +192,14 @@ void cmd_list_volume_backups(struct command *c)
 static bool copy_id_ok(struct command *c, struct str id)
 {
     id = arena_str(c->a, id);
-    if (id.n >= SHORT_ID_DIGITS && id.n <= ID_DIGITS && strspn(id.p, "0123456789abcdef") == id.n) return true;
+    if (id.n >= SHORT_ID_DIGITS && id.n <= COPY_ID_DIGITS && strspn(id.p, "0123456789abcdef") == id.n) return true;
     return REJECT(c, "copyId must be the id of a copy, with at least 8 digits. See 'aurora volume backups'.");
 }
 
 static struct lane *find_restore_lane(struct command *c)
 {
     for (int i = LANE_RESTORE; i < LANES; i++)
-        if (!c->s->offsite->lanes[i].work) return &c->s->offsite->lanes[i];
+        if (!c->s->offsite->lanes[i].work && !*c->s->offsite->lanes[i].upgrade_id) return &c->s->offsite->lanes[i];
     REJECT(c, "%d restores are in progress, which is the limit. Retry later.", LIMIT_OFFSITE_RESTORES);
     return NULL;
 }
@@ -232,6 +232,12 @@ static void cancel_cleanup(struct sched *s)
     if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(s, upkeep, "a restore has begun");
 }
 
+void offsite_start_restore(struct sched *s, struct lane *lane, struct offsite_work work)
+{
+    cancel_cleanup(s);
+    lane_start(s, lane, work, 0, on_restored);
+}
+
 void cmd_restore_volume(struct command *c)
 {
     const struct api_restore_volume_args *args = c->args;
@@ -239,7 +245,7 @@ void cmd_restore_volume(struct command *c)
     int32_t source_instance = args->has_source_instance ? args->source_instance : args->instance;
     if (!target_ok(c, args->job, args->instance, args->shared) || !target_ok(c, source, source_instance, args->shared))
         return;
-    if (!offsite_mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
+    if (!offsite_mode_ok(c, OFFSITE_READ_ONLY)) return;
     struct lane *lane = args->rehearse ? find_rehearsal_lane(c, args) : find_restore_lane(c);
     if (!lane) return;
 
@@ -255,6 +261,16 @@ void cmd_restore_volume(struct command *c)
         return;
     }
     if (deploys && !offsite_take_new_version(c, args->description, &request)) return;
+
+    /* An older dump would lack the rows that the running version has got since. */
+    bool is_own = job_key_eq(source, args->job) && source_instance == args->instance;
+    bool may_dump = deploys && is_own && args->prefers_new_dump && !args->rehearse;
+    if (may_dump && transfer_changes_image(c->s, request.task, args->instance)) {
+        offsite_start_upgrade(c, lane, request);
+        return;
+    }
+
+    if (!copy_id_ok(c, args->copy_id)) return;
     const struct api_volume_transfer *t = transfer_start_for(c, &request, deploys ? NULL : args->description);
     if (!t) return;
 
@@ -264,24 +280,23 @@ void cmd_restore_volume(struct command *c)
     /* The time of another job's copy does not tell which of this job's migrations it has. */
     if (job_key_eq(source, args->job))
         transfer_set_copy_time(c->s, t->id, is_newest ? newest.api->copied_ms : args->copied_ms);
-    cancel_cleanup(c->s);
 
     /* Name the source item, for which the caller's permissions were checked. The file in a copy is named after its
      * item, so the id of another item's copy restores nothing. */
     struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
     if (!args->rehearse) {
-        lane_start(c->s, lane, work, 0, on_restored);
+        offsite_start_restore(c->s, lane, work);
         return;
     }
 
+    cancel_cleanup(c->s);
     struct lane *scheduled = &c->s->offsite->lanes[LANE_REHEARSAL];
     if (scheduled->work) {
         scheduled->has_given_way = true;
         lane_cancel(c->s, scheduled, "a user has requested another rehearsal");
     }
-    bool is_own = !deploys && job_key_eq(source, args->job) && source_instance == args->instance;
-    offsite_feed_rehearsal(c->s, lane, work, is_own);
+    offsite_feed_rehearsal(c->s, lane, work, is_own && !deploys);
 }
 
 void cmd_export_data(struct command *c)
@@ -307,10 +322,9 @@ void cmd_export_data(struct command *c)
     const struct api_volume_transfer *t = transfer_start_for(c, &request, NULL);
     if (!t) return;
 
-    cancel_cleanup(c->s);
     struct offsite_work work = { .task = OFFSITE_DOWNLOAD, .transfer_id = t->id, .copy_id = args->copy_id };
     work.item = offsite_key(request.job, request.instance, c->a);
-    lane_start(c->s, lane, work, 0, on_restored);
+    offsite_start_restore(c->s, lane, work);
 }
 
 /* ---------------- listVolumes ---------------- */

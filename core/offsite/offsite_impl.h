@@ -4,6 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/base/uuid.h"
 #include "core/cron/schedule.h"
 #include "core/offsite/offsite.h"
 #include "core/store/feature_records.h"
@@ -21,6 +22,8 @@
 #define REPOSITORY_KEY STR("repository")
 #define STATE_KEY STR("state")
 
+enum { COPY_ID_DIGITS = 64 };
+
 /* A lane runs one offsite_work at a time. */
 struct lane {
     const struct offsite_work *work; /* NULL: the lane is free */
@@ -37,6 +40,9 @@ struct lane {
     int64_t began_ms, served_before_ms;
 
     bool is_own_rehearsal; /* it tries the item's newest copy with the item's job, so its outcome is the item's */
+
+    /* The transfer of an upgrade, which keeps the lane also between its two works, or empty; and its dump. */
+    char upgrade_id[UUID_SIZE], upgrade_copy_id[COPY_ID_DIGITS + 1];
 };
 
 enum lane_id {
@@ -247,6 +253,13 @@ void offsite_release_problems(struct offsite *all);
 void offsite_sweep_soon(struct sched *s);
 /* Returns false, with an error in the response, unless the cluster has at least this mode. */
 bool offsite_mode_ok(struct command *c, enum offsite_mode needed);
+/* Sends a copy to the transfer of `work`. */
+void offsite_start_restore(struct sched *s, struct lane *lane, struct offsite_work work);
 bool offsite_accepts_config(struct command *c, const struct api_task_config *task);
+
+/* ---- upgrade.c ---- */
+
+/* Answers a restore whose job file has another image, and which names no copy. */
+void offsite_start_upgrade(struct command *c, struct lane *lane, struct transfer_request request);
 
 #endif

@@ -93,6 +93,7 @@ void offsite_feed_rehearsal(struct sched *s, struct lane *lane, struct offsite_w
                              it.api->dump && it.api->copy_id.p && str_has_prefix(work.copy_id, it.api->copy_id.p);
     if (lane->is_own_rehearsal) {
         work.series = it.stored.series;
+        transfer_expect_directories(s, work.transfer_id, it.stored.dumped_directories);
         THRIFT_SET(&it.stored, rehearsal_due_ms, s->wall_ms + AFTER_FAILOVER_MS);
         offsite_save_item(s, &it);
     }

@@ -4,6 +4,7 @@
 #include "core/base/hash.h"
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
+#include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
 #include "core/operation/migrations.h"
 #include "core/routes/routes.h"
@@ -311,6 +312,18 @@ static const struct api_release *find_repeated(struct sched *s, const struct api
     return NULL;
 }
 
+static bool leaves_no_data_behind(struct command *c, const struct api_stored_application *app,
+                                  const struct api_release_request *request)
+{
+    for (uint32_t i = 0; i < app->n_job_names; i++) {
+        struct api_job_key left = application_job(app, i);
+        if (request_job(request, &left)) continue;
+        for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++)
+            if (!job->start_empty && !kept_paths_admit_successor(c, job->description->task_config, &left)) return false;
+    }
+    return true;
+}
+
 /* Returns whether --prune would stop a job. Without it, the response names each. */
 static bool check_left_jobs(struct command *c, const struct api_stored_application *app,
                             const struct api_release_request *request)
@@ -435,7 +448,7 @@ static void decide(struct command *c, struct batched_read *read)
     }
 
     for (uint32_t i = 0; i < m->n_rejections; i++) REJECT(c, "%s", m->rejections[i].p);
-    if (m->n_rejections) return;
+    if (m->n_rejections || !leaves_no_data_behind(c, app, m->request)) return;
     for (uint32_t i = 0; i < m->n_warnings; i++) command_warn(c, m->warnings[i]);
     note_failing_services(c, m);
 

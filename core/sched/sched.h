@@ -236,6 +236,8 @@ struct launch_image {
 };
 
 /* One task of a launch. All tasks of a launch together never take more than the offer has. */
+struct launch_plan;
+
 struct launch_task {
     const struct task *task; /* ASSIGNED, with agent and ports; the update keeps a reference */
     struct str tier;         /* resolved */
@@ -245,6 +247,7 @@ struct launch_task {
     uint32_t n_executor_resources;
     struct secret_list secrets; /* with their values */
     const struct carve *volume; /* the persistent volume, whole; NULL: none */
+    const struct launch_plan *plan; /* with the mounts of that volume; NULL: that of the config */
     struct launch_image image;
     enum pull_mode pull;     /* PULL_IF_MISSING leaves it to the config. Only mesos-local knows PULL_NEVER. */
     bool is_released;        /* its job belongs to an application, so a revert may need its image again */

@@ -33,7 +33,7 @@ static bool has_turn(struct admission *q)
 {
     const struct api_volume_transfer *api = &q->order->api;
     const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
-    if (other && !api->rehearsal && !transfer_displaces(q->s, api, other))
+    if (other && !api->rehearsal && !q->order->is_part_of_upgrade && !transfer_displaces(q->s, api, other))
         return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",
                         transfer_noun(&other->api), api->shared ? "directory" : "instance's volume");
 
@@ -162,16 +162,20 @@ bool transfer_can_load_beside(const struct api_task_config *task, struct arena *
     return plan->in_docker && !launch_command(plan)->n_volumes && !mounts_host(task->container->docker);
 }
 
+static bool order_dump(struct admission *q)
+{
+    THRIFT_SET(&q->order->api, dump, true);
+    q->order->spares_instance = true;
+    return true;
+}
+
 static bool admit_dump(struct admission *q, const struct task *t)
 {
     if (t->status != API_SCHEDULE_STATUS_RUNNING)
         return POSTPONE(q, "A dump needs a running instance, but it is %s.", status_name(t->status));
     if (!transfer_can_dump(t->config->api, q->a))
         return POSTPONE(q, "The instance does not have \"data.backup.dump\" yet.");
-
-    THRIFT_SET(&q->order->api, dump, true);
-    q->order->spares_instance = true;
-    return true;
+    return order_dump(q);
 }
 
 static bool admit_export(struct admission *q)
@@ -180,6 +184,8 @@ static bool admit_export(struct admission *q)
     if (!v || !source_ok(q, v)) return false;
 
     q->order->api.source_id = v->id;
+    if (q->order->is_part_of_upgrade) return order_dump(q);
+
     const struct job *j = store_job(q->s->store, v->job);
     const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
     if (t && q->request->access == ACCESS_DUMP) return admit_dump(q, t);
@@ -202,6 +208,16 @@ static bool admit_rehearsal(struct admission *q, const struct api_task_config *t
     return admit_copy(q, task);
 }
 
+static bool admit_upgrade(struct admission *q)
+{
+    const struct api_task_config *old = transfer_next_config(q->s, q->request->job, q->request->instance);
+    if (!transfer_can_dump(old, q->a) || !launch_plan_make(old, q->a)->in_docker)
+        return REJECT(q, "The file has another image, and the present version cannot be dumped without its clients. "
+                         "Stop them, make a dump, and name it with --id.");
+    q->order->upgrade = q->request->upgrade;
+    return true;
+}
+
 static bool admit_import(struct admission *q)
 {
     const struct transfer_request *r = q->request;
@@ -214,7 +230,7 @@ static bool admit_import(struct admission *q)
     q->order->new_job = r->new_job;
     q->order->deploy = r->deploy;
     if (r->is_rehearsal) return admit_rehearsal(q, task);
-    return may_stop(q) && admit_copy(q, task);
+    return (!r->upgrade || admit_upgrade(q)) && may_stop(q) && admit_copy(q, task);
 }
 
 static bool host_ok(struct admission *q, const struct api_persistent_volume *v, struct str name)
@@ -312,6 +328,7 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
     *ret = (struct transfer_order){ .api = { .job = thrift_clone(&api_job_key_desc, r->job, q.a), .user = r->user },
                                     .is_live = r->access == ACCESS_LIVE,
                                     .may_stop = r->access == ACCESS_STOP,
+                                    .is_part_of_upgrade = r->access == ACCESS_UPGRADE,
                                     .follows_job = !r->task,
                                     .insists_since_ms = r->insists_since_ms,
                                     .on_end = r->on_end };

@@ -18,14 +18,21 @@ enum { FIRST_LOADER_PORT = 30000 };
 /* Mesos offers a volume within seconds of its creation. */
 enum { CREATION_MS = 10 * 1000 };
 
-static bool launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
-                          const struct task *entered, enum transfer_side side, struct str script)
+static struct transfer_task task_beside(const struct operation *op, const struct task *entered, enum transfer_side side,
+                                        struct str script)
 {
-    struct transfer_task task = { .transfer_id = op->record.id,
-                                  .volume_id = v->id,
-                                  .side = side,
-                                  .is_live = true,
-                                  .dump = { entered->id, script, script_launch_word(config_plan(entered->config)) } };
+    return (struct transfer_task){
+        .transfer_id = op->record.id,
+        .side = side,
+        .is_live = true,
+        .dump = { .task_id = entered->id, .script = script, .launch = script_launch_word(config_plan(entered->config)) }
+    };
+}
+
+static bool launch_beside(struct sched *s, struct operation *op, const struct api_persistent_volume *v,
+                          struct transfer_task task)
+{
+    task.volume_id = v->id;
     download_store_key(s);
     const char *obstacle = copy_launch_beside(s, op, v, task);
     return !obstacle || operation_wait(op, obstacle);
@@ -36,20 +43,32 @@ static bool launch_beside(struct sched *s, struct operation *op, const struct ap
 bool dump_launch_sender(struct sched *s, struct operation *op)
 {
     struct api_volume_transfer *api = op->record.transfer;
-    const struct task *writer = transfer_writer(s, api->job, api->instance);
-    if (!writer || writer->status != API_SCHEDULE_STATUS_RUNNING)
+    const struct transfer *upgrade = upgrade_awaiting_dump(s, api->job, api->instance);
+    const struct task *server = upgrade ? upgrade->load.loader : transfer_writer(s, api->job, api->instance);
+    if (!upgrade && (!server || server->status != API_SCHEDULE_STATUS_RUNNING))
         return operation_fail(s, op, "the instance has stopped");
 
     struct arena *a = &s->step.scratch;
-    const struct api_dump_method *dump = task_dump_method(writer->config->api, a);
+    const struct config *config = upgrade ? upgrade->old_config : server->config;
+    const struct api_dump_method *dump = task_dump_method(config->api, a);
     if (!dump) return operation_fail(s, op, "the instance no longer has \"data.backup.dump\"");
 
     const struct api_persistent_volume *v = store_instance_volume(s->store, api->job, api->instance);
     if (volume_used_bytes(s, v) > 0) api->expected_bytes = volume_used_bytes(s, v);
-    return launch_beside(s, op, v, writer, SIDE_SENDER, dump_save_script(config_plan(writer->config), dump, a));
+
+    const struct launch_plan *plan = config_plan(config);
+    struct transfer_task task = task_beside(op, server, SIDE_SENDER, dump_save_script(plan, dump, a));
+    task.dump.cover_script = dump_cover_script(plan, dump, upgrade ? DUMPS_LOADER : DUMPS_INSTANCE, a);
+    return launch_beside(s, op, v, task);
 }
 
 /* ---------------- the loader's secrets ---------------- */
+
+/* The first loader of an upgrade is the old version, on the instance's own volume. */
+static struct config *job_of_loader(const struct transfer *t)
+{
+    return t->old_config ? t->old_config : t->wish.config;
+}
 
 static void on_secrets(struct sched *s, struct secret_request *r, const struct secret_read *result)
 {
@@ -65,12 +84,12 @@ static void on_secrets(struct sched *s, struct secret_request *r, const struct s
 bool dump_read_secrets(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
-    struct str obstacle = download_obstacle(s, t->wish.config, 0, &s->step.scratch);
+    struct str obstacle = download_obstacle(s, job_of_loader(t), 0, &s->step.scratch);
     if (obstacle.p) return operation_fail(s, op, obstacle.p);
-    if (!config_plan(t->wish.config)->secrets.n || t->load.secrets.n) return true;
+    if (!config_plan(job_of_loader(t))->secrets.n || t->load.secrets.n) return true;
 
     t->load.sched = s;
-    t->load.request.task = t->wish.config->api;
+    t->load.request.task = job_of_loader(t)->api;
     t->load.request.done = on_secrets;
     secrets_request(s, &t->load.request);
     return operation_wait(op, "the job's secrets are being read");
@@ -89,7 +108,8 @@ void dump_release(struct load_work *w)
 /* find_obstacle() fails the transfer before any step could miss it. */
 static const struct api_persistent_volume *target_of(const struct sched *s, const struct operation *op)
 {
-    const struct api_persistent_volume *v = store_volume(s->store, op->record.id);
+    const struct transfer *t = (const struct transfer *)op;
+    const struct api_persistent_volume *v = store_volume(s->store, t->old_config ? t->old_volume_id : op->record.id);
     assert(v);
     return v;
 }
@@ -180,7 +200,7 @@ static void choose_ports(const struct launch_plan *plan, struct api_assigned_tas
 
 static const struct api_task_config *loader_config(const struct transfer *t, struct arena *a)
 {
-    return dump_loader_config(config_plan(t->wish.config), t->load.options, a);
+    return dump_loader_config(config_plan(job_of_loader(t)), t->load.options, a);
 }
 
 /* The most memory below the job's with which the loader fits, and leaves room for a backup's task. 0: too little. */
@@ -221,12 +241,13 @@ bool dump_fits_beside(struct sched *s, struct operation *op)
 static const struct task *new_loader(struct sched *s, const struct transfer *t)
 {
     struct arena *a = &s->step.scratch;
-    const struct launch_plan *plan = config_plan(t->wish.config);
+    const struct launch_plan *plan = config_plan(job_of_loader(t));
     struct config *config = store_intern_config(s->store, loader_config(t, a));
     if (!config) return NULL;
 
     /* The id is also in the URLs of its files, so each launch gets another one. */
     struct str id = arena_strf(a, LOADER_TASK_PREFIX "%s", t->listed.api.id.p);
+    if (t->old_config) id = arena_strf(a, "%s-old", id.p);
     if (t->load.options.is_restarted) id = arena_strf(a, "%s-again", id.p);
     if (t->n_rejections) id = arena_strf(a, "%s-%u", id.p, t->n_rejections);
 
@@ -246,7 +267,7 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
 static struct launch_image image_of_loader(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
-    if (t->new_job && !job_has_config(s, t->new_job->task_config)) return (struct launch_image){ 0 };
+    if (t->new_job && !t->old_config && !job_has_config(s, t->new_job->task_config)) return (struct launch_image){ 0 };
     return image_of_launch(s, t->load.loader->config, host_is_loopback(target_of(s, op)->host), &s->step.scratch);
 }
 
@@ -287,10 +308,15 @@ void dump_on_status(struct sched *s, const struct status_update *u)
     }
 }
 
+static const char *place(const struct transfer *t)
+{
+    return t->old_config ? "without its network" : "on the new volume";
+}
+
 bool dump_await_loader(struct sched *s, struct operation *op)
 {
-    (void)s;
-    return transfer_of(op)->load.is_running || operation_wait(op, "the job is starting on the new volume");
+    const struct transfer *t = transfer_of(op);
+    return t->load.is_running || operation_wait(op, arena_strf(&s->step.scratch, "the job is starting %s", place(t)).p);
 }
 
 static bool has_words(struct str text, const char *words)
@@ -340,9 +366,9 @@ void dump_on_loader_exit(struct sched *s, struct operation *op, const struct sta
     if (fail_if_too_small(s, op, was_killed)) return;
 
     struct str reason = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
-    struct str why = arena_strf(
-        &s->step.scratch, "the job has terminated on the new volume (%.*s); its output is in the sandbox %.*s on %s",
-        STR_ARG(reason), STR_ARG(u->task_id), op->record.transfer->target_host.p);
+    struct str why =
+        arena_strf(&s->step.scratch, "the job has terminated %s (%.*s); its output is in the sandbox %.*s on %s",
+                   place(transfer_of(op)), STR_ARG(reason), STR_ARG(u->task_id), target_of(s, op)->host.p);
     bool has_started = !str_eq(u->reason_name, STR("REASON_CONTAINER_LAUNCH_FAILED"));
     transfer_of(op)->blames_dump = has_started && (u->state == MESOS_FAILED || u->state == MESOS_FINISHED);
     (void)operation_fail(s, op, why.p);
@@ -356,14 +382,15 @@ bool dump_launch_receiver(struct sched *s, struct operation *op)
     struct arena *a = &s->step.scratch;
     const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
     struct str script = dump_load_script(config_plan(t->wish.config), dump, t->load.options, a);
-    return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_RECEIVER, script);
+    return launch_beside(s, op, target_of(s, op), task_beside(op, t->load.loader, SIDE_RECEIVER, script));
 }
 
 /* Only an offer of the volume proves that its server has stopped. */
 bool dump_stop_loader(struct sched *s, struct operation *op)
 {
     operation_kill_tasks(s, op, 0);
-    return volume_was_offered(s, target_of(s, op)) || operation_wait(op, "the job is stopping on the new volume");
+    return volume_was_offered(s, target_of(s, op)) ||
+           operation_wait(op, arena_strf(&s->step.scratch, "the job is stopping %s", place(transfer_of(op))).p);
 }
 
 /* ---------------- checking ---------------- */
@@ -374,7 +401,7 @@ void dump_renew_loader(struct sched *s, struct operation *op)
     assert(!op->record.n_tasks);
     sched_timer_cancel(s, &op->kill_timer);
     op->killed_ms = 0;
-    op->needed_host = op->record.transfer->target_host;
+    op->needed_host = arena_str(&op->arena, target_of(s, op)->host);
 
     /* A container's processes end with it, so the second start need not lengthen an outage by -volume_reuse_delay. */
     volume_note_unused(s, target_of(s, op));
@@ -383,7 +410,6 @@ void dump_renew_loader(struct sched *s, struct operation *op)
     task_unref(w->loader);
     w->loader = NULL;
     w->is_running = false;
-    w->options.is_restarted = true;
 }
 
 bool dump_launch_checker(struct sched *s, struct operation *op)
@@ -392,7 +418,7 @@ bool dump_launch_checker(struct sched *s, struct operation *op)
     struct arena *a = &s->step.scratch;
     const struct api_dump_method *dump = task_dump_method(t->wish.config->api, a);
     struct str script = dump_check_script(config_plan(t->wish.config), dump, t->load.options, a);
-    return launch_beside(s, op, target_of(s, op), t->load.loader, SIDE_SENDER, script);
+    return launch_beside(s, op, target_of(s, op), task_beside(op, t->load.loader, SIDE_SENDER, script));
 }
 
 bool dump_await_checker(struct sched *s, struct operation *op)
@@ -408,4 +434,18 @@ bool dump_await_check(struct sched *s, struct operation *op)
     if (s->mono_ms - checker->heard_ms > SILENCE_MS)
         return operation_fail(s, op, "the task that checks the loaded data has fallen silent");
     return operation_wait(op, "the loaded data is being checked");
+}
+
+/* ---------------- what a rehearsal expects ---------------- */
+
+struct str transfer_dumped_directories(const struct sched *s, struct str id)
+{
+    struct operation *op = operation_find(s, id);
+    return transfer_of_operation(op) ? transfer_of(op)->dumped_directories : (struct str){ 0 };
+}
+
+void transfer_expect_directories(struct sched *s, struct str id, struct str directories)
+{
+    struct operation *op = operation_find(s, id);
+    transfer_of(op)->load.options.directories = arena_str(&op->arena, directories);
 }

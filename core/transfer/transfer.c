@@ -17,6 +17,7 @@
 #include "core/thrift/job_key.h"
 #include "core/transfer/transfer_impl.h"
 #include "core/usage/rows.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volume_use.h"
 
 #include <assert.h>
@@ -164,6 +165,8 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
     const char *of_rehearsal = api->rehearsal ? find_obstacle_to_rehearsal(s, t) : NULL;
     if (of_rehearsal) return of_rehearsal;
 
+    if (t->old_config && !store_volume(s->store, t->old_volume_id)) return "the volume is gone";
+
     const char *of_dump = find_obstacle_to_dump(s, t);
     if (of_dump || api->shared) return of_dump;
 
@@ -199,16 +202,7 @@ static struct transfer_task task_for(const struct transfer *t, enum transfer_sid
                                    .copy_bytes = transfer_copy_bytes(&t->listed.api),
                                    .is_live = t->is_live,
                                    .verifies = t->listed.api.kind == API_TRANSFER_KIND_MOVE,
-                                   .for_docker = v->for_docker,
-                                   .mount_names = t->mount_names };
-}
-
-static struct str join_mount_names(const struct launch_plan *plan, struct arena *a)
-{
-    struct str all = STR("");
-    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
-        all = arena_strf(a, "%s%s%.*s", all.p, i ? " " : "", STR_ARG(plan->data_mounts[i].name));
-    return all;
+                                   .for_docker = v->for_docker };
 }
 
 /* Brings the job's images to the chosen agent before a running instance stops, or a dump's loader needs them. */
@@ -218,10 +212,11 @@ static bool await_images(struct sched *s, struct operation *op, const struct off
     const struct api_volume_transfer *api = &t->listed.api;
     const struct job *j = store_job(s->store, api->job);
     const struct task *task = j ? store_job_instance(j, api->instance) : NULL;
-    if (!api->dump && (!task || !task->slave_id.p)) return true;
+    bool has_loader = api->dump || t->upgrade;
+    if (!has_loader && (!task || !task->slave_id.p)) return true;
 
     struct str why;
-    const struct config *next = api->dump ? t->wish.config : task->config;
+    const struct config *next = has_loader ? t->wish.config : task->config;
     enum gate_verdict v = gate_check_images(s, task, next, o->agent_id, op->began_ms, &why);
     if (v == GATE_ALLOWS) return true;
     if (v != GATE_WAITS_FOR_IMAGE) return operation_fail(s, op, why.p);
@@ -240,25 +235,44 @@ static void size_volume_for_copy(struct transfer *t)
     if (copy_mb > t->wish.volume.size_mb) t->wish.volume.size_mb = copy_mb + copy_mb / 3 + 1;
 }
 
+/* An agent that has room for the new volume, and the job's images. NULL: the transfer waits, or has failed. */
+static const struct offer *await_agent(struct sched *s, struct operation *op)
+{
+    struct transfer *t = transfer_of(op);
+    const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
+    if (obstacle) {
+        (void)operation_fail(s, op, obstacle);
+        return NULL;
+    }
+
+    /* An offer that was declined a moment ago is no reason to change the agent. */
+    t->wish.awaits_own_offer = s->mono_ms - op->progress_ms < OFFER_MS / 3;
+    struct buf why = { 0 };
+    const struct offer *o = copy_find_agent(s, &t->wish, &why);
+    if (!o)
+        (void)operation_wait(op, arena_strf(&s->step.scratch,
+                                            "no agent has room for the instance and a new volume of %lld MB (%s)",
+                                            (long long)t->wish.volume.size_mb, buf_cstr(&why))
+                                     .p);
+    buf_release(&why);
+    return o && await_images(s, op, o) ? o : NULL;
+}
+
+/* An upgrade stops the instance long before it creates the volume. */
+static bool foresee_volume(struct sched *s, struct operation *op)
+{
+    return await_agent(s, op) != NULL;
+}
+
 /* With its receiver, unless it is for a dump. */
 static bool create_volume(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
     size_volume_for_copy(t);
-    const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
-    if (obstacle) return operation_fail(s, op, obstacle);
-
-    /* An offer that was declined a moment ago is no reason to change the agent. */
-    t->wish.awaits_own_offer = s->mono_ms - op->progress_ms < OFFER_MS / 3;
-    struct buf why = { 0 };
-    const struct offer *o = copy_find_agent(s, &t->wish, &why);
-    obstacle = arena_strf(&s->step.scratch, "no agent has room for the instance and a new volume of %lld MB (%s)",
-                          (long long)t->wish.volume.size_mb, buf_cstr(&why))
-                   .p;
-    buf_release(&why);
-    if (!o) return operation_wait(op, obstacle);
-    if (!await_images(s, op, o)) return false;
+    t->wish.is_for_dump = api->dump;
+    const struct offer *o = await_agent(s, op);
+    if (!o) return false;
 
     api->target_id = api->id;
     api->target_host = arena_str(&op->arena, o->hostname);
@@ -415,7 +429,13 @@ static bool verify(struct sched *s, struct operation *op)
 
     /* The volume of a dump is complete only when its loader has stopped. */
     const struct api_persistent_volume *target = store_volume(s->store, op->record.id);
-    if (target && !op->record.transfer->dump) volume_complete_copy(s, target);
+    if (!target || op->record.transfer->dump) return true;
+
+    struct arena *a = &s->step.scratch;
+    struct layout copied = layout_parse(transfer_of(op)->copied_layout, a);
+    if (copied.n && op->record.transfer->kind == API_TRANSFER_KIND_IMPORT)
+        volume_set_layout(s, target, layout_keeping(copied, layout_of_volume(target), a), (struct layout){ 0 });
+    volume_complete_copy(s, store_volume(s->store, op->record.id));
     return true;
 }
 
@@ -465,6 +485,7 @@ static bool deploy_new_job(struct sched *s, struct operation *op)
 
 static bool choose_steps(struct sched *s, struct operation *op);
 static bool restart_loader(struct sched *s, struct operation *op);
+static bool continue_as_import(struct sched *s, struct operation *op);
 
 /* The instance is stopped as late as possible. */
 /* clang-format off */
@@ -597,7 +618,29 @@ static const struct operation_step check_steps[12] = {
     STEP(deploy_new_job, VERIFYING, 0),
     STEP(switch_volume, VERIFYING, 0),
 };
+
+/* What precedes the import of an upgrade. */
+static const struct operation_step upgrade_steps[12] = {
+    STEP(transfer_await_lock, PREPARING, 0),
+    STEP(foresee_volume, PREPARING, OFFER_MS),
+    STEP(upgrade_choose_old_version, PREPARING, 0),
+    STEP(dump_read_secrets, PREPARING, START_MS),
+    STEP(stop_instance, STOPPING, STALL_MS),
+    STEP(dump_launch_loader, COPYING, START_MS),
+    STEP(dump_await_loader, COPYING, STALL_MS),
+    STEP(upgrade_dump, COPYING, 0),
+    STEP(dump_stop_loader, COPYING, STALL_MS),
+    STEP(upgrade_begin_load, COPYING, STALL_MS),
+    STEP(continue_as_import, COPYING, 0),
+};
 /* clang-format on */
+
+static bool continue_as_import(struct sched *s, struct operation *op)
+{
+    (void)s;
+    op->step = steps[API_TRANSFER_KIND_IMPORT];
+    return true;
+}
 
 /* Only a new container shows what is on the volume. Without Docker, the script has restarted the command itself. */
 static bool restart_loader(struct sched *s, struct operation *op)
@@ -605,6 +648,7 @@ static bool restart_loader(struct sched *s, struct operation *op)
     if (!config_plan(transfer_of(op)->wish.config)->in_docker) return true;
     if (op->record.n_tasks) return operation_wait(op, "the job is stopping on the new volume");
     dump_renew_loader(s, op);
+    transfer_of(op)->load.options.is_restarted = true;
     op->step = check_steps;
     return true;
 }
@@ -700,7 +744,8 @@ static void on_end(struct sched *s, struct operation *op)
     if (api->rehearsal) dump_dismiss_loader(s, op);
     dump_release(&t->load);
     config_unref(t->wish.config);
-    t->wish.config = NULL;
+    config_unref(t->old_config);
+    t->wish.config = t->old_config = NULL;
 
     const struct api_persistent_volume *target = store_volume(s->store, api->id);
     if (target_is_worthless(op, target)) placement_delete_volume(s, target);
@@ -742,7 +787,7 @@ static void undo_launch(struct sched *s, struct operation *op)
         (void)download_of_secrets_take(s, t->load.loader->id);
         task_unref(t->load.loader);
         op->fetching_task = t->load.loader = NULL;
-        op->needed_host = api->target_host;
+        if (!t->old_config) op->needed_host = api->target_host;
     }
 }
 
@@ -818,6 +863,7 @@ static void free_transfer(struct operation *op)
 {
     dump_release(&transfer_of(op)->load);
     config_unref(transfer_of(op)->wish.config);
+    config_unref(transfer_of(op)->old_config);
     directory_end_search(&transfer_of(op)->directory);
     free(op);
 }
@@ -844,7 +890,7 @@ static struct transfer *new_transfer(const struct api_operation *record)
 const struct api_volume_transfer *transfer_begin(struct sched *s, const struct transfer_order *order)
 {
     struct listed_transfer *other = transfer_of_instance(s, order->api.job, order->api.instance);
-    if (other && !order->api.rehearsal) {
+    if (other && !order->api.rehearsal && !order->is_part_of_upgrade) {
         assert(transfer_displaces(s, &order->api, other));
         transfer_of(&other->op)->has_given_way = true;
         (void)operation_fail(s, &other->op, "it has given way to another transfer, and will be repeated");
@@ -873,10 +919,9 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     t->is_expendable = order->is_expendable;
     t->can_load = order->can_load;
     t->load.options.is_rehearsal = api->rehearsal;
-    if (order->api.kind == API_TRANSFER_KIND_IMPORT && order->wish.config)
-        t->mount_names = join_mount_names(config_plan(order->wish.config), &op->arena);
     if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
     t->deploy = order->deploy;
+    t->upgrade = order->upgrade;
     t->on_end = order->on_end;
 
     /* Without this, a task could start that the user has not agreed to stop. */
@@ -888,6 +933,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     op->step = api->shared ? directory_steps[api->kind] : steps[api->kind];
     if (api->dump) op->step = dump_steps[api->kind];
     if (api->copy_id.p) op->step = download_steps;
+    if (t->upgrade) op->step = upgrade_steps;
     transfer_claim_lock(s, t, order);
     operation_begin(s, op);
     return api;
@@ -949,6 +995,17 @@ static void add_warning(struct sched *s, struct operation *op, struct str text)
     if (text.n) api->warning = arena_str(&op->arena, text);
 }
 
+/* Moves what follows the mark from a side's last report to *ret. */
+static void take_marked(struct operation *op, struct str *report, const char *mark, size_t most_bytes, struct str *ret)
+{
+    const char *found = report->n ? memmem(report->p, report->n, mark, strlen(mark)) : NULL;
+    if (!found) return;
+
+    struct str rest = { found + strlen(mark), (uint32_t)(report->p + report->n - found - strlen(mark)) };
+    if (rest.n <= most_bytes && !memchr(rest.p, 0, rest.n)) *ret = arena_str(&op->arena, rest);
+    report->n = (uint32_t)(found - report->p);
+}
+
 static void on_checker_report(struct sched *s, struct operation *op, enum report_kind kind, struct str text)
 {
     struct side *checker = &transfer_of(op)->load.checker;
@@ -969,7 +1026,12 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     if (!transfer_of_operation(op) || !operation_is_active(op)) return;
     struct transfer *t = transfer_of(op);
     struct api_volume_transfer *api = &t->listed.api;
-    struct str text = utf8_cut(r->text, LIMIT_STATUS_MESSAGE_BYTES);
+    struct str text = r->text;
+    if (r->kind == REPORT_DONE) {
+        take_marked(op, &text, TRANSFER_LAYOUT_MARK, TRANSFER_LAYOUT_BYTES, &t->copied_layout);
+        take_marked(op, &text, DUMP_DIRECTORIES_MARK, DUMP_DIRECTORIES_BYTES, &t->dumped_directories);
+    }
+    text = utf8_cut(text, LIMIT_STATUS_MESSAGE_BYTES);
 
     /* A receiver that is being killed has done its work, whatever it says now. */
     bool is_dismissed = api->shared && !transfer_side_is_client(api, r->side) && !side_is_needed(t, r->side);

@@ -58,13 +58,24 @@ bool transfer_can_load_beside(const struct api_task_config *task, struct arena *
 enum transfer_access {
     ACCESS_IDLE, /* there must be none */
     ACCESS_STOP,
-    ACCESS_LIVE, /* they keep running; only for an export */
-    ACCESS_DUMP, /* likewise, and the instance writes a dump. Without an instance, its files are copied. */
+    ACCESS_LIVE,    /* they keep running; only for an export */
+    ACCESS_DUMP,    /* likewise, and the instance writes a dump. Without an instance, its files are copied. */
+    ACCESS_UPGRADE, /* the old version of the upgrade in progress writes a dump */
 };
 
 /* Deploys the job that has loaded a dump, just before the switch. Returns NULL, or why it was rejected. */
 typedef const char *transfer_deployer(struct sched *s, const struct api_volume_transfer *t,
                                       struct api_job_configuration *job);
+
+/* An upgrade is the import of a dump that it first makes. The instance stops, and its old version starts without a
+ * network, so that no client writes after the dump. */
+struct upgrade_hooks {
+    /* Exports the dump with ACCESS_UPGRADE. Then it calls transfer_note_dumped(), or aborts the upgrade. Returns NULL,
+     * or why it cannot begin. */
+    const char *(*dump)(struct sched *s, const struct api_volume_transfer *upgrade);
+    /* Begins to send that dump. */
+    void (*send)(struct sched *s, const struct api_volume_transfer *upgrade);
+};
 
 struct transfer_request {
     enum api_transfer_kind kind;
@@ -88,6 +99,7 @@ struct transfer_request {
     /* The job of `task`, if the user may deploy it. Only then can that config load a dump. */
     const struct api_job_configuration *new_job;
     transfer_deployer *deploy;
+    const struct upgrade_hooks *upgrade; /* with new_job, if transfer_changes_image() */
 };
 
 struct transfer_refusal {
@@ -105,6 +117,13 @@ bool transfer_has_given_way(const struct sched *s, struct str id);
 bool transfer_blames_dump(const struct sched *s, struct str id);
 /* Fails it, unless it has ended. `why` completes "The transfer has failed: ". */
 void transfer_abort(struct sched *s, struct str id, const char *why);
+/* Whether the instance has a volume, and this config has another image than the one that uses it. */
+bool transfer_changes_image(struct sched *s, const struct api_task_config *task, int32_t instance);
+/* The dump of this upgrade is off-site. */
+void transfer_note_dumped(struct sched *s, struct str id);
+/* What the load of this transfer's dump must bring back, for transfer_expect_directories() of its rehearsal. */
+struct str transfer_dumped_directories(const struct sched *s, struct str id);
+void transfer_expect_directories(struct sched *s, struct str id, struct str directories);
 /* Tells an import in progress when its data was copied. */
 void transfer_set_copy_time(struct sched *s, struct str id, int64_t copied_ms);
 

@@ -27,6 +27,8 @@ struct transfer_order {
     const struct api_job_configuration *new_job;
     transfer_deployer *deploy;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
+    const struct upgrade_hooks *upgrade; /* may be NULL */
+    bool is_part_of_upgrade;
 };
 
 struct side {
@@ -73,8 +75,16 @@ struct transfer {
     struct directory_work directory;
     struct load_work load;
     struct api_job_configuration *new_job; /* may be NULL */
-    struct str mount_names;                /* transfer_task.mount_names */
+    struct str copied_layout;              /* of an imported archive: layout_text() */
+    struct str dumped_directories;         /* loader_options.directories */
     transfer_deployer *deploy;
+
+    /* Of an upgrade, until its dump is off-site. */
+    const struct upgrade_hooks *upgrade;
+    struct config *old_config; /* a counted reference, or NULL */
+    struct str old_volume_id;
+    enum { DUMP_UNSTARTED, DUMP_RUNNING, DUMP_SAVED } old_dump;
+
     enum transfer_content content;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */
     int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
@@ -162,7 +172,7 @@ bool dump_launch_loader(struct sched *s, struct operation *op);
 bool dump_await_loader(struct sched *s, struct operation *op);
 bool dump_launch_receiver(struct sched *s, struct operation *op);
 bool dump_stop_loader(struct sched *s, struct operation *op);
-/* Lets the steps that have launched the loader do so again. Its last tasks must be gone. */
+/* Lets the steps that have launched a loader launch the next one. Its last tasks must be gone. */
 void dump_renew_loader(struct sched *s, struct operation *op);
 bool dump_launch_checker(struct sched *s, struct operation *op);
 bool dump_await_checker(struct sched *s, struct operation *op);
@@ -176,6 +186,14 @@ void dump_on_status(struct sched *s, const struct status_update *u);
 void dump_on_loader_exit(struct sched *s, struct operation *op, const struct status_update *u);
 void dump_on_check_exit(struct sched *s, struct operation *op, const struct status_update *u);
 void dump_release(struct load_work *w);
+
+/* ---- upgrade_steps.c ---- */
+
+/* The upgrade of this instance whose old version is ready to be dumped; NULL: none. */
+const struct transfer *upgrade_awaiting_dump(const struct sched *s, const struct api_job_key *job, int32_t instance);
+bool upgrade_choose_old_version(struct sched *s, struct operation *op);
+bool upgrade_dump(struct sched *s, struct operation *op);
+bool upgrade_begin_load(struct sched *s, struct operation *op);
 
 /* ---- transfer.c ---- */
 

@@ -19,6 +19,7 @@ static bool job_has_run(struct sched *s, const struct api_job_key *key)
 static bool needs_lock(struct sched *s, const struct transfer_order *order)
 {
     const struct api_volume_transfer *api = &order->api;
+    if (order->is_part_of_upgrade) return false;
     if (api->rehearsal || api->dump) return true;
     if (order->spares_instance) return false;
     if (api->shared) return order->may_stop;

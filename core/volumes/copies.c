@@ -160,7 +160,7 @@ struct str directories_obstacle(struct sched *s, const struct config *config)
 /* ---------------- records ---------------- */
 
 void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct config *config,
-                       const struct offer *o)
+                       const struct offer *o, bool is_for_dump)
 {
     assert(!store_volume(s->store, draft.id));
     draft.state = API_VOLUME_STATE_CREATING;
@@ -172,10 +172,15 @@ void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, cons
     const struct listed_transfer *t = transfer_of_instance(s, draft.job, draft.instance);
     const struct api_persistent_volume *source =
         t && t->api.kind == API_TRANSFER_KIND_MOVE ? store_volume(s->store, t->api.source_id) : NULL;
-    if (source)
+    if (source) {
         volume_copy_layouts(&draft, source);
-    else if (config)
-        volume_draft_layout(s, &draft, config);
+    } else if (config) {
+        /* An archive brings its own layout. The files of a dump arrive after its loader has mounted the volume. */
+        const struct api_persistent_volume *present = store_instance_volume(s->store, draft.job, draft.instance);
+        struct layout wanted = layout_of_plan(config_plan(config), &s->step.scratch);
+        struct layout kept = present && is_for_dump ? layout_of_volume(present) : (struct layout){ 0 };
+        volume_draft_layout(&draft, layout_keeping(kept, wanted, &s->step.scratch));
+    }
     volume_save(s, draft);
 }
 

@@ -55,7 +55,7 @@ bool directory_has_vanished(const struct sched *s, const struct api_job_key *key
 /* Stores the intent to create a further, incomplete volume on the offer's agent. It gets the layout of the volume that
  * is being moved, or else that of the config, which may be NULL. */
 void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct config *config,
-                       const struct offer *o);
+                       const struct offer *o, bool is_for_dump);
 /* Removes that intent, after Mesos has rejected it. */
 void volume_cancel_copy(struct sched *s, const struct api_persistent_volume *v);
 /* It becomes a spare, or the instance's volume if that has none. */

@@ -1,7 +1,10 @@
 #include "core/volumes/layout.h"
 
+#include "core/base/limits.h"
+#include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/shared_storage.h"
+#include "core/launch/task_secrets.h"
 #include "core/volumes/volumes_impl.h"
 
 /* ---------------- layouts ---------------- */
@@ -12,10 +15,14 @@ static void add(struct layout *l, struct str path, struct str source)
     l->sources[l->n++] = source;
 }
 
+static struct layout new_layout(size_t most, struct arena *a)
+{
+    return (struct layout){ ARENA_ARRAY(a, struct str, most + 1), ARENA_ARRAY(a, struct str, most + 1), 0 };
+}
+
 struct layout layout_of_plan(const struct launch_plan *plan, struct arena *a)
 {
-    size_t most = (size_t)plan->n_data_mounts + storage_count(plan) + 1;
-    struct layout l = { ARENA_ARRAY(a, struct str, most), ARENA_ARRAY(a, struct str, most), 0 };
+    struct layout l = new_layout((size_t)plan->n_data_mounts + storage_count(plan) + 1, a);
     for (const struct launch_data_mount *m = plan->data_mounts; m < plan->data_mounts + plan->n_data_mounts; m++)
         add(&l, m->path, arena_strf(a, "/%.*s", STR_ARG(m->name)));
     if (plan->has_data && !l.n) add(&l, plan->data_mount.p ? plan->data_mount : STR(DATA_DIRECTORY), STR("/"));
@@ -88,47 +95,155 @@ bool layout_keeps_directories(struct layout before, struct layout after)
     return true;
 }
 
+/* ---------------- another spelling ---------------- */
+
+/* Whether it is a directory of the volume at a path of an image. */
+static bool is_mount(struct layout l, uint32_t i)
+{
+    return is_of_volume(l.sources[i]) && str_has_prefix(l.paths[i], "/");
+}
+
+/* Unset if the layout has no mount of the volume at this path. */
+static struct str source_at(struct layout l, struct str path)
+{
+    for (uint32_t i = 0; i < l.n; i++)
+        if (is_mount(l, i) && str_eq(l.paths[i], path)) return l.sources[i];
+    return (struct str){ 0 };
+}
+
+static bool has_source(struct layout l, struct str source)
+{
+    for (uint32_t i = 0; i < l.n; i++)
+        if (str_eq(l.sources[i], source)) return true;
+    return false;
+}
+
+struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a)
+{
+    struct layout l = new_layout(wanted.n, a);
+    for (uint32_t i = 0; i < wanted.n; i++)
+        add(&l, wanted.paths[i], is_mount(wanted, i) ? source_at(stored, wanted.paths[i]) : wanted.sources[i]);
+
+    /* A new path gets the directory of its name, unless another path keeps that. */
+    for (uint32_t i = 0; i < l.n; i++) {
+        if (l.sources[i].p) continue;
+        struct str source = wanted.sources[i];
+        for (int n = 2; has_source(l, source); n++) source = arena_strf(a, "%.*s-%d", STR_ARG(wanted.sources[i]), n);
+        l.sources[i] = source;
+    }
+    return l;
+}
+
+static bool has_room_at(const struct launch_plan *plan, struct layout l, struct str path)
+{
+    for (uint32_t i = 0; i < l.n; i++)
+        if (paths_overlap(l.paths[i], path)) return false;
+    return !path_overlaps_files_or_host(plan, path);
+}
+
+struct layout volume_layout_for(const struct api_persistent_volume *v, const struct launch_plan *plan, struct arena *a)
+{
+    struct layout wanted = layout_of_plan(plan, a), stored = layout_of_volume(v), former = former_layout_of_volume(v);
+    if (!plan->has_data || !plan->has_image) return wanted;
+
+    /* A rollback undoes the change to which the user has consented. */
+    bool is_rollback = !layout_includes(stored, wanted) && layout_includes(former, wanted);
+    struct layout own = layout_keeping(is_rollback ? former : stored, wanted, a);
+    if (is_rollback) stored = former;
+
+    struct layout l = new_layout((size_t)own.n + stored.n, a);
+    for (uint32_t i = 0; i < own.n; i++) add(&l, own.paths[i], own.sources[i]);
+    for (uint32_t i = 0; i < stored.n; i++)
+        if (is_mount(stored, i) && !has_source(l, stored.sources[i]) && has_room_at(plan, l, stored.paths[i]))
+            add(&l, stored.paths[i], stored.sources[i]);
+    return l;
+}
+
+const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v, const struct config *config,
+                                          struct arena *a)
+{
+    struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
+    *plan = *config_plan(config);
+    if (!plan->has_image) return plan;
+
+    struct layout l = volume_layout_for(v, plan, a);
+    plan->data_mount = (struct str){ 0 };
+    plan->data_mounts = ARENA_ARRAY(a, struct launch_data_mount, l.n);
+    plan->n_data_mounts = 0;
+    for (uint32_t i = 0; i < l.n; i++) {
+        if (!is_mount(l, i)) continue;
+        struct str name = arena_str(a, (struct str){ l.sources[i].p + 1, l.sources[i].n - 1 });
+        if (name.n)
+            plan->data_mounts[plan->n_data_mounts++] = (struct launch_data_mount){ name, arena_str(a, l.paths[i]) };
+        else
+            plan->data_mount = arena_str(a, l.paths[i]);
+    }
+    return plan;
+}
+
+/* ---------------- in an archive ---------------- */
+
+struct str layout_text(struct layout l, struct arena *a)
+{
+    struct str text = STR("");
+    for (uint32_t i = 0; i < l.n; i++)
+        if (is_mount(l, i)) text = arena_strf(a, "%s%.*s %.*s\n", text.p, STR_ARG(l.sources[i]), STR_ARG(l.paths[i]));
+    return text;
+}
+
+struct layout layout_parse(struct str text, struct arena *a)
+{
+    enum { MOST_PATHS = 4 * LIMIT_TASK_DATA_MOUNTS };
+    struct layout l = new_layout(MOST_PATHS, a);
+    while (text.n && l.n < MOST_PATHS) {
+        struct str path = str_cut(&text, '\n'), source = str_cut(&path, ' ');
+        if (!is_of_volume(source) || has_source(l, source)) continue;
+        struct str name = { source.p + 1, source.n - 1 };
+        if (!name.n || secret_name_valid(name)) add(&l, arena_str(a, path), arena_str(a, source));
+    }
+    return l;
+}
+
 /* ---------------- records ---------------- */
 
-static void put_layout(struct api_persistent_volume *v, struct layout l)
+void volume_draft_layout(struct api_persistent_volume *draft, struct layout layout)
 {
-    THRIFT_SET(v, layout, l.sources);
-    v->layout_keys = l.paths;
-    v->n_layout = l.n;
+    THRIFT_SET(draft, layout, layout.sources);
+    draft->layout_keys = layout.paths;
+    draft->n_layout = layout.n;
 }
 
 static void put_former_layout(struct api_persistent_volume *v, struct layout l)
 {
-    if (!l.n) return;
-    THRIFT_SET(v, former_layout, l.sources);
+    v->has_former_layout = l.n > 0;
+    v->former_layout = l.sources;
     v->former_layout_keys = l.paths;
     v->n_former_layout = l.n;
 }
 
 void volume_copy_layouts(struct api_persistent_volume *draft, const struct api_persistent_volume *source)
 {
-    put_layout(draft, layout_of_volume(source));
+    volume_draft_layout(draft, layout_of_volume(source));
     put_former_layout(draft, former_layout_of_volume(source));
 }
 
-void volume_draft_layout(struct sched *s, struct api_persistent_volume *draft, const struct config *config)
-{
-    put_layout(draft, layout_of_plan(config_plan(config), &s->step.scratch));
-}
-
-void volume_set_layout(struct sched *s, const struct api_persistent_volume *v, struct layout layout)
+void volume_set_layout(struct sched *s, const struct api_persistent_volume *v, struct layout layout,
+                       struct layout former)
 {
     struct api_persistent_volume changed = *v;
-    put_former_layout(&changed, layout_of_volume(v));
-    put_layout(&changed, layout);
+    volume_draft_layout(&changed, layout);
+    put_former_layout(&changed, former);
     volume_record(s, thrift_clone(&api_persistent_volume_desc, &changed, &s->step.scratch));
 }
 
-bool volume_note_layout(struct sched *s, const struct api_persistent_volume *v, const struct launch_plan *plan)
+bool volume_note_layout(struct sched *s, const struct api_persistent_volume *v, struct layout used)
 {
-    struct layout used = layout_of_plan(plan, &s->step.scratch);
-    if (layout_includes(layout_of_volume(v), used)) return false;
-    volume_set_layout(s, v, used);
+    struct layout stored = layout_of_volume(v);
+    if (layout_includes(stored, used)) return false;
+
+    /* A task of the other version may start again while an update lasts. */
+    bool is_changed = layout_dropped_path(stored, used, &s->step.scratch).p != NULL;
+    volume_set_layout(s, v, used, is_changed ? stored : former_layout_of_volume(v));
     return true;
 }
 
@@ -137,11 +252,11 @@ struct str volume_layout_obstacle(struct sched *s, const struct api_persistent_v
 {
     if (v->state != API_VOLUME_STATE_READY) return (struct str){ 0 };
     struct arena *a = &s->step.scratch;
-    struct layout present = layout_of_volume(v), wanted = layout_of_plan(config_plan(config), a);
-    struct layout former = former_layout_of_volume(v);
+    struct layout present = layout_of_volume(v), wanted = volume_layout_for(v, config_plan(config), a);
 
-    /* A rollback may lack later paths, or undo a change to which the user has consented. */
-    if (layout_includes(present, wanted) || layout_includes(former, wanted)) return (struct str){ 0 };
+    /* A rollback may lack a later path for which it has no room, or undo a change to which the user has consented. */
+    if (layout_includes(present, wanted) || layout_includes(former_layout_of_volume(v), wanted))
+        return (struct str){ 0 };
 
     struct str path = layout_dropped_path(present, wanted, a);
     if (!path.p) return path;

@@ -1,5 +1,6 @@
 /* A path keeps its files. So a volume stores the layout with which tasks have used it, and a shared directory the path
- * at which each job has had it. core/jobs/kept_paths.h compares a new config with those. */
+ * at which each job has had it. A launch takes its mounts from that layout, however its config spells them.
+ * core/jobs/kept_paths.h refuses a new config that drops a path. */
 #ifndef AURORA_CORE_VOLUMES_LAYOUT_H
 #define AURORA_CORE_VOLUMES_LAYOUT_H
 
@@ -13,10 +14,13 @@ struct layout {
     uint32_t n;
 };
 
+/* As the config spells it. */
 struct layout layout_of_plan(const struct launch_plan *plan, struct arena *a);
 /* It is empty if none is known, as for a spare of release 0.10.0. */
 struct layout layout_of_volume(const struct api_persistent_volume *v);
 struct layout former_layout_of_volume(const struct api_persistent_volume *v);
+/* The paths of `wanted`, each with the directory of the volume that it has in `stored`, if it has one there. */
+struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a);
 /* Whether `whole` has each entry of `part`. */
 bool layout_includes(struct layout whole, struct layout part);
 /* A path at which `before` shows files of the volume, and `after` does not show the same. Unset: there is none. */
@@ -24,13 +28,25 @@ struct str layout_dropped_path(struct layout before, struct layout after, struct
 /* Whether `after` shows each directory of the volume that `before` shows, at whatever path. */
 bool layout_keeps_directories(struct layout before, struct layout after);
 
-/* Gives a record that is not stored yet the layout of this config. It points into the step's scratch memory. */
-void volume_draft_layout(struct sched *s, struct api_persistent_volume *draft, const struct config *config);
+/* As an archive has it: a line "SOURCE PATH" for each mount of the volume. */
+struct str layout_text(struct layout l, struct arena *a);
+/* Anyone may have written the text, so it skips sources that no config could have. */
+struct layout layout_parse(struct str text, struct arena *a);
+
+/* The layout with which a task of this config starts on the volume. It has the later paths that the config lacks. */
+struct layout volume_layout_for(const struct api_persistent_volume *v, const struct launch_plan *plan, struct arena *a);
+/* The config's plan with those mounts. */
+const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v, const struct config *config,
+                                          struct arena *a);
+
+/* Gives a record that is not stored yet this layout. */
+void volume_draft_layout(struct api_persistent_volume *draft, struct layout layout);
 void volume_copy_layouts(struct api_persistent_volume *draft, const struct api_persistent_volume *source);
-/* The present one becomes the former one. */
-void volume_set_layout(struct sched *s, const struct api_persistent_volume *v, struct layout layout);
-/* Stores the layout of a task that uses the volume. Paths that the task only lacks stay. Returns whether it changed. */
-bool volume_note_layout(struct sched *s, const struct api_persistent_volume *v, const struct launch_plan *plan);
+/* Only the rollback of this change may return to `former`, which may be empty. */
+void volume_set_layout(struct sched *s, const struct api_persistent_volume *v, struct layout layout,
+                       struct layout former);
+/* Stores the layout of a task that uses the volume. Returns whether it has changed. */
+bool volume_note_layout(struct sched *s, const struct api_persistent_volume *v, struct layout used);
 /* Why no task with this config may start on the volume, in the step's scratch memory; unset: it may. */
 struct str volume_layout_obstacle(struct sched *s, const struct api_persistent_volume *v, const struct config *config);
 

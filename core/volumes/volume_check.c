@@ -23,18 +23,25 @@ void volume_check_release(struct volume_check *check)
     buf_release(&check->failure);
 }
 
+/* Unset if a task with this config mounts no subdirectory of the volume. */
+static struct str script_for(struct sched *s, struct str id, const struct config *config, struct arena *a)
+{
+    const struct launch_plan *plan = volume_plan_for(store_volume(s->store, id), config, &s->step.scratch);
+    return plan->n_data_mounts ? script_of_volume_check(plan, a) : (struct str){ 0 };
+}
+
 /* The last check of the volume if it was for the directories of this config, or else NULL. */
 static const struct volume_check *check_for(struct sched *s, struct str id, const struct config *config)
 {
     const struct volume_check *check = volume_check_of(s, id);
     if (!check || check->state == CHECK_NONE) return NULL;
-    if (!str_eq(text_of(&check->script), script_of_volume_check(config_plan(config), &s->step.scratch))) return NULL;
+    if (!str_eq(text_of(&check->script), script_for(s, id, config, &s->step.scratch))) return NULL;
     return check;
 }
 
 bool volume_is_checked(struct sched *s, const struct api_persistent_volume *v, const struct config *config)
 {
-    if (!config_plan(config)->n_data_mounts) return true;
+    if (!script_for(s, v->id, config, &s->step.scratch).p) return true;
     const struct volume_check *check = check_for(s, v->id, config);
     return check && check->state == CHECK_PASSED;
 }
@@ -42,7 +49,7 @@ bool volume_is_checked(struct sched *s, const struct api_persistent_volume *v, c
 struct str volume_check_obstacle(struct sched *s, const struct api_persistent_volume *v, const struct config *config)
 {
     struct str misfit = volume_layout_obstacle(s, v, config);
-    if (misfit.p || !config_plan(config)->n_data_mounts) return misfit;
+    if (misfit.p) return misfit;
     const struct volume_check *check = check_for(s, v->id, config);
     if (!check || check->state == CHECK_PASSED || s->mono_ms >= check->retry_ms) return (struct str){ 0 };
 
@@ -64,7 +71,7 @@ struct volume_operation *volume_check_begin(struct sched *s, const struct offer_
     volume_note_idle(s, offered->id, 0); /* the record of a spare may be newer than its offer */
     struct volume_check *check = volume_check_of(s, offered->id);
     assert(check != NULL);
-    struct str script = script_of_volume_check(config_plan(config), a);
+    struct str script = script_for(s, offered->id, config, a);
 
     /* The failures of other directories say nothing about these. */
     if (!check_for(s, offered->id, config)) {

@@ -141,7 +141,7 @@ struct api_persistent_volume volume_draft(struct sched *s, const struct config *
                                        .size_mb = task_data_mb(config->api),
                                        .mesos_role = s->config.mesos_role };
     volume_set_quota_class(&v, config->quota_class);
-    volume_draft_layout(s, &v, config);
+    volume_draft_layout(&v, layout_of_plan(config_plan(config), &s->step.scratch));
     return v;
 }
 
@@ -163,7 +163,8 @@ void volume_on_launch(struct sched *s, const struct api_persistent_volume *v, co
     assert(volume_is_kept(v) && !volume_busy_ms(s, v));
     forget_idle(s, v->id);
     struct str id = arena_str(&s->step.scratch, v->id);
-    if (volume_note_layout(s, v, config_plan(config))) v = store_volume(s->store, id);
+    if (volume_note_layout(s, v, volume_layout_for(v, config_plan(config), &s->step.scratch)))
+        v = store_volume(s->store, id);
     if (volume_quota_class(v) == config->quota_class) return;
     struct api_persistent_volume changed = *v;
     volume_set_quota_class(&changed, config->quota_class);
@@ -384,17 +385,15 @@ static void add_role(struct sched *s, const struct api_persistent_volume *v)
     volume_save(s, changed);
 }
 
-/* Releases up to 0.10.0 store no layouts, and change mounts without regard to those that they find. So a volume gets
- * that of the task that uses it, or if it has none, that of its job's last config. Returns whether it has changed. */
+/* Releases up to 0.10.0 store no layouts. So a volume gets that of the task that uses it, or if it has none, that of
+ * its job's last config. Returns whether it has changed. */
 static bool migrate_layout(struct sched *s, const struct api_persistent_volume *v)
 {
-    if (store_instance_volume(s->store, v->job, v->instance) != v) return false;
+    if (v->n_layout || v->n_former_layout || store_instance_volume(s->store, v->job, v->instance) != v) return false;
+    struct arena *a = &s->step.scratch;
     const struct task *user = volume_user(s->store, v);
-    if (user) return volume_note_layout(s, v, config_plan(user->config));
-
-    if (v->n_layout || v->n_former_layout) return false;
-    const struct api_task_config *last = volumes_last_config(s->store, v->job);
-    return task_data_mb(last) && volume_note_layout(s, v, launch_plan_make(last, &s->step.scratch));
+    const struct api_task_config *last = user ? user->config->api : volumes_last_config(s->store, v->job);
+    return task_data_mb(last) && volume_note_layout(s, v, layout_of_plan(launch_plan_make(last, a), a));
 }
 
 void volumes_sweep(struct sched *s, struct sched_timer *t)

@@ -5,8 +5,8 @@
 
 #include "mesos/transfer/files.h"
 
-/* The dump gets its last line only if the job's command has succeeded. */
-bool dump_save(int fd, struct copy_result *r);
-bool dump_load(int fd, const char *volume, struct copy_result *r);
+/* The files of the volume that the dump does not cover follow it. It gets its last line only if all has succeeded. */
+bool dump_save(int fd, const char *volume, const struct copy_options *o, struct copy_result *r);
+bool dump_load(int fd, const char *volume, const struct copy_options *o, struct copy_result *r);
 
 #endif

@@ -31,6 +31,7 @@ static void keep_user_attributes(struct archive_entry *e, struct copy_result *r)
     while (archive_entry_xattr_next(all, &name, &value, &size) == ARCHIVE_OK) {
         /* XFS shows root each ACL a second time. */
         if (str_has_prefix(str_c(name), "trusted.SGI_ACL_")) continue;
+        if (strcmp(name, LAYOUT_ATTRIBUTE) == 0) continue;
 
         if (str_has_prefix(str_c(name), "user.") || strcmp(name, ACCESS_ACL) == 0 || strcmp(name, DEFAULT_ACL) == 0)
             archive_entry_xattr_add_entry(e, name, value, size);

@@ -2,13 +2,21 @@
 #ifndef AURORA_MESOS_TRANSFER_FILES_H
 #define AURORA_MESOS_TRANSFER_FILES_H
 
+#include "mesos/transfer/cover.h"
+
 #include "core/base/buf.h"
+#include "core/launch/dump_script.h"
+#include "core/launch/transfer_task.h"
 
 #include <archive.h>
 #include <archive_entry.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/stat.h>
+
+/* Of the top directory in an archive. No file system has such a name. */
+#define LAYOUT_ATTRIBUTE "aurora.layout"
 
 struct copy_options {
     int64_t size_mb;   /* of the volume that is filled */
@@ -16,6 +24,9 @@ struct copy_options {
     bool verifies;     /* files_sum is wanted */
     bool for_docker;   /* the volume's group must be able to write it */
     bool keeps_owners; /* the process may give files away */
+    const struct stat *owner;  /* gets all files that are unpacked; NULL: they keep their own */
+    const char *layout;        /* TRANSFER_LAYOUT, or NULL */
+    const struct cover *cover; /* what a dump has, and the archive therefore leaves out; may be NULL */
 
     /* Outside the volume, and so opened before it becomes the root directory. */
     int scratch_fd;       /* a file without a name, or -1 */
@@ -45,6 +56,8 @@ struct copy_result {
     uint64_t losses[N_LOSSES];
     char first_loss[128]; /* the name of its entry */
     char remark[256];
+    char directories[DUMP_DIRECTORIES_BYTES + 1]; /* that the load of a dump must bring back */
+    char layout[TRANSFER_LAYOUT_BYTES + 1];       /* of the archive that was unpacked */
     char error[768]; /* the first one */
 };
 

@@ -114,13 +114,15 @@ static bool write_hole(struct archive *tar, int64_t from, int64_t to)
 
 /* The top directory's ACLs travel as attributes, beside its real mode. With an ACL as text, the mode would
  * lack the mask, on which the access of a Docker user depends. */
-static bool describe_top(struct archive_entry *e)
+static bool describe_top(struct archive_entry *e, const char *layout)
 {
     struct stat st;
     int fd = stat(".", &st) == 0 ? open(".", O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0) return false;
     archive_entry_acl_clear(e);
     archive_entry_set_mode(e, st.st_mode);
+
+    if (layout) archive_entry_xattr_add_entry(e, LAYOUT_ATTRIBUTE, layout, strlen(layout));
 
     struct acl acl;
     acl_read(fd, ACCESS_ACL, &acl);
@@ -172,7 +174,7 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     archive_entry_unset_birthtime(e);
 
     /* Both sides of a move must compute the same files_sum, which leaves out the top directory. */
-    if (entry_is_top(e) && !describe_top(e)) return entry_fail_errno(r, "read", e);
+    if (entry_is_top(e) && !describe_top(e, p->options->layout)) return entry_fail_errno(r, "read", e);
     if (!entry_is_top(e) && p->options->verifies) r->files_sum += sum_of_header(e);
     if (!hard_links_resolve(&p->links, e)) return entry_fail_errno(r, "find the other names of", e);
 
@@ -247,6 +249,9 @@ static bool pack_directory(struct packer *p)
 
 static bool pack_path(struct packer *p, struct surveyed *surveyed)
 {
+    /* The top directory has the checksum. */
+    if (p->path.len > strlen(".") && cover_includes(p->options->cover, buf_cstr(&p->path))) return true;
+
     struct archive_entry *e = archive_entry_clear(p->entry);
     int status = archive_read_disk_open(p->disk, buf_cstr(&p->path));
     if (status == ARCHIVE_OK) status = archive_read_next_header2(p->disk, e);
@@ -325,8 +330,8 @@ bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
                         .result = r };
     if (!p.entry) abort();
     if (p.writer) {
-        survey_take(&p.survey);
-        r->expected_bytes = p.survey.archive_bytes;
+        survey_take(&p.survey, o->cover);
+        if (!o->cover) r->expected_bytes = p.survey.archive_bytes;
     }
 
     /* The top directory comes last, because its header takes the checksum. */

@@ -1,22 +1,21 @@
 #include "mesos/transfer/program.h"
 
 #include "mesos/output/paths.h"
+#include "mesos/transfer/confine.h"
 #include "mesos/transfer/dump.h"
 #include "mesos/transfer/files.h"
+#include "mesos/transfer/mounts.h"
 #include "net/relay_end.h"
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/launch/dump_script.h"
 #include "core/thrift/task_data.h"
 
 #include <curl/curl.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <iconv.h>
-#include <locale.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,94 +65,12 @@ static const char *find_source(struct arena *a)
     return path;
 }
 
-static bool write_setting(const char *path, struct str text)
+/* See begin_waiting in admin/packaging/mesos/image_volumes.sh. */
+static void take_in_waiting_files(const char *directory, struct arena *a)
 {
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool ok = fd >= 0 && write(fd, text.p, text.n) == (ssize_t)text.n;
-    if (fd >= 0) close(fd);
-    return ok;
-}
-
-/* A user other than root may change the root directory in a namespace. Some systems forbid that. */
-static bool enter_user_namespace(struct arena *a)
-{
-    struct str users = arena_strf(a, "%u %u 1", geteuid(), geteuid());
-    struct str groups = arena_strf(a, "%u %u 1", getegid(), getegid());
-    return unshare(CLONE_NEWUSER) == 0 && write_setting("/proc/self/uid_map", users) &&
-           write_setting("/proc/self/setgroups", STR("deny")) && write_setting("/proc/self/gid_map", groups);
-}
-
-/* Tried in another process, because a namespace without its maps cannot be left. */
-static bool has_user_namespaces(struct arena *a)
-{
-    int status = 0;
-    pid_t pid = fork();
-    if (pid == 0) _exit(!(enter_user_namespace(a) && chroot(".") == 0));
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
-}
-
-/* libarchive follows no link. This also stops one that a running task puts in the place of a directory. */
-static bool enter_volume(const char *directory, struct arena *a)
-{
-    /* The C library reads its list of converters once, and must not find it in the volume. */
-    iconv_t converter = iconv_open("UTF-8", "ASCII");
-    if ((intptr_t)converter != -1) iconv_close(converter);
-
-    if (chdir(directory) != 0) return false;
-    if (geteuid() == 0) return chroot(".") == 0;
-
-    /* The tasks of such an agent run as this user too. */
-    if (!has_user_namespaces(a)) return true;
-    return enter_user_namespace(a) && chroot(".") == 0;
-}
-
-/* Each may fail: the copy then needs more memory, or reports what it has dropped. */
-static void open_outside_files(struct copy_options *o)
-{
-    char name[] = "hard-links-XXXXXX";
-    o->scratch_fd = mkostemp(name, O_CLOEXEC);
-    if (o->scratch_fd >= 0) (void)unlink(name);
-    o->users = fopen("/etc/passwd", "re");
-    o->groups = fopen("/etc/group", "re");
-}
-
-static bool has_entries(void)
-{
-    DIR *list = opendir(".");
-    const struct dirent *entry = NULL;
-    while (list && (entry = readdir(list)))
-        if (entry->d_name[0] != '.') break;
-    bool found = entry != NULL;
-    if (list) closedir(list);
-    return found;
-}
-
-/* An archive of one volume of Docker has its files where no mount shows them. One that only lacks some directories may
- * be older than their mounts. */
-static bool look_for_mounts(struct copier *c)
-{
-    struct buf missing = { 0 };
-    bool has_some = false;
-    for (struct str rest = str_c(getenv(TRANSFER_MOUNTS)); rest.n;) {
-        const char *name = arena_str(&c->arena, str_cut(&rest, ' ')).p;
-        if (faccessat(AT_FDCWD, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-            has_some = true;
-        else
-            buf_addf(&missing, "%s%s", missing.len ? ", " : "", name);
-    }
-
-    bool is_hidden = missing.len && !has_some && has_entries();
-    if (is_hidden)
-        (void)copy_fail(c->result,
-                        "the job would see none of the files, since the archive has no directory of \"data.mounts\" "
-                        "(%s). Put them there, or stop the job and give its earlier file with --job-file",
-                        buf_cstr(&missing));
-    else if (missing.len)
-        (void)snprintf(c->result->remark, sizeof(c->result->remark),
-                       "the archive lacks these directories of \"data.mounts\", so the job finds them empty: %s",
-                       buf_cstr(&missing));
-    buf_release(&missing);
-    return !is_hidden;
+    const char *room = arena_strf(a, "%s/../../../.aurora-waiting/%s", directory, getenv(TRANSFER_VOLUME)).p;
+    (void)rename(arena_strf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, room).p,
+                 arena_strf(a, "%s/" IMAGE_VOLUMES_DIRECTORY, directory).p);
 }
 
 static bool copy_files(struct copier *c, const char *directory, int fd)
@@ -161,23 +78,17 @@ static bool copy_files(struct copier *c, const char *directory, int fd)
     const struct copy_options *o = &c->options;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(S_IWGRP | S_IWOTH);
-    if (getenv(TRANSFER_SCRIPT) && !o->size_mb) return dump_save(fd, c->result);
-    if (getenv(TRANSFER_SCRIPT)) return dump_load(fd, directory ? directory : find_source(&c->arena), c->result);
-    open_outside_files(&c->options);
 
-    /* In this locale libarchive writes standard names. It would normalize those that it reads. */
-    if (!o->size_mb) (void)setlocale(LC_CTYPE, "C.UTF-8");
-
-    if (!directory) directory = o->size_mb ? DATA_DIRECTORY : find_source(&c->arena);
+    /* Mesos gives only the receiver of an archive its volume. */
+    bool is_dump = getenv(TRANSFER_SCRIPT) != NULL;
+    if (!directory) directory = o->size_mb && !is_dump ? DATA_DIRECTORY : find_source(&c->arena);
     if (!directory) return copy_fail(c->result, "the volume is not on its agent, or -executor_user may not read it");
-    if (!enter_volume(directory, &c->arena)) return copy_fail(c->result, "cannot open the volume: %s", strerror(errno));
+    if (!o->size_mb && getenv(TRANSFER_VOLUME)) take_in_waiting_files(directory, &c->arena);
+    if (is_dump) return o->size_mb ? dump_load(fd, directory, o, c->result) : dump_save(fd, directory, o, c->result);
 
-    /* See admin/packaging/mesos/image_volumes.sh. */
-    if (!o->size_mb && faccessat(AT_FDCWD, ".aurora-rescuing", F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-        return copy_fail(c->result, "the volume has .aurora-rescuing, so files of an earlier container are still "
-                                    "outside it. Start the job, which moves them or says what to do");
+    if (!confine_to_volume(directory, &c->options, c->result)) return false;
     if (!o->size_mb) return files_pack(fd, o, c->result);
-    if (!files_unpack(fd, o, c->result) || !look_for_mounts(c)) return false;
+    if (!files_unpack(fd, o, c->result) || !mounts_show_files(o, c->result)) return false;
     return !o->verifies || files_pack(-1, o, c->result);
 }
 
@@ -251,6 +162,8 @@ static bool report_success(struct copier *c)
     struct buf text = { 0 };
     copy_write_warning(r, &text);
     buf_addf(&text, "%s%s", text.len && *r->remark ? "; " : "", r->remark);
+    if (*r->directories) buf_addf(&text, DUMP_DIRECTORIES_MARK "%s", r->directories);
+    if (*r->layout) buf_addf(&text, TRANSFER_LAYOUT_MARK "%s", r->layout);
     bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;
@@ -281,6 +194,7 @@ int transfer_program(int argc, char **argv)
                         .options = { .is_live = getenv(TRANSFER_LIVE) != NULL,
                                      .verifies = getenv(TRANSFER_VERIFY) != NULL,
                                      .for_docker = getenv(TRANSFER_DOCKER) != NULL,
+                                     .layout = getenv(TRANSFER_LAYOUT),
                                      .keeps_owners = geteuid() == 0 } };
     if (!c.url || !ticket || (size && !text_parse_i64(str_c(size), &c.options.size_mb))) {
         (void)fputs("aurora-volume: the scheduler runs this on agents, for 'aurora volume'.\n", stderr);

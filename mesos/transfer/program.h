@@ -17,13 +17,15 @@
 #define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
 #define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
 #define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
-/* For an import into a job with `data.mounts`: their names, with spaces between. */
-#define TRANSFER_MOUNTS "AURORA_TRANSFER_MOUNTS"
+/* Which directory of the volume each path of its job shows: layout_text() of core/volumes/layout.h. */
+#define TRANSFER_LAYOUT "AURORA_TRANSFER_LAYOUT"
 /* Only for a dump: the script, and the id and the kind of launch of the task in which it runs. mesos-local adds that
  * task's AURORA_TRANSFER_PID and _OWNER, or its AURORA_TRANSFER_CONTAINER and _ENGINE. */
 #define TRANSFER_SCRIPT "AURORA_TRANSFER_SCRIPT"
 #define TRANSFER_TASK "AURORA_TRANSFER_TASK"
 #define TRANSFER_LAUNCH "AURORA_TRANSFER_LAUNCH"
+/* For the sender of a dump: the script that prints which directories the dump covers (cover.h). */
+#define TRANSFER_COVER "AURORA_TRANSFER_COVER"
 /* Set if the script takes a line of input for a heartbeat (dump_save.sh). */
 #define TRANSFER_HEARTBEAT "AURORA_TRANSFER_HEARTBEAT"
 

@@ -5,6 +5,8 @@
 #ifndef AURORA_MESOS_TRANSFER_SURVEY_H
 #define AURORA_MESOS_TRANSFER_SURVEY_H
 
+#include "mesos/transfer/cover.h"
+
 #include "core/base/buf.h"
 
 #include <sys/stat.h>
@@ -30,11 +32,12 @@ struct survey {
     struct buf memory; /* of the entries */
     struct buf paths;  /* each ends with NUL */
     size_t max_bytes;  /* of both */
+    const struct cover *cover;
 };
 
 /* Lists the working directory, oldest first. After an error or at the limit of memory, the rest is left out, but no
- * entry lacks its parents. */
-void survey_take(struct survey *s);
+ * entry lacks its parents. It skips `cover`, which may be NULL. */
+void survey_take(struct survey *s, const struct cover *cover);
 const char *survey_path(const struct survey *s, const struct surveyed *e);
 
 void survey_sort_by_path(struct survey *s);

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* Disk use is estimated as `du` would find it on a common file system. */
@@ -65,10 +64,8 @@ static bool fail_to_read(struct unpacker *u)
 
 bool disk_has_room(const char *path, int64_t bytes)
 {
-    const uint64_t most_reserved = 256 << 20;
-    struct statvfs fs;
-    if (statvfs(path, &fs) != 0 || !fs.f_blocks) return true;
-    return fs.f_bavail * fs.f_frsize >= (uint64_t)bytes + MIN(fs.f_blocks * fs.f_frsize / 50, most_reserved);
+    struct disk_space space = disk_space_of(path);
+    return !space.reserve_bytes || space.free_bytes - bytes >= space.reserve_bytes;
 }
 
 static bool take_space(struct unpacker *u, int64_t bytes)
@@ -157,12 +154,28 @@ static bool needs_descriptor(struct archive_entry *e)
     return archive_entry_xattr_count(e) || archive_entry_acl_types(e);
 }
 
+static void note_layout(struct archive_entry *top, struct copy_result *r)
+{
+    const char *name;
+    const void *value;
+    size_t size;
+    archive_entry_xattr_reset(top);
+    while (archive_entry_xattr_next(top, &name, &value, &size) == ARCHIVE_OK)
+        if (strcmp(name, LAYOUT_ATTRIBUTE) == 0 && size < sizeof(r->layout))
+            (void)snprintf(r->layout, sizeof(r->layout), "%.*s", (int)size, (const char *)value);
+}
+
 static bool unpack_entry(struct unpacker *u, struct archive_entry *e)
 {
     struct copy_result *r = u->result;
     const char *name = archive_entry_pathname(e);
     if (!name) return fail_to_read(u);
-    if (!entry_make_harmless(e, r)) return true;
+    if (entry_is_top(e)) note_layout(e, r);
+    if (cover_includes(u->options->cover, name) || !entry_make_harmless(e, r)) return true;
+    if (u->options->owner) {
+        archive_entry_set_uid(e, u->options->owner->st_uid);
+        archive_entry_set_gid(e, u->options->owner->st_gid);
+    }
     if (entry_is_top(e)) {
         archive_entry_free(u->top);
         u->top = archive_entry_clone(e);

@@ -116,3 +116,18 @@ void writer_free(struct writer *w)
     buf_release(&w->pending);
     free(w);
 }
+
+bool read_more(int fd, struct buf *b)
+{
+    uint8_t piece[64 << 10];
+    ssize_t n = TEMP_FAILURE_RETRY(read(fd, piece, sizeof(piece)));
+    if (n > 0) buf_add(b, piece, (size_t)n);
+    return n > 0;
+}
+
+void keep_last(struct buf *b, size_t n)
+{
+    if (b->len <= n) return;
+    memmove(b->data, b->data + b->len - n, n);
+    b->len = n;
+}

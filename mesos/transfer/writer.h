@@ -16,5 +16,9 @@ void writer_free(struct writer *w);
 
 /* False after an error in errno. */
 bool write_all(int fd, const uint8_t *bytes, size_t n);
+/* Appends the next piece. Returns false at the end of the input. */
+bool read_more(int fd, struct buf *b);
+/* Drops all but the last n bytes. */
+void keep_last(struct buf *b, size_t n);
 
 #endif

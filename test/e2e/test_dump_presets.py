@@ -359,9 +359,24 @@ class RehearsedImagesTest(ImagesCase):
         self.aurora("job restart @db")
         self.assertEqual(self.psql("table orders"), "7\n")
 
-        self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
-        self.assertIn("/var/lib/postgresql/data is not on the job's volume",
-                      self.aurora("volume backup @db/0", status=4))
+        self.aurora("job run @db", self.job | {"env": self.job["env"] | {"PGDATA": "/tmp/pg"}})
+        self.assertIn("/tmp/pg is not on the job's volume", self.aurora("volume backup @db/0", status=4))
+
+    def test_the_files_beside_the_server_are_restored(self) -> None:
+        if "TEST_MESOS_BIN" in os.environ:
+            give_helpers(self.c)
+        self.deploy_postgres(mount="/var/lib/postgresql")
+        self.psql("create table orders as select 7 as n")
+        (self.files("db") / "uploads").mkdir()
+        (self.files("db") / "uploads/photo").write_text("teapot")
+        os.chown(self.files("db") / "uploads/photo", 1234, 1234)
+        (self.files("db") / "data/note").write_text("of the server")
+        self.assertEqual(self.await_rehearsal(), "")
+        self.aurora(RESTORE)
+        self.assertEqual(self.psql("table orders"), "7\n")
+        photo = self.files("db") / "uploads/photo"
+        self.assertEqual((photo.read_text(), photo.stat().st_uid), ("teapot", 1234))
+        self.assertFalse((self.files("db") / "data/note").exists())
 
     def test_a_server_that_does_not_start_as_root(self) -> None:
         self.deploy_postgres(has_user=True)
@@ -370,9 +385,6 @@ class RehearsedImagesTest(ImagesCase):
         self.psql("drop table orders")
         self.aurora(RESTORE)
         self.assertEqual(self.psql("table orders"), "7\n")
-
-        self.aurora("job run @db", self.job | {"data": backup("postgres", mount="/srv")})
-        self.assertIn("data/pg is not on the job's volume", self.aurora("volume backup @db/0", status=4))
 
     def test_stale_grants_and_the_settings_of_mysql(self) -> None:
         self.deploy_mariadb({"MYSQL_ROOT_PASSWORD": "db"})

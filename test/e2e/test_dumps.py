@@ -1,4 +1,5 @@
 """data.backup.dump: databases are copied while they serve, and loaded where no client can reach them."""
+import contextlib
 import json
 import os
 import signal
@@ -244,6 +245,80 @@ class DockerTest(DumpCase):
             (self.files(name) / rows).unlink()
             self.aurora(f"volume restore --stop --yes @{name}/0")
             self.assertEqual((self.files(name) / rows).read_text(), "a row of the table\n")
+
+    @in_ci
+    def test_the_other_mounts_are_copied_with_the_dump(self) -> None:
+        dump = {"save": "cat /db/rows", "load": "cat >/db/rows"}
+        job = service("touch /up/.made-at-start; trap exit TERM; sleep 9999 & wait", docker={"image": BUSYBOX},
+                      data=backup(dump, mounts={"attachments": "/up", "db": "/db"}))
+        self.c.start()
+        self.aurora("job run @db", job)
+        rows, photo = b"a row\n-- files " + b"0" * 32 + b"\n", os.urandom(300_000)
+        (self.files("db") / "db/rows").write_bytes(rows)
+        (self.files("db") / "db/lock").write_text("of the running server")
+        (self.files("db") / "attachments/photo").write_bytes(photo)
+        self.aurora("volume backup @db/0")
+        self.assertIn("loadedMs", self.await_rehearsal())
+
+        # The copy is text, and the manual's command takes its files out.
+        self.aurora(f"volume export --offsite @db/0 {self.c.dir}/copy")
+        self.shell(f"cd {self.c.dir} && mkdir out && grep -Ex -- '-- [A-Za-z0-9+/=]{{684}}' copy |"
+                   "cut -c4- | base64 -d | tar -xC out")
+        self.assertEqual(Path(self.c.dir, "out/attachments/photo").read_bytes(), photo)
+
+        (self.files("db") / "attachments/photo").unlink()
+        self.aurora(RESTORE)
+        self.assertEqual((self.files("db") / "attachments/photo").read_bytes(), photo)
+        self.assertEqual({path.name: path.read_bytes() for path in (self.files("db") / "db").iterdir()}, {"rows": rows})
+
+        copy = Path(self.c.dir, "copy").read_bytes()
+        self.assertIn("changed", self.load("@db/0", copy[:-1000] + copy[-999:], status=4))
+
+    def test_a_rehearsal_misses_the_directories_that_a_dump_omits(self) -> None:
+        dump = {"save": "cat /srv/rows", "load": "cat >/srv/rows"}
+        self.c.start()
+        self.aurora("job run @db", service("mkdir -p /srv/uploads; trap exit TERM; sleep 9999 & wait",
+                                           docker={"image": BUSYBOX}, data=backup(dump, mount="/srv")))
+        self.wait((self.files("db") / "uploads").exists, "the start")
+        (self.files("db") / "rows").write_text("a row of the table\n")
+        (self.files("db") / "uploads/photo").write_text("teapot")
+        self.aurora("volume backup @db/0")
+        self.assertIn("had files in uploads", self.await_rehearsal()["loadError"])
+
+    @in_ci
+    def test_another_image_gets_each_row_that_a_client_has_written(self) -> None:
+        def job(image: str, load: str = "cat >/srv/rows") -> Job:
+            server = "trap exit TERM; while :; do nc -lp 5000 -e sh -c 'head -n1 >>/srv/rows; echo ok' & wait; done"
+            return service(server, docker={"image": image}, ports={"sql": {"container": 5000, "host": 7002}},
+                           data=backup({"save": "echo; cat /srv/rows; sleep 1", "load": f"read -r _; {load}"},
+                                       mount="/srv"))
+
+        def write_row() -> None:
+            with contextlib.suppress(OSError), socket.create_connection((address, 7002), 1) as s:
+                s.sendall(b"%d\n" % len(rows))
+                if s.recv(2) == b"ok":
+                    rows.append(str(len(rows)))
+
+        rows: list[str] = []
+        new = self.engine.add_image("localhost/db:2", cmd=["/bin/sh"])
+        self.c.start()
+        self.aurora("job run @db", job(BUSYBOX))
+        address = self.c.tasks(jobName="db")[0]["assignedTask"]["slaveHost"]
+        self.wait(lambda: write_row() or rows, "the first row")
+        self.aurora("volume backup @db/0")
+        self.wait(lambda: write_row() or len(rows) > 3, "further rows")
+
+        old = self.current("db")
+        self.assertIn("status 3", self.aurora(f"{RESTORE} --job-file", job(new, "exit 3"), status=4))
+        self.running("db")
+        self.assertEqual(self.current("db")["id"], old["id"])
+
+        Path(self.c.dir, "new.json").write_text(json.dumps(job(new)))
+        client = self.spawn(f"{RESTORE} --job-file new.json")
+        self.wait(lambda: write_row() or client.poll() is not None, "the upgrade")
+        self.assertEqual(client.returncode, 0, client.stderr.read())
+        self.assertNotEqual(self.current("db")["id"], old["id"])
+        self.assertLessEqual(set(rows), set((self.files("db") / "rows").read_text().split()))
 
     def test_a_new_image_that_is_missing_stops_nothing(self) -> None:
         command, ram = "trap exit TERM; sleep 9999 & wait", 4096 - 32

@@ -127,6 +127,44 @@ class AgentTest(TransferCase):
                 self.assertTrue((self.files(name) / Path("/srv/db/wal/rows").relative_to(mount)).exists())
                 self.aurora(f"job killall @{name}")
 
+    def test_a_new_volume_is_empty_although_it_gets_another_volume_of_the_image(self):
+        image = ENGINE.add_image("localhost/initdb:1", cmd=["/bin/sh"], settings=("VOLUME /unused",))
+        like_initdb = '[ -e /srv/rows ] || [ ! "$(ls -A /srv)" ] || exit 3; '
+        like_initdb += f"echo start | tee -a /srv/rows /unused/log; {IDLE}"
+        self.start()
+        self.aurora("job run @db", service(like_initdb, docker={"image": image}, data={"size": 50, "mount": "/srv"}))
+        log = self.files("db") / ".aurora-rescued/unused/log"
+        self.wait(log.exists, "the VOLUME is on the volume")
+        self.aurora("job restart @db")
+        self.wait(lambda: log.read_text() == "start\n" * 2, "the second start")
+        self.assertEqual(self.c.tasks(jobName="db", statuses=["FAILED"]), [])
+
+    @in_ci
+    def test_a_path_keeps_its_files_however_it_is_spelled(self):
+        def run(**data):
+            self.aurora("job run @db", service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, **data}))
+
+        def shell(command):
+            newest = ENGINE.run("ps", "--quiet", "--latest").strip()
+            return ENGINE.run("exec", newest, "sh", "-c", command).split()
+
+        self.start()
+        run(mounts={"a": "/a", "b": "/b"})
+        shell("echo first >/a/file; echo second >/b/file")
+        archive = Path(self.c.dir, "archive.tar")
+        self.aurora(f"volume export --live @db/0 {archive}")
+
+        run(mounts={"b": "/a", "new": "/b", "a": "/c"})
+        self.assertEqual(shell("cat /a/file /b/file; ls /c; echo third >/c/file"), ["first", "second"])
+
+        # The earlier version has no mount at /c.
+        self.aurora("job revert @db")
+        self.assertEqual(shell("cat /a/file /b/file /c/file"), ["first", "second", "third"])
+
+        self.aurora("job run @other", service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mount": "/b"}))
+        self.load("@other/0", archive.read_bytes())
+        self.assertEqual(shell("cat /b/file"), ["second"])
+
     def test_unchanged_files_follow_the_image(self):
         def run(image, command):
             self.aurora("job run @db", service(IDLE, docker={"image": image}, data={"size": 50, "mount": "/srv"}))

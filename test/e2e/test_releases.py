@@ -123,6 +123,7 @@ REMOVED = {
     "default -await_shared_directories=false": "-await_shared_directories",
     "subcommand aurora-scheduler log set-quorum": "set-quorum",
     "subcommand aurora-scheduler log new-replica": "new-replica",
+    "metric problems_data_outside_volume": "data_outside_volume",
 }
 
 

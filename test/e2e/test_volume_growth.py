@@ -235,14 +235,13 @@ class WarningTest(GrowthCase):
         self.assertNotIn("volume", self.run_client("job plan www-data/test/whole", jobs["whole"]))
 
         cases = [("whole", service(size=5, mount="/srv/a"), "never shrink"),
-                 ("host", service(mount="/srv/a"), "without the files of the host's /opt/a"),
                  ("renamed", service("db:2", mount="/srv/a"), "volume export --stop www-data/prod/whole/0")]
-        losses = [("parts", service(mounts={"c": "/srv/a", "b": "/srv/b"})),
-                  ("parts", service(mounts={"b": "/srv/a", "a": "/srv/b"})),
+        losses = [("parts", service(mounts={"b": "/srv/b"})),
                   ("parts", service()),
+                  ("host", service(mount="/srv/a")),
                   ("whole", service(mount="/srv/b")),
                   ("whole", service(mount="/srv")),
-                  ("whole", service(mounts={"a": "/srv/a"})),
+                  ("whole", service(mounts={"up": "/srv/a/up"})),
                   ("whole", {"docker": {"image": "db:1"}})]
         for _ in "running", "stopped":
             for name, job, warning in cases:
@@ -258,22 +257,20 @@ class WarningTest(GrowthCase):
     @unittest.skipIf(IS_REAL, "its agents are simulated")
     def test_no_command_drops_a_path(self):
         self.c = self.enterContext(Cluster(flags=FLAGS, simulate=True))
-        whole, part = service(mount="/srv/a"), service(mounts={"a": "/srv/a"})
+        whole, moved = service(mount="/srv/a"), service(mounts={"b": "/srv/b"})
 
-        def release(job, options="", status=0):
-            application = {"application": "www-data/prod/site", "jobs": [job | {"job": "www-data/prod/web"}]}
+        def release(job, options="", status=0, name="web"):
+            application = {"application": "www-data/prod/site", "jobs": [job | {"job": f"www-data/prod/{name}"}]}
             return self.run_client(f"job run {options}", application, status=status)
 
         release(whole)
-        self.assertIn("--start-empty", self.run_client("update start www-data/prod/web", part, status=10))
-        self.assertIn("no longer has the files of its volume at /srv/a", release(part, "--start-empty"))
-        self.assertIn("--start-empty", self.run_client("app revert www-data/prod/site", status=10))
+        self.assertIn("--start-empty", self.run_client("update start www-data/prod/web", moved, status=10))
+        self.assertIn("has left the file", release(whole, "--prune", status=10, name="renamed"))
+        self.assertIn("no longer has the files of its volume at /srv/a", release(moved, "--start-empty"))
 
-        # Another spelling shows the same directory, and an earlier version may lack a later path.
+        # Another spelling shows the same directory, but the first version would show others at /srv/a.
         release(service(mount="/srv"))
-        self.run_client("job run www-data/prod/more", part)
-        self.run_client("job run www-data/prod/more", service(mounts={"a": "/srv/a", "b": "/srv/b"}))
-        self.assertIn("at /srv/b; none is deleted", self.run_client("job revert www-data/prod/more"))
+        self.assertIn("--start-empty", self.run_client("app revert --to 1 www-data/prod/site", status=10))
 
         self.run_client("app destroy --yes www-data/prod/site")
         self.c.scheduler.kill9()

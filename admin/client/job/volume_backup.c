@@ -320,6 +320,20 @@ static void name_passed_over(const struct api_offsite_copies *all, const struct 
     }
 }
 
+/* A job that was deployed anew has an empty volume, whose copy is then the newest. Returns the last copy of the volume
+ * before, if that is much larger than each one since. */
+static const struct api_offsite_copy *find_larger_predecessor(const struct api_offsite_copies *all,
+                                                              const struct api_offsite_copy *chosen)
+{
+    int64_t most_bytes = 0;
+    for (const struct api_offsite_copy *c = chosen; c < all->copies + all->n_copies; c++) {
+        if (!str_eq(c->cluster_id, chosen->cluster_id)) continue;
+        if (!str_eq(c->series, chosen->series)) return c->bytes / 2 > most_bytes ? c : NULL;
+        if (c->bytes > most_bytes) most_bytes = c->bytes;
+    }
+    return NULL;
+}
+
 static void warn_of_failed_rehearsal(const struct api_offsite_copies *all, const struct api_offsite_copy *chosen)
 {
     if (!chosen->has_loads || chosen->loads) return;
@@ -339,9 +353,19 @@ enum status backups_choose(const struct verb *v, const struct transfer_watch *so
     if (st) return st;
 
     const struct api_offsite_copy *copy = choose_copy(&all, choice);
+    if (!copy && choice.may_be_new) return STATUS_OK;
     if (!copy)
         return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups%s'.", target_name(source),
                     source->is_shared ? " --shared" : "");
+
+    bool is_unnamed = v == &volume_restore && !choice.id && !choice.before_ms && !choice.may_be_new;
+    const struct api_offsite_copy *larger = is_unnamed ? find_larger_predecessor(&all, copy) : NULL;
+    if (larger)
+        return fail(STATUS_FAILED,
+                    "The newest copy, %s, has %s. The volume before had %s in its last one, %s. Choose with --id.",
+                    short_id(copy->id), transfer_bytes_text(copy->bytes), transfer_bytes_text(larger->bytes),
+                    short_id(larger->id));
+
     say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(source),
         zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
     bool is_own = str_eq(copy->cluster_id, all.cluster_id);
@@ -381,6 +405,7 @@ static enum status rehearse(struct api_restore_volume_args *args)
 
 static enum status restore(void)
 {
+    bool names_no_copy = !o.choice.id && !o.choice.before_ms && !o.from.text && !watch.is_rehearsal;
     if (!o.from.text) o.from = o.key;
     struct transfer_watch source = { .key = &o.from, .is_shared = watch.is_shared };
     struct job job = { 0 };
@@ -388,8 +413,10 @@ static enum status restore(void)
     struct str copy_id = { 0 };
     enum status st = check_restore_options(&source);
     if (!st && o.job_file) st = jobfile_find(o.job_file, &key, &job);
+    o.choice.may_be_new = o.job_file && names_no_copy;
     if (!st) st = backups_choose(&volume_restore, &source, o.choice, &copy_id);
     if (st) return st;
+    if (o.choice.may_be_new && copy_id.p) say("If the file has another image, a new dump is loaded in its place.");
 
     struct api_restore_volume_args args = {
         .job = &o.key.job, .copy_id = copy_id, .source = &o.from.job, .description = job.description
@@ -399,6 +426,7 @@ static enum status restore(void)
     THRIFT_SET(&args, stop, o.stop);
     if (watch.is_rehearsal) return rehearse(&args);
     THRIFT_SET(&args, copied_ms, o.copied_ms);
+    THRIFT_SET(&args, prefers_new_dump, o.choice.may_be_new);
 
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
@@ -425,8 +453,8 @@ const struct verb volume_restore = {
     .summary = "Give an instance a new volume with the files of an off-site copy",
     .description = "The present volume stays as a spare; if it is in use, --stop is required. A damaged copy changes "
                    "nothing. Without room for both, the instance is down while a dump is loaded. The job of "
-                   "--job-file, such as a new major "
-                   "version, is deployed when it has loaded the dump.",
+                   "--job-file is deployed when it has loaded the dump. If it has another image and no copy is named, "
+                   "the instance stops, and is first dumped without its clients.",
     .options = restore_options,
     .run = restore,
 };

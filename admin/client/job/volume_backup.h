@@ -12,6 +12,7 @@ enum status backups_await_all(struct cluster *c);
 struct copy_choice {
     const char *id;
     int64_t before_ms;
+    bool may_be_new; /* the scheduler may make a dump, so none need exist */
 };
 /* The parser of --at, into before_ms. */
 bool parse_copy_time(const char *text, void *to, struct buf *why);

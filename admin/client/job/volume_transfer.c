@@ -57,7 +57,8 @@ static enum status choose_source(struct api_export_volume_args *args)
     if (watch.is_download && (o.stop || o.live))
         return usage_error(&volume_export, "an off-site copy needs neither --stop nor --live");
     if (watch.is_download)
-        return backups_choose(&volume_export, &watch, (struct copy_choice){ o.id, o.before_ms }, &args->copy_id);
+        return backups_choose(&volume_export, &watch, (struct copy_choice){ .id = o.id, .before_ms = o.before_ms },
+                              &args->copy_id);
 
     args->volume_id = str_c(o.id);
     THRIFT_SET(args, stop, o.stop);

@@ -332,6 +332,75 @@ complain_of_removed_container() {
     "dangling=true', move them to $volume, and delete $rescuing there${1:+, and $1}"
 }
 
+# ---------------- a new volume that is mounted whole ----------------
+
+# Programs such as initdb insist on an empty directory. So $rescued waits beside the volume until the job has written a
+# file, and is then renamed, which its mounts follow. aurora-volume also renames it before a copy.
+waiting_room() {
+  echo "${volume%/roles/*}/.aurora-waiting/${volume##*/}"
+}
+
+has_only_directories() {
+  [[ ! -e $1 || ! $(find "$1" ! -type d -print -quit 2>&1) ]]
+}
+
+end_waiting() (
+  room=$(waiting_room)
+  [[ -d $room/$rescued ]] || exit 0
+  mv -T -- "$room/$rescued" "$volume/$rescued" 2>/dev/null || has_only_directories "$room" || [[ ! -d $volume ]] ||
+    complain "move $room/$rescued into $volume" || exit
+  rm -rf -- "$room"
+)
+
+await_first_file() {
+  local room attempt
+  room=$(waiting_room)
+  for ((attempt = 0; attempt < 1200; attempt++)); do
+    [[ $(readlink "$room/container") == "$1" ]] || return
+    [[ ! $(ls -A "$volume") ]] && has_only_directories "$room/$rescued" || break
+    sleep 0.1
+  done
+  end_waiting
+}
+
+# Whether the job sees the top of its volume, and has not written to the volume yet. Only root could rename later.
+must_wait() {
+  local target
+  ((EUID == 0)) && [[ $volume == */roles/* && ! $(ls -A -I "$rescued" "$volume") ]] || return
+  has_only_directories "$volume/$rescued" || return
+  for target in "${!sources[@]}"; do
+    [[ $target == "$in_sandbox/data" || ${sources[$target]} != "$volume" ]] || return 0
+  done
+  return 1
+}
+
+# $1 has the image's VOLUMEs in its lines.
+has_uncovered() {
+  local path mount base below
+  while IFS= read -r path; do
+    is_plain_path "${path%/}" && locate_volume "${path%/}" && [[ ! $mount ]] && return
+  done <<<"$1"
+  return 1
+}
+
+# The same, with a helper. One with files needs $rescued, or a mount, from the start.
+ships_no_files() {
+  local path
+  while IFS= read -r path; do
+    [[ $path != /?* || ${sources[${path%/}]-} ]] || ! has_files "$helper" "$path" || return
+  done <<<"$1"
+}
+
+# begin_waiting NAME: sets `base` to the room.
+begin_waiting() {
+  base=$(waiting_room)
+  [[ $(readlink "$base/container") != "$1" ]] || return 0
+  [[ ! -e $volume/$rescued ]] || find "$volume/$rescued" -depth -type d -delete || return
+  install -d -m 700 "${base%/*}" && mkdir -p "$base" && ln -sfT "$1" "$base/container" || return
+  setsid --fork bash -c "$(declare -p volume rescued && declare -f complain waiting_room has_only_directories \
+    end_waiting await_first_file); await_first_file ${1@Q}" &>/dev/null </dev/null
+}
+
 # ---------------- a new container ----------------
 
 # The processes of containers that have the volume. Docker may have lost them, for example with its data-root.
@@ -428,6 +497,8 @@ place_volume() {
     # Tasks with different images may share a directory of `storage`, so there each keeps a copy of its own.
     [[ $base == "$volume" ]] || return 0
     follow_image "$3" || return
+  elif [[ ! $mount && $may_wait ]]; then
+    begin_waiting "$1" && copy_directories "$3" || return
   elif [[ ! ${read_only[${mount:-/}]-} && (! -e $base$below || $(find "$base$below" -maxdepth 0 -empty -user $EUID)) ]]; then
     # Since version 18, PostgreSQL keeps its files beside the VOLUME of older versions, which would start without rows.
     [[ $3 != */postgresql/data ]] || ! has_newer_postgresql "$base${below%/*}" ||
@@ -450,11 +521,13 @@ settle_inner_mounts() {
 # Prints further options for the container $1 of the image $2, one in each line, after read_mounts.
 # $3: the directories in which nobody replaces anything during a launch: "all", "volume" or "none".
 prepare_mounts() {
-  local paths path image mount base below
+  local paths path image mount base below may_wait=
   # shellcheck disable=SC2016 # the variables are those of the template
   paths=$("${engine[@]}" image inspect --format '{{.Id}}{{println}}{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}' "$2") ||
     return
   read -r image <<<"$paths"
+  [[ ! $volume ]] || end_waiting || return
+  if has_uncovered "$paths" && must_wait && base=$volume with_helper "$2" ships_no_files "$paths"; then may_wait=yes; fi
 
   while IFS= read -r path; do
     path=${path%/}

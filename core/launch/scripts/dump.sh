@@ -60,11 +60,37 @@ aurora_unescape() {
     esac
 }
 
-# Fails unless the server's directory $1 is on the job's volume. A mount may show any directory of that under any path.
-aurora_require_volume() {
+# Prints where on the job's volume the directory $1 is, as ./PATH/. A mount may show any part of that under any path.
+aurora_place_on_volume() {
     aurora_volume=$(aurora_locate "$MESOS_SANDBOX/data") || aurora_fail "cannot find the job's volume among its mounts"
-    case $(aurora_locate "$1") in "$aurora_volume"*) return 0 ;; esac
-    aurora_fail "the server's directory ${1%/} is not on the job's volume; see 'aurora status', or mount \"data\" there"
+    aurora_place=$(aurora_locate "$1")
+    case $aurora_place in "$aurora_volume"*) printf './%s\n' "${aurora_place#"$aurora_volume"}" ;; esac
+}
+
+aurora_require_volume() {
+    aurora_place=$(aurora_place_on_volume "$1") || exit
+    [ "$aurora_place" ] || aurora_fail "the server's directory ${1%/} is not on the job's volume; mount \"data\" there"
+}
+
+# aurora_cover prints the directories that a dump covers (mesos/transfer/cover.h). A preset calls this with those of its
+# server. $1 is the main one, and a directory above that is not the server's own.
+aurora_cover_exactly() {
+    echo exact
+    aurora_main=$(aurora_place_on_volume "$1") || exit
+    printf '%s\n' "$aurora_main"
+    for aurora_other; do
+        aurora_other=$(aurora_place_on_volume "$aurora_other") || exit
+        case $aurora_main in "$aurora_other"*) ;; *) printf '%s\n' "$aurora_other" ;; esac
+    done
+}
+
+# For a job's own commands: its mounts $@, and the VOLUMEs of its image that lie beside them.
+aurora_cover_mounts() {
+    for aurora_other; do aurora_place_on_volume "$aurora_other"; done
+    while read -r _ _ aurora_device aurora_root _; do
+        aurora_place=$aurora_device$(aurora_unescape "$aurora_root")/
+        case $aurora_place in "$aurora_volume".aurora-rescued/*) printf './%s\n' "${aurora_place#"$aurora_volume"}" ;; esac
+    done </proc/self/mountinfo
 }
 
 # Tries a command once a second, up to $1 times. Only the last attempt shows its errors.

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning, aurora_data and aurora_original_kb
+# shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_warning, aurora_data, aurora_original_kb and aurora_directories
 # Checks a load with the job's own commands: after a restart, `save` must print more than on an empty volume.
 # Needs dump.sh and dump_load.sh.
 
@@ -13,6 +13,10 @@ aurora_measure() {
 
 # Notes the size of an empty server's dump, and that of the loaded one.
 aurora_run_measured_load() {
+    # Among several directories, the times of their files tell the load's work from that of the job's start.
+    case $(aurora_cover) in *"
+"*) date +%s && sleep 2 ;; esac
+
     if ! command -v tee >/dev/null || ! command -v wc >/dev/null; then
         echo "${aurora_warning}without tee and wc in the job, nothing has checked the loaded data" >&2
         aurora_run_load
@@ -43,8 +47,20 @@ aurora_check_empty_dump() {
             "restored one has ${aurora_kb:-0} KB. Check that \"save\" reads the job's data"
 }
 
+# The names of a database's files may change with a load, but not those of its directories.
+aurora_check_directories() (
+    IFS=/
+    set -f
+    for aurora_name in $aurora_directories; do
+        [ -d "$aurora_data/$aurora_name" ] && [ "$(ls -A "$aurora_data/$aurora_name/" 2>&1)" ] ||
+            aurora_fail "the volume had files in $aurora_name, and the restored one has none. Let \"save\" print them," \
+                'or give that directory its own name in "data.mounts"'
+    done
+)
+
 # Data may expire, so only the loss of all that the dump had is an error.
 aurora_check() {
+    aurora_check_directories || exit
     command -v tee >/dev/null && command -v wc >/dev/null || return 0
     read -r aurora_empty aurora_loaded <"$aurora_sizes" && rm "$aurora_sizes" || exit
     aurora_saved=$(aurora_measure) || aurora_fail '"save" fails on the loaded data'

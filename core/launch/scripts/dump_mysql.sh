@@ -154,6 +154,18 @@ aurora_save_settings() {
         "replace(quote(variable_value), '\\n', '\\\\n')), ';') from performance_schema.persisted_variables order by 1" || exit
 }
 
+aurora_cover() {
+    aurora_connect 30
+    aurora_logs=$(aurora_ask "select @@innodb_log_group_home_dir; select @@innodb_data_home_dir;" \
+        "select @@innodb_undo_directory; select left(@@log_bin_basename," \
+        "char_length(@@log_bin_basename) - locate('/', reverse(@@log_bin_basename)))") || exit
+    set -- "$aurora_directory"
+    for aurora_line in $aurora_logs; do
+        case $aurora_line in /*) set -- "$@" "$aurora_line" ;; esac
+    done
+    aurora_cover_exactly "$@"
+}
+
 aurora_save() {
     aurora_connect 30
     aurora_find_dialect

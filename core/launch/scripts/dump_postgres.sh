@@ -1,10 +1,14 @@
 # shellcheck shell=sh disable=SC2154 # dump_script.c sets aurora_in_docker and aurora_warning
 # The preset `postgres`. Needs dump.sh.
 
+aurora_find_lock() {
+    find "$@" -maxdepth 4 -name postmaster.pid | head -n 1
+}
+
 # Takes the address from the server's own lock file: the default one may lead to another PostgreSQL of the host.
 aurora_find_server() {
     aurora_lock=${PGDATA-}/postmaster.pid
-    [ -r "$aurora_lock" ] || aurora_lock=$(aurora_find_in_data -maxdepth 4 -name postmaster.pid | head -n 1)
+    [ -r "$aurora_lock" ] || aurora_lock=$(aurora_with_data aurora_find_lock)
     [ -r "$aurora_lock" ] || { echo "PostgreSQL is not running on the volume" >&2 && return 1; }
     { read -r aurora_pid && read -r _ && read -r _ && read -r PGPORT && read -r PGHOST &&
         read -r aurora_address; } <"$aurora_lock" || return
@@ -44,6 +48,12 @@ aurora_save_settings() {
     aurora_psql -d template1 -c "select format('-- ALTER SYSTEM SET %s = %s;', name, case when setting <> ''
         and name ~ '_preload_libraries$|^(search_path|temp_tablespaces)$' then setting else quote_literal(setting) end)
         from pg_file_settings where sourcefile like '%/postgresql.auto.conf' order by seqno"
+}
+
+aurora_cover() {
+    aurora_retry 30 aurora_find_server || exit
+    aurora_require_volume "${aurora_lock%/*}"
+    aurora_cover_exactly "${aurora_lock%/*}" "${aurora_lock%/*}/pg_wal" "${aurora_lock%/*}"/pg_tblspc/*
 }
 
 aurora_save() {

@@ -20,6 +20,7 @@
 #include "core/store/feature_records.h"
 #include "core/tasks/tasks.h"
 #include "core/placement/fit/retained.h"
+#include "core/volumes/layout.h"
 
 #include <assert.h>
 
@@ -397,9 +398,12 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
     struct carves task = { 0 }, executor = { 0 };
     bag_take(&o->bag, r, ports, n_ports, &s->config, &o->arena, &task, &executor);
     const struct task *now = task_assign(s, t, o->offer.agent_id, o->offer.hostname, assigned, n_ports);
+    const struct api_persistent_volume *v =
+        volume ? store_instance_volume(s->store, task_job(now), now->instance_id) : NULL;
     offer_use(
         s, o,
         &(struct launch_task){ .task = now,
+                               .plan = v ? volume_plan_for(v, now->config, &o->arena) : NULL,
                                .tier = r->tier,
                                .volume = volume,
                                .image = image_of_launch(s, now->config, host_is_loopback(now->slave_host), &o->arena),

@@ -7,6 +7,7 @@
 #include "core/store/config_ports.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volume_check.h"
 
 #include <assert.h>
@@ -256,8 +257,11 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.transfer_id = arena_str(a, task.transfer_id);
     task.volume_id = arena_str(a, task.volume_id);
     task.directory = arena_str(a, task.directory);
+    const struct api_persistent_volume *stored = store_volume(s->store, task.volume_id);
+    if (stored) task.layout = layout_text(layout_of_volume(stored), a);
     task.dump.task_id = arena_str(a, task.dump.task_id);
     task.dump.script = arena_str(a, task.dump.script);
+    task.dump.cover_script = arena_str(a, task.dump.cover_script);
     op->transfer = memcpy(ARENA_NEW(a, struct transfer_task), &task, sizeof(task));
 
     record_task(s, owner, transfer_task_id(task.transfer_id, task.side, a), &o->offer, &r);
@@ -272,7 +276,7 @@ static struct volume_operation *begin_creation(struct sched *s, const struct cop
     struct bag_entry *disk = disk_for_volume(&o->bag, v->size_mb * MILLI);
     assert(disk);
     disk->res.amount -= v->size_mb * MILLI;
-    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, w->config, &o->offer);
+    if (!store_volume(s->store, v->id)) volume_begin_copy(s, *v, w->config, &o->offer, w->is_for_dump);
 
     struct volume_operation *creation = ARENA_NEW(a, struct volume_operation);
     creation->creates = true;
@@ -394,6 +398,7 @@ const char *copy_launch_loader(struct sched *s, struct operation *op, const stru
     const struct offer_volume *offered = volume_in_offer(v, &o->offer);
     struct carve *whole = ARENA_NEW(&o->arena, struct carve);
     *whole = (struct carve){ .index = offered->index, .kind = RES_DISK_MB, .amount = offered->size };
+    const struct launch_plan *plan = volume_plan_for(v, loader->config, &o->arena);
     volume_on_launch(s, v, loader->config);
 
     struct carves taken = { 0 }, of_executor = { 0 };
@@ -403,6 +408,7 @@ const char *copy_launch_loader(struct sched *s, struct operation *op, const stru
               &(struct launch_task){ .task = loader,
                                      .tier = r.tier,
                                      .volume = whole,
+                                     .plan = plan,
                                      .image = { arena_str(&o->arena, image.reference), arena_str(&o->arena, image.id) },
                                      .secrets = secret_list_copy(secrets, &o->arena),
                                      .task_resources = taken.v,

@@ -18,6 +18,7 @@ struct copy_wish {
     struct config *config;               /* of the instance; NULL: its job is gone, or no longer has `data` */
     struct str host;                     /* unset: any */
     bool leaves_agent;                   /* of the present volume, which is otherwise preferred */
+    bool is_for_dump;
     bool awaits_own_offer;               /* no other agent is chosen while the preferred one has no offer */
 };
 

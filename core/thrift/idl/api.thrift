@@ -2871,8 +2871,8 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
   /** Removes this cluster's off-site copies of a job or shared directory that is gone, and returns them. `truncated` asks for another call. */
   Response deleteVolumeBackups(1: JobKey job, 2: bool shared)
-  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. copiedMs is the copy's timeMs; without it, any copy but the newest counts as older than all migrations. */
-  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse, 16: i64 copiedMs)
+  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. `rehearse` only tries a dump. copiedMs is the copy's timeMs; without it, any copy but the newest counts as older than all migrations. With prefersNewDump, a description with another image loads a new dump in place of copyId. */
+  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description, 9: bool rehearse, 16: i64 copiedMs, 17: bool prefersNewDump)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. With `shared`, an unused directory: no id keeps it as a spare for a week, and the id "current" does not. */
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. With copyId, it sends that off-site copy, and the job need not exist. */

@@ -245,6 +245,8 @@ struct StoredOffsiteItem {
   20: optional i64 rehearsalDueMs
   /** Since when it has had dumps that must be rehearsed. */
   21: optional i64 dumpedSinceMs
+  /** The directories with files that the load of the newest dump must bring back, each before a slash. */
+  22: optional binary dumpedDirectories
 }
 
 /** See core/certificates/README.md. */
