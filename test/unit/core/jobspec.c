@@ -183,7 +183,7 @@ static void test_a_lone_writer_of_storage_gets_no_extra_instance(void **state)
     (void)state;
     (void)meaning("'ports':'http','routes':'a.org','storage':{'a':'a'}");
     assert_int_equal(spec.n_update_metadata, 1);
-    assert_string_equal(spec.update_metadata[0].key.p, OPTION_SURGE);
+    assert_string_equal(spec.update_metadata[0].key.p, "aurora.surge");
     assert_string_equal(spec.update_metadata[0].value.p, "0");
 
     (void)meaning("'ports':'http','routes':'a.org','storage':{'a':'a:ro'}");
