@@ -121,7 +121,7 @@ const struct method method_table[] = {
     WRITES(DELETE_VOLUME_BACKUPS, .job = "job", .optional = "shared", .excludes_java = true,
            .run = cmd_delete_volume_backups),
     WRITES(RESTORE_VOLUME, .job = "job",
-           .optional = "instance shared source sourceInstance stop description rehearse copiedMs",
+           .optional = "instance shared source sourceInstance stop description rehearse copiedMs prefersNewDump",
            .excludes_java = true, .run = cmd_restore_volume),
     REMOVES(DELETE_VOLUME, .grant = BY_DESTROY, .job = "job", .optional = "shared", .excludes_java = true,
             .run = cmd_delete_data),

@@ -45,19 +45,29 @@ static struct layout layout_after(struct sched *s, const struct api_persistent_v
 
     if (terms == PATHS_AS_SPELLED) return wanted;
 
-    /* Only a revert keeps the paths that its config lacks. */
-    if (terms != PATHS_REVERT) return layout_keeping(layout_to_keep(v, plan), wanted, a);
     struct api_persistent_volume settled = *v;
     volume_draft_layout(&settled, layout_to_keep(v, plan));
     settled.n_former_layout = 0;
-    return volume_layout_for(&settled, plan, a);
+    struct layout all = volume_layout_for(&settled, plan, a);
+    if (terms == PATHS_REVERT) return all;
+
+    /* A path without files need not be named. It stays mounted, since the job may have written after the report. */
+    struct layout kept = layout_new(all.n, a);
+    for (uint32_t i = 0; i < all.n; i++)
+        if (i < wanted.n || (terms != PATHS_START_EMPTY && volume_lacks_files(s, v, all.sources[i])))
+            layout_add(&kept, all.paths[i], all.sources[i]);
+    return kept;
 }
 
-/* A report is some seconds old, so it excuses only a change after which each directory is still in sight. */
-static bool corrects_mounts(const struct sched *s, const struct api_persistent_volume *v, struct layout before,
-                            struct layout after)
+/* Leaves out the mistyped paths: each shows no file, and its directory is still in sight after the correction. */
+static struct layout without_mistakes(struct sched *s, const struct api_persistent_volume *v, struct layout before,
+                                      struct layout after)
 {
-    return volume_is_empty(s, v) && layout_keeps_directories(before, after);
+    struct layout l = layout_new(before.n, &s->step.scratch);
+    for (uint32_t i = 0; i < before.n; i++)
+        if (!volume_lacks_files(s, v, before.sources[i]) || !layout_has_source(after, before.sources[i]))
+            layout_add(&l, before.paths[i], before.sources[i]);
+    return l;
 }
 
 /* ---------------- shared directories ---------------- */
@@ -112,8 +122,9 @@ static bool volumes_admit(struct command *c, const struct launch_plan *plan, enu
          v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
         if (!is_current(store, v)) continue;
         struct layout before = layout_to_keep(v, plan), after = layout_after(c->s, v, plan, terms);
+        if (terms != PATHS_STRICT) before = without_mistakes(c->s, v, before, after);
         struct str path = layout_dropped_path(before, after, c->a);
-        if (!path.p || (terms != PATHS_STRICT && corrects_mounts(c->s, v, before, after))) continue;
+        if (!path.p) continue;
 
         bool is_accepted = terms >= PATHS_START_EMPTY || (terms == PATHS_REVERT && layout_includes(before, after));
         if (is_accepted && has_warned) continue;

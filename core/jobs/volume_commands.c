@@ -10,6 +10,7 @@
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
+#include "core/volumes/layout.h"
 #include "core/volumes/volume_use.h"
 #include "core/volumes/volumes.h"
 
@@ -126,6 +127,16 @@ static bool is_of_earlier_agent(const struct store *store, const struct api_pers
            !str_eq(host->slave_id, v->agent_id);
 }
 
+static bool is_remapped(struct command *c, const struct api_persistent_volume *v)
+{
+    const struct task *user = volume_user(c->s->store, v);
+    const struct api_task_config *last = user || !v->n_layout ? NULL : volumes_last_config(c->s->store, v->job);
+    if (!user && !last) return false;
+
+    const struct launch_plan *plan = user ? config_plan(user->config) : launch_plan_make(last, c->a);
+    return !layout_includes(layout_of_plan(plan, c->a), volume_layout_for(v, plan, c->a));
+}
+
 void cmd_list_volumes(struct command *c)
 {
     const struct api_list_volumes_args *args = c->args;
@@ -158,6 +169,7 @@ void cmd_list_volumes(struct command *c)
         bool has_new_agent = !user && is_of_earlier_agent(store, v);
         shown->used_bytes = has_new_agent ? -1 : volume_used_bytes(c->s, v);
         shown->has_used_bytes = shown->used_bytes >= 0;
+        if (is_remapped(c, v)) THRIFT_SET(shown, remapped, true);
         if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
         if (has_new_agent || volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);

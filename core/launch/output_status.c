@@ -59,18 +59,23 @@ struct output_status output_status_parse(struct str line, int64_t now_secs)
 void volume_line_write(struct buf *out, struct volume_line volume)
 {
     /* It has a line of its own, which release 0.10.0 skips. */
-    if (volume.is_empty) buf_addf(out, "%.*s empty\n", STR_ARG(volume.id));
+    if (volume.empty.n) buf_addf(out, "%.*s empty %.*s\n", STR_ARG(volume.id), STR_ARG(volume.empty));
     buf_addf(out, "%.*s %19lld bytes\n", STR_ARG(volume.id), (long long)volume.used_bytes);
 }
 
 bool volume_line_next(struct str *lines, struct volume_line *ret)
 {
-    struct str empty_id = { 0 };
+    struct str empty_id = { 0 }, empty = { 0 };
     while (lines->n) {
         struct str line = str_cut(lines, '\n');
         ret->id = str_cut(&line, ' ');
-        if (str_eq(line, STR("empty"))) empty_id = ret->id;
-        ret->is_empty = empty_id.p && str_eq(empty_id, ret->id);
+        if (str_has_prefix(line, "empty ")) {
+            (void)str_cut(&line, ' ');
+            empty_id = ret->id;
+            empty = line;
+            continue;
+        }
+        ret->empty = empty_id.p && str_eq(empty_id, ret->id) ? empty : STR("");
 
         /* The unit shows that the number is complete. */
         if (line.n && next_number(&line, INT64_MAX, &ret->used_bytes) && str_eq(line, STR("bytes"))) return true;

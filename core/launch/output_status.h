@@ -16,6 +16,7 @@ enum {
     OUTPUT_STATUS_INTERVAL_SECS = 5,
     OUTPUT_STATUS_MAX_AGE_SECS = 30,
     OUTPUT_NOTICE_BYTES = 500,
+    OUTPUT_EMPTY_BYTES = 200,  /* of volume_line.empty */
     OUTPUT_MAX_VOLUMES = 1000, /* an agent serves 64 KB at a time */
 };
 
@@ -43,7 +44,8 @@ struct output_status output_status_parse(struct str line, int64_t now_secs);
 struct volume_line {
     struct str id;
     int64_t used_bytes;
-    bool is_empty; /* it has no file, apart from those of the image's VOLUMEs that no mount covers */
+    /* Its directories without a file, as in "/ /a /b ". The image's VOLUMEs that no mount covers do not count. */
+    struct str empty;
 };
 void volume_line_write(struct buf *out, struct volume_line volume);
 /* Takes the next one from the lines after the first, and skips what it cannot read. Returns false at the end. */

@@ -16,8 +16,10 @@ static void on_dumped(struct sched *s, struct lane *lane, const struct offsite_r
     struct str id = str_c(lane->upgrade_id);
     if (!id.n) return;
     if (result->error.p) {
-        transfer_abort(s, id,
-                       arena_strf(&s->step.scratch, "the dump of the old version has failed: %s", result->error.p).p);
+        const char *advice = "--id loads an earlier dump";
+        transfer_abort(
+            s, id,
+            arena_strf(&s->step.scratch, "the dump of the old version has failed (%s): %s", advice, result->error.p).p);
         return;
     }
     (void)snprintf(lane->upgrade_copy_id, sizeof(lane->upgrade_copy_id), "%.*s", STR_ARG(result->copy_id));
@@ -60,7 +62,6 @@ static void on_end(struct sched *s, const struct api_volume_transfer *upgrade)
     struct lane *lane = lane_of(s, upgrade->id);
     assert(lane);
     lane->upgrade_id[0] = '\0';
-    if (lane_runs(lane, OFFSITE_COPY_DATA)) lane_cancel(s, lane, "the restore has ended");
 }
 
 void offsite_start_upgrade(struct command *c, struct lane *lane, struct transfer_request request)

@@ -130,6 +130,7 @@ static const char *find_obstacle_to_dump(const struct sched *s, const struct tra
     if (api->kind == API_TRANSFER_KIND_IMPORT && t->content == CONTENT_DUMP && !t->can_load)
         return "the copy is a dump, which only a deployed job with \"data.backup.dump\" can load";
     if (!api->dump) return NULL;
+    if (t->is_part_of_upgrade && !upgrade_awaiting_dump(s, api->job, api->instance)) return "its restore has ended";
     if (t->listed.op.claim.must_give_way) return "it has given way to a release or a deployment, and will be repeated";
 
     /* The files of a running database must never count as its dump. */
@@ -922,6 +923,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     if (order->new_job) t->new_job = thrift_clone(&api_job_configuration_desc, order->new_job, &op->arena);
     t->deploy = order->deploy;
     t->upgrade = order->upgrade;
+    t->is_part_of_upgrade = order->is_part_of_upgrade;
     t->on_end = order->on_end;
 
     /* Without this, a task could start that the user has not agreed to stop. */

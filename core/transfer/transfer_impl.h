@@ -84,6 +84,7 @@ struct transfer {
     struct config *old_config; /* a counted reference, or NULL */
     struct str old_volume_id;
     enum { DUMP_UNSTARTED, DUMP_RUNNING, DUMP_SAVED } old_dump;
+    bool is_part_of_upgrade; /* it is the export of that dump */
 
     enum transfer_content content;
     void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */

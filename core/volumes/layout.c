@@ -9,25 +9,25 @@
 
 /* ---------------- layouts ---------------- */
 
-static void add(struct layout *l, struct str path, struct str source)
+void layout_add(struct layout *l, struct str path, struct str source)
 {
     l->paths[l->n] = path;
     l->sources[l->n++] = source;
 }
 
-static struct layout new_layout(size_t most, struct arena *a)
+struct layout layout_new(size_t most, struct arena *a)
 {
     return (struct layout){ ARENA_ARRAY(a, struct str, most + 1), ARENA_ARRAY(a, struct str, most + 1), 0 };
 }
 
 struct layout layout_of_plan(const struct launch_plan *plan, struct arena *a)
 {
-    struct layout l = new_layout((size_t)plan->n_data_mounts + storage_count(plan) + 1, a);
+    struct layout l = layout_new((size_t)plan->n_data_mounts + storage_count(plan) + 1, a);
     for (const struct launch_data_mount *m = plan->data_mounts; m < plan->data_mounts + plan->n_data_mounts; m++)
-        add(&l, m->path, arena_strf(a, "/%.*s", STR_ARG(m->name)));
-    if (plan->has_data && !l.n) add(&l, plan->data_mount.p ? plan->data_mount : STR(DATA_DIRECTORY), STR("/"));
+        layout_add(&l, m->path, arena_strf(a, "/%.*s", STR_ARG(m->name)));
+    if (plan->has_data && !l.n) layout_add(&l, plan->data_mount.p ? plan->data_mount : STR(DATA_DIRECTORY), STR("/"));
     for (uint32_t i = 0; i < storage_count(plan); i++)
-        add(&l, storage_mount_at(plan, i).path, storage_mount_at(plan, i).name);
+        layout_add(&l, storage_mount_at(plan, i).path, storage_mount_at(plan, i).name);
     return l;
 }
 
@@ -85,16 +85,6 @@ struct str layout_dropped_path(struct layout before, struct layout after, struct
     return (struct str){ 0 };
 }
 
-bool layout_keeps_directories(struct layout before, struct layout after)
-{
-    for (uint32_t i = 0; i < before.n; i++) {
-        uint32_t k = 0;
-        while (k < after.n && !str_eq(after.sources[k], before.sources[i])) k++;
-        if (k == after.n && is_of_volume(before.sources[i])) return false;
-    }
-    return true;
-}
-
 /* ---------------- another spelling ---------------- */
 
 /* Whether it is a directory of the volume at a path of an image. */
@@ -111,7 +101,7 @@ static struct str source_at(struct layout l, struct str path)
     return (struct str){ 0 };
 }
 
-static bool has_source(struct layout l, struct str source)
+bool layout_has_source(struct layout l, struct str source)
 {
     for (uint32_t i = 0; i < l.n; i++)
         if (str_eq(l.sources[i], source)) return true;
@@ -120,15 +110,16 @@ static bool has_source(struct layout l, struct str source)
 
 struct layout layout_keeping(struct layout stored, struct layout wanted, struct arena *a)
 {
-    struct layout l = new_layout(wanted.n, a);
+    struct layout l = layout_new(wanted.n, a);
     for (uint32_t i = 0; i < wanted.n; i++)
-        add(&l, wanted.paths[i], is_mount(wanted, i) ? source_at(stored, wanted.paths[i]) : wanted.sources[i]);
+        layout_add(&l, wanted.paths[i], is_mount(wanted, i) ? source_at(stored, wanted.paths[i]) : wanted.sources[i]);
 
     /* A new path gets the directory of its name, unless another path keeps that. */
     for (uint32_t i = 0; i < l.n; i++) {
         if (l.sources[i].p) continue;
         struct str source = wanted.sources[i];
-        for (int n = 2; has_source(l, source); n++) source = arena_strf(a, "%.*s-%d", STR_ARG(wanted.sources[i]), n);
+        for (int n = 2; layout_has_source(l, source); n++)
+            source = arena_strf(a, "%.*s-%d", STR_ARG(wanted.sources[i]), n);
         l.sources[i] = source;
     }
     return l;
@@ -151,11 +142,11 @@ struct layout volume_layout_for(const struct api_persistent_volume *v, const str
     struct layout own = layout_keeping(is_rollback ? former : stored, wanted, a);
     if (is_rollback) stored = former;
 
-    struct layout l = new_layout((size_t)own.n + stored.n, a);
-    for (uint32_t i = 0; i < own.n; i++) add(&l, own.paths[i], own.sources[i]);
+    struct layout l = layout_new((size_t)own.n + stored.n, a);
+    for (uint32_t i = 0; i < own.n; i++) layout_add(&l, own.paths[i], own.sources[i]);
     for (uint32_t i = 0; i < stored.n; i++)
-        if (is_mount(stored, i) && !has_source(l, stored.sources[i]) && has_room_at(plan, l, stored.paths[i]))
-            add(&l, stored.paths[i], stored.sources[i]);
+        if (is_mount(stored, i) && !layout_has_source(l, stored.sources[i]) && has_room_at(plan, l, stored.paths[i]))
+            layout_add(&l, stored.paths[i], stored.sources[i]);
     return l;
 }
 
@@ -194,12 +185,12 @@ struct str layout_text(struct layout l, struct arena *a)
 struct layout layout_parse(struct str text, struct arena *a)
 {
     enum { MOST_PATHS = 4 * LIMIT_TASK_DATA_MOUNTS };
-    struct layout l = new_layout(MOST_PATHS, a);
+    struct layout l = layout_new(MOST_PATHS, a);
     while (text.n && l.n < MOST_PATHS) {
         struct str path = str_cut(&text, '\n'), source = str_cut(&path, ' ');
-        if (!is_of_volume(source) || has_source(l, source)) continue;
+        if (!is_of_volume(source) || layout_has_source(l, source)) continue;
         struct str name = { source.p + 1, source.n - 1 };
-        if (!name.n || secret_name_valid(name)) add(&l, arena_str(a, path), arena_str(a, source));
+        if (!name.n || secret_name_valid(name)) layout_add(&l, arena_str(a, path), arena_str(a, source));
     }
     return l;
 }

@@ -14,6 +14,9 @@ struct layout {
     uint32_t n;
 };
 
+/* An empty one with room for so many paths. */
+struct layout layout_new(size_t most, struct arena *a);
+void layout_add(struct layout *l, struct str path, struct str source);
 /* As the config spells it. */
 struct layout layout_of_plan(const struct launch_plan *plan, struct arena *a);
 /* It is empty if none is known, as for a spare of release 0.10.0. */
@@ -25,15 +28,15 @@ struct layout layout_keeping(struct layout stored, struct layout wanted, struct 
 bool layout_includes(struct layout whole, struct layout part);
 /* A path at which `before` shows files of the volume, and `after` does not show the same. Unset: there is none. */
 struct str layout_dropped_path(struct layout before, struct layout after, struct arena *a);
-/* Whether `after` shows each directory of the volume that `before` shows, at whatever path. */
-bool layout_keeps_directories(struct layout before, struct layout after);
+bool layout_has_source(struct layout l, struct str source);
 
 /* As an archive has it: a line "SOURCE PATH" for each mount of the volume. */
 struct str layout_text(struct layout l, struct arena *a);
 /* Anyone may have written the text, so it skips sources that no config could have. */
 struct layout layout_parse(struct str text, struct arena *a);
 
-/* The layout with which a task of this config starts on the volume. It has the later paths that the config lacks. */
+/* The layout with which a task of this config starts on the volume. After the config's paths, it has the later ones
+ * that the config lacks. */
 struct layout volume_layout_for(const struct api_persistent_volume *v, const struct launch_plan *plan, struct arena *a);
 /* The config's plan with those mounts. */
 const struct launch_plan *volume_plan_for(const struct api_persistent_volume *v, const struct config *config,

@@ -3,6 +3,8 @@
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes_impl.h"
 
+#include <stdio.h>
+
 enum { EXPIRED_PER_STEP = 200 };
 
 #define METRIC_USED "volume_used_bytes_%s"
@@ -12,7 +14,7 @@ struct measured_volume {
     struct map_link by_id; /* first member */
     int64_t reported_ms;   /* on the monotonic clock */
     struct stat *used_bytes, *size_mb;
-    bool is_empty;
+    char empty[OUTPUT_EMPTY_BYTES + 1]; /* volume_line.empty */
     char name[]; /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
 };
 
@@ -33,10 +35,14 @@ int64_t volume_used_percent(const struct sched *s, const struct api_persistent_v
     return bytes > 0 && v->size_mb > 0 ? data_percent(bytes, v->size_mb) : 0;
 }
 
-bool volume_is_empty(const struct sched *s, const struct api_persistent_volume *v)
+bool volume_lacks_files(const struct sched *s, const struct api_persistent_volume *v, struct str directory)
 {
     const struct measured_volume *m = find_measured(s, v->id);
-    return m && m->is_empty;
+    for (struct str rest = str_c(m ? m->empty : ""); rest.n;) {
+        struct str empty = str_cut(&rest, ' ');
+        if (str_eq(empty, STR("/")) || str_eq(empty, directory)) return true;
+    }
+    return false;
 }
 
 static struct measured_volume *new_measured(struct sched *s, const struct api_persistent_volume *v)
@@ -85,7 +91,8 @@ static void note_use(struct sched *s, const struct api_persistent_volume *v, str
         m = new_measured(s, v);
     map_add(&s->volumes->measured, &m->by_id, (struct str){ m->name, v->id.n });
     m->reported_ms = s->mono_ms;
-    m->is_empty = line.is_empty;
+    (void)snprintf(m->empty, sizeof(m->empty), "%.*s", line.empty.n < sizeof(m->empty) ? (int)line.empty.n : 0,
+                   line.empty.p);
     stat_set(m->used_bytes, line.used_bytes);
 
     /* The job's problem may begin, change or end. */

@@ -15,7 +15,7 @@ enum { VOLUME_REPORT_KEPT_MS = 15 * 60 * 1000 };
 int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_volume *v);
 /* Of its size; 0 if there is no recent report. */
 int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
-/* Whether the last report has found no file in its mounts. */
-bool volume_is_empty(const struct sched *s, const struct api_persistent_volume *v);
+/* Whether the last report says that this directory, "/" or "/NAME", has no file. It is some seconds old. */
+bool volume_lacks_files(const struct sched *s, const struct api_persistent_volume *v, struct str directory);
 
 #endif

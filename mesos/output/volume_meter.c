@@ -5,13 +5,15 @@
 
 #include "core/base/uuid.h"
 #include "core/launch/output_status.h"
+#include "core/launch/task_secrets.h"
 #include "core/thrift/task_data.h"
 
 #include <sys/param.h>
 
 enum { MIN_PAUSE_MS = 5000, MAX_PAUSE_MS = 5 * 60 * 1000, CORE_PARTS = 100 };
 
-enum { MAX_EMPTY_DIRECTORIES = 64 };
+/* With more volumes, the lines about empty directories could push others out of what an agent serves. */
+enum { MAX_EMPTY_DIRECTORIES = 64, MAX_VOLUMES_WITH_NAMES = 200 };
 
 /* Whether the list, which it closes, is known to have only directories. It may be NULL. `skipped` does not count. */
 static bool lacks_files(DIR *list, const char *skipped, int *n_left)
@@ -22,6 +24,24 @@ static bool lacks_files(DIR *list, const char *skipped, int *n_left)
         lacks = strcmp(name, skipped) == 0 || lacks_files(path_list_beneath(dirfd(list), name), "", n_left);
     closedir(list);
     return lacks;
+}
+
+/* Appends volume_line.empty. */
+static void list_empty(const char *volume, struct buf *out)
+{
+    if (lacks_files(opendir(volume), IMAGE_VOLUMES_DIRECTORY, &(int){ MAX_EMPTY_DIRECTORIES })) {
+        buf_adds(out, "/ ");
+        return;
+    }
+
+    DIR *list = opendir(volume);
+    const char *name;
+    for (int n = 0; list && n < MAX_EMPTY_DIRECTORIES && (name = path_next_name(list)); n++) {
+        if (!secret_name_valid(str_c(name)) || out->len + strlen(name) + 2 > OUTPUT_EMPTY_BYTES) continue;
+        if (lacks_files(path_list_beneath(dirfd(list), name), "", &(int){ MAX_EMPTY_DIRECTORIES }))
+            buf_addf(out, "/%s ", name);
+    }
+    if (list) closedir(list);
 }
 
 static void measure_volumes(void *meter)
@@ -37,9 +57,10 @@ static void measure_volumes(void *meter)
         struct disk_use use = disk_use_measure(found.gl_pathv[i], NULL, &(struct streams){ 0 });
         if (use.is_partial) continue;
 
-        int n_left = MAX_EMPTY_DIRECTORIES;
-        bool is_empty = lacks_files(opendir(found.gl_pathv[i]), IMAGE_VOLUMES_DIRECTORY, &n_left);
-        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), is_empty });
+        struct buf empty = { 0 };
+        if (found.gl_pathc <= MAX_VOLUMES_WITH_NAMES) list_empty(found.gl_pathv[i], &empty);
+        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), str_c(buf_cstr(&empty)) });
+        buf_release(&empty);
         n++;
     }
     globfree(&found);

@@ -198,10 +198,11 @@ class ImagesTest(ImagesCase):
 
         # The secret is newer than the dump, and the job has another image.
         self.secret.write_text("changed")
+        copy_id = self.item("VOLUME")["copyId"]
         self.engine.run("tag", "database:1", "database:2")
         count = "PGPASSWORD=own psql -h 127.0.0.1 -U reader shop -Atc 'select 1' -c 'select count(*) from orders'"
         with self.polling(count) as outputs:
-            self.aurora(f"{RESTORE} --job-file", job | {"docker": {"image": "database:2"}})
+            self.aurora(f"{RESTORE} --id {copy_id} --job-file", job | {"docker": {"image": "database:2"}})
         self.assertLessEqual(outputs, {"", "1\n", "1\n300000\n"})
         self.assertEqual(self.psql(contents, password="changed"), expected)
         self.assertEqual(self.psql("select count(*) from orders", "reader", "own"), "300000\n")
@@ -347,7 +348,9 @@ class RehearsedImagesTest(ImagesCase):
 
         self.mariadb("drop database shop")
         self.aurora("volume backup @db/0")
-        self.assertIn("database is shop, but the dump has only gone", self.aurora(RESTORE, status=4))
+        self.assertIn("Choose with --id", self.aurora(RESTORE, status=4))
+        newest = f"{RESTORE} --id {self.item('VOLUME')['copyId']}"
+        self.assertIn("database is shop, but the dump has only gone", self.aurora(newest, status=4))
 
     def test_a_server_above_and_beside_its_volume(self) -> None:
         if "TEST_MESOS_BIN" in os.environ:

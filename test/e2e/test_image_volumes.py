@@ -35,7 +35,7 @@ RESETS_VOLUMES = "3b76c107"
 VOLUMES = "/srv/db", "/srv/deep/er/", "/srv/modules", "/srv-beside"
 IDLE = "trap exit TERM; sleep 9999 & wait"
 # Each start adds a line to a file in each VOLUME.
-COUNTS = f"for d in {' '.join(VOLUMES)}; do echo start >>$d/log; done; {IDLE}"
+COUNTS = f"for d in {' '.join(VOLUMES)}; do echo start >>$d/log; done; : >/counted; {IDLE}"
 
 
 def setUpModule():
@@ -74,7 +74,7 @@ def anonymous_volume(container: str, path: str) -> Path:
 
 def starts():
     """As each VOLUME has counted them."""
-    wait_until(lambda: inside("cat /srv-beside/log || true"), DEADLINE_S)
+    wait_until(lambda: inside("ls /counted || true"), DEADLINE_S)
     return [inside(f"cat {path}/log").count("start") for path in VOLUMES]
 
 
@@ -102,6 +102,7 @@ class AgentTest(TransferCase):
     def run_job(self, name="db", **fields):
         job = service(COUNTS, **{"docker": {"image": IMAGE}, "data": {"size": 50, "mount": "/srv"}} | fields)
         self.aurora(f"job run @{name}", {field: value for field, value in job.items() if value is not None})
+        starts()
 
     @in_ci
     def test_each_volume_lies_on_data(self):
@@ -156,10 +157,18 @@ class AgentTest(TransferCase):
 
         run(mounts={"b": "/a", "new": "/b", "a": "/c"})
         self.assertEqual(shell("cat /a/file /b/file; ls /c; echo third >/c/file"), ["first", "second"])
+        self.assertTrue(self.current("db")["remapped"])
 
         # The earlier version has no mount at /c.
         self.aurora("job revert @db")
         self.assertEqual(shell("cat /a/file /b/file /c/file"), ["first", "second", "third"])
+
+        # Only a path without files may be left out.
+        run(mounts={"a": "/a", "b": "/b", "c": "/c", "unused": "/d"})
+        fewer = service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mounts": {"a": "/a", "b": "/b", "c": "/c"}})
+        self.wait(lambda: "--start-empty" not in self.aurora("job plan @db", fewer, status=None), "the report")
+        del fewer["data"]["mounts"]["c"]
+        self.assertIn("without its files at /c", self.aurora("job run @db", fewer, status=10))
 
         self.aurora("job run @other", service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mount": "/b"}))
         self.load("@other/0", archive.read_bytes())

@@ -61,7 +61,8 @@ class DrillTest(SetupCluster):
             add_image(Docker(self.machines[name]), "localhost/box:1", [], {"etc/entrypoint": 'exec "$@"'}, [])
 
         calls = "while sleep 1; do if {}; then echo reached; else echo refused; fi; done"
-        in_image = {"docker": {"image": "localhost/box:1"}, "command": calls.format(f"nc -z -w 1 {old.address} 18000")}
+        in_image = {"docker": {"image": "localhost/box:1"},
+                    "command": calls.format(f"wget -qO /dev/null http://{old.address}:18000/config")}
         callers = {"plain": {"command": calls.format(f"bash -c ': </dev/tcp/{old.address}/18000'")},
                    "hosted": in_image, "bridged": in_image | {"ports": {"http": {"container": 80}}}}
 

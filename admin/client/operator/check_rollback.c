@@ -357,10 +357,24 @@ static void find_losses_under_java(struct check *c)
     check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/migrating.md.");
 }
 
+/* The previous release mounts by the names in a config. */
+static void find_remapped_volumes(struct check *c)
+{
+    const struct api_volumes_result *all =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
+    for (const struct api_persistent_volume *v = all ? all->volumes : NULL; v && v < all->volumes + all->n_volumes; v++)
+        if (v->remapped)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "%s/%d would start without some of its files. Give each path of its volume the name in "
+                              "\"data.mounts\" that it had when it was added.",
+                              job_text(c->cluster->name, v->job), v->instance);
+}
+
 void check_rollback(struct check *c)
 {
-    /* The previous release reads and runs all that this one stores. */
-    if (check_finds_leader(c) && strcmp(chosen, "java") == 0) find_losses_under_java(c);
+    bool has_leader = check_finds_leader(c), is_to_java = strcmp(chosen, "java") == 0;
+    if (has_leader && is_to_java) find_losses_under_java(c);
+    if (has_leader && !is_to_java) find_remapped_volumes(c);
 
     check_print_answer(c,
                        arena_strf(&client.arena, "A rollback to %s would keep all jobs, secrets and data.", chosen).p,

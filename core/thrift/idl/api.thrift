@@ -830,6 +830,8 @@ struct PersistentVolume {
   60: optional map<string, string> layout
   /** Only stored: the layout before the last change, with which a rollback may start. */
   61: optional map<string, string> formerLayout
+  /** Its instance's mounts differ from those that its config names. */
+  62: optional bool remapped
 }
 
 /** Files beside a shared directory, which no task mounts. */
