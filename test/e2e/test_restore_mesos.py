@@ -89,7 +89,7 @@ class DrillTest(SetupCluster):
 
         # Docker has a disk of its own, which a survey finds within half a minute.
         running = self.running("aurora2")
-        fills = "sleep 35; n=0; while head -c 8M /dev/zero >/$((n += 1)); do sleep 0.2; done; sleep 9999"
+        fills = "sleep 35; n=0; while head -c 8000000 /dev/zero >/$((n += 1)); do sleep 0.2; done; sleep 9999"
         self.run_job("export", "aurora2", **in_image | {"command": fills})
         self.wait_for("aurora status", "a task of www-data/prod/export was killed", "aurora2")
         free_mb = self.machines["node2"].run("df -m --output=avail /var/lib/docker").stdout.split()[1]

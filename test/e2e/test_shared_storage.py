@@ -179,7 +179,8 @@ class SharedStorageTest(test_launch_table.OnAgents):
 class StopsTest(TaskClientTest):
     def test_no_instance_is_stopped_for_a_successor_without_its_storage(self):
         c = self.c = self.enterContext(Cluster(start=False, agents=2, master_flags=["--agent-hostname=node%d"]))
-        root = Path(c.dir, "aurora-storage")
+        root, unmounted = Path(c.dir, "aurora-storage"), Path(c.dir, "unmounted")
+        unmounted.mkdir()
         c.scheduler.argv.append(f"-shared_storage={c.dir}")
         c.start()
         job = {"command": IDLE, "stop": "0s", "update": {"watch": "0s"}}
@@ -196,11 +197,12 @@ class StopsTest(TaskClientTest):
                        DEADLINE_S, pause=0.3, what=str(words))
             self.assertEqual(running(), before)
 
-            root.mkdir()
+            unmounted.rename(root)
             self.assertEqual(client.wait(DEADLINE_S), 0, client.stderr.read())
             wait_until(lambda: running() not in ([], before), DEADLINE_S, pause=0.2)
             wait_until((root / "www/prod/up/started").exists, DEADLINE_S)
-            shutil.rmtree(root)
+            (root / "www/prod/up/started").unlink()
+            root.rename(unmounted)
 
         sharing = json.dumps(job | {"command": f"touch up/started; {IDLE}", "storage": {"up": "up"}}).encode()
         assert_waits_for_the_mount("job", "run", "www/prod/web", "-", stdin=sharing)

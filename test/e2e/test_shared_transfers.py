@@ -319,10 +319,10 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("job run --start-empty @db", changed)
         self.wait_text("up/seen", "rows")
         self.aurora("job revert @db 1")
-        self.aurora("job revert @db 2")
+        self.assertIn("--start-empty", self.aurora("job revert @db 2", status=10))
 
         self.aurora("job run @web", sharing())
-        self.assertIn("a new volume", self.aurora("job run @web", service(), status=10))
+        self.assertIn("the shared directory", self.aurora("job run @web", service(), status=10))
 
 
 @extended

@@ -121,7 +121,6 @@ class StockImages(OnAgents):
         self.kill_all()
         linked = {"job": key, "cpus": 0.1, "ram": "64 MB", "command": IDLE,
                   "data": {"size": "10 MB", "mounts": {"link": "/a"}}, **job}
-        self.assertIn("--start-empty", self.c.rpc("applyJob", **linked)["details"][0]["message"])
         response = self.c.rpc("applyJob", request={"file": json.dumps(linked), "startEmpty": True})
         self.assertEqual(response["responseCode"], "OK", response)
         self.wait_reason("parts", "is a file or a link")
