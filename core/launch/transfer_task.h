@@ -36,7 +36,7 @@ struct transfer_task {
     struct {
         struct str task_id, script;
         struct str cover_script; /* only for a backup */
-        const char *launch; /* script_launch_word() */
+        const char *launch;      /* script_launch_word() */
     } dump;
 };
 

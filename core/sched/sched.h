@@ -245,8 +245,8 @@ struct launch_task {
     uint32_t n_task_resources;
     const struct carve *executor_resources; /* none if the executor has no overhead */
     uint32_t n_executor_resources;
-    struct secret_list secrets; /* with their values */
-    const struct carve *volume; /* the persistent volume, whole; NULL: none */
+    struct secret_list secrets;     /* with their values */
+    const struct carve *volume;     /* the persistent volume, whole; NULL: none */
     const struct launch_plan *plan; /* with the mounts of that volume; NULL: that of the config */
     struct launch_image image;
     enum pull_mode pull;     /* PULL_IF_MISSING leaves it to the config. Only mesos-local knows PULL_NEVER. */

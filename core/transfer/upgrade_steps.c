@@ -27,10 +27,10 @@ bool upgrade_choose_old_version(struct sched *s, struct operation *op)
     const struct api_volume_transfer *api = &t->listed.api;
     const struct api_persistent_volume *v = store_instance_volume(s->store, api->job, api->instance);
     const struct api_task_config *old = transfer_next_config(s, api->job, api->instance);
-    if (v && old && transfer_can_dump(old, &s->step.scratch) && image_name(old).n)
-        t->old_config = store_intern_config(s->store, old);
-    if (!t->old_config) return operation_fail(s, op, "the present version can no longer be dumped");
+    if (!v || !old || !transfer_can_dump(old, &s->step.scratch) || !image_name(old).n)
+        return operation_fail(s, op, "the present version can no longer be dumped");
 
+    t->old_config = store_intern_config(s->store, old);
     t->old_volume_id = arena_str(&op->arena, v->id);
     op->needed_host = arena_str(&op->arena, v->host);
     return true;

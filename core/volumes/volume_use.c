@@ -15,7 +15,7 @@ struct measured_volume {
     int64_t reported_ms;   /* on the monotonic clock */
     struct stat *used_bytes, *size_mb;
     char empty[OUTPUT_EMPTY_BYTES + 1]; /* volume_line.empty */
-    char name[]; /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
+    char name[];                        /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
 };
 
 static struct measured_volume *find_measured(const struct sched *s, struct str id)

@@ -16,15 +16,15 @@ enum { CHECKPOINT_MAX_TASKS = 1 + LIMIT_TASK_SIDECARS };
 struct checkpoint {
     struct arena arena;
     const char *container; /* the id of the executor's */
-    const char *run;     /* the directory of these records */
-    const char *sandbox; /* the executor's */
-    const char *layer;   /* what the task has written into its image, which counts as `disk`; it may not exist */
-    struct str job;      /* ROLE/ENVIRONMENT/NAME */
-    int64_t disk_bytes;  /* without volumes */
+    const char *run;       /* the directory of these records */
+    const char *sandbox;   /* the executor's */
+    const char *layer;     /* what the task has written into its image, which counts as `disk`; it may not exist */
+    struct str job;        /* ROLE/ENVIRONMENT/NAME */
+    int64_t disk_bytes;    /* without volumes */
     const char *volume_id; /* NULL: it has no persistent volume */
     int64_t volume_bytes;
-    bool has_routes;     /* only known with a volume */
-    bool is_group;       /* each task has a sandbox of its own, inside the executor's */
+    bool has_routes; /* only known with a volume */
+    bool is_group;   /* each task has a sandbox of its own, inside the executor's */
     const char *main_task;
     const char *tasks[CHECKPOINT_MAX_TASKS]; /* the ids of the main process and of the sidecars */
     uint32_t n_tasks;

@@ -10,6 +10,7 @@
 
 #include "scripts.gen.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -190,6 +191,7 @@ static bool feed_input(const struct session *s, struct dump *d)
 static bool start_session(const char *script, struct session *ret)
 {
     int input[2], output[2], errors[2];
+    assert(script);
     if (pipe2(input, O_CLOEXEC) != 0 || pipe2(output, O_CLOEXEC) != 0 || pipe2(errors, O_CLOEXEC) != 0) return false;
     *ret = (struct session){ fork(), input[WRITE_END], output[READ_END], errors[READ_END] };
     if (ret->pid == 0) {

@@ -19,11 +19,11 @@
 #define LAYOUT_ATTRIBUTE "aurora.layout"
 
 struct copy_options {
-    int64_t size_mb;   /* of the volume that is filled */
-    bool is_live;      /* files may vanish while they are read */
-    bool verifies;     /* files_sum is wanted */
-    bool for_docker;   /* the volume's group must be able to write it */
-    bool keeps_owners; /* the process may give files away */
+    int64_t size_mb;           /* of the volume that is filled */
+    bool is_live;              /* files may vanish while they are read */
+    bool verifies;             /* files_sum is wanted */
+    bool for_docker;           /* the volume's group must be able to write it */
+    bool keeps_owners;         /* the process may give files away */
     const struct stat *owner;  /* gets all files that are unpacked; NULL: they keep their own */
     const char *layout;        /* TRANSFER_LAYOUT, or NULL */
     const struct cover *cover; /* what a dump has, and the archive therefore leaves out; may be NULL */
@@ -58,7 +58,7 @@ struct copy_result {
     char remark[256];
     char directories[DUMP_DIRECTORIES_BYTES + 1]; /* that the load of a dump must bring back */
     char layout[TRANSFER_LAYOUT_BYTES + 1];       /* of the archive that was unpacked */
-    char error[768]; /* the first one */
+    char error[768];                              /* the first one */
 };
 
 /* With fd -1, it only computes files_sum. */

@@ -357,7 +357,7 @@ await_first_file() {
   room=$(waiting_room)
   for ((attempt = 0; attempt < 1200; attempt++)); do
     [[ $(readlink "$room/container") == "$1" ]] || return
-    [[ ! $(ls -A "$volume") ]] && has_only_directories "$room/$rescued" || break
+    if [[ $(ls -A "$volume") ]] || ! has_only_directories "$room/$rescued"; then break; fi
     sleep 0.1
   done
   end_waiting

@@ -52,9 +52,9 @@ aurora_check_directories() (
     IFS=/
     set -f
     for aurora_name in $aurora_directories; do
-        [ -d "$aurora_data/$aurora_name" ] && [ "$(ls -A "$aurora_data/$aurora_name/" 2>&1)" ] ||
-            aurora_fail "the volume had files in $aurora_name, and the restored one has none. Let \"save\" print them," \
-                'or give that directory its own name in "data.mounts"'
+        [ -d "$aurora_data/$aurora_name" ] && [ "$(ls -A "$aurora_data/$aurora_name/" 2>&1)" ] && continue
+        aurora_fail "the volume had files in $aurora_name, and the restored one has none. Let \"save\" print them," \
+            'or give that directory its own name in "data.mounts"'
     done
 )
 

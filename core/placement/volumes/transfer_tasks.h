@@ -19,7 +19,7 @@ struct copy_wish {
     struct str host;                     /* unset: any */
     bool leaves_agent;                   /* of the present volume, which is otherwise preferred */
     bool is_for_dump;
-    bool awaits_own_offer;               /* no other agent is chosen while the preferred one has no offer */
+    bool awaits_own_offer; /* no other agent is chosen while the preferred one has no offer */
 };
 
 /* The offer of an agent on which the volume and the instance fit. NULL, with one agent's obstacle in `why`: none. */
