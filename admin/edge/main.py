@@ -27,8 +27,10 @@ from .state import MALFORMED, read_state, read_state_file
 
 
 def try_instances(edge: Edge) -> None:
-    while not edge.stopping.wait(reach.EVERY_S):
+    while not edge.stopping.is_set():
+        edge.reach.has_news.clear()
         edge.reach.look(edge.backends().values())
+        edge.reach.has_news.wait(reach.EVERY_S)
 
 
 # Each runs until edge.stopping is set.

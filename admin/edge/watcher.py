@@ -15,6 +15,7 @@ from .state import MALFORMED, Job, State, read_job, read_logins, save_state
 
 BUSY_WAIT_S, WAIT_PER_LOOK = 0.1, 10  # while a stopping task has requests; longer if listing them takes long
 IDLE_TASKS_PER_CALL = 200
+UNREACHED_TASKS_PER_CALL = 1000  # the limit of EdgeRequest.unreachedTasks
 LOGINS_PER_CALL, LOGINS_EVERY_S = 20, 2
 
 
@@ -39,10 +40,27 @@ class Watcher(Follower[Job]):
         self.reported_idle: set[str] = set()  # stopping tasks that need no further report
         self.newly_idle: list[str] = []
         self.wait_s: float = WAIT_S
+        self.is_asked_for_reach = False  # the scheduler takes unreachedTasks
+        self.applied_at = 0.0  # the last change
+
+    def unreached_tasks(self) -> set[str] | None:
+        """None unless HAProxy has all changes, and the scheduler takes the report."""
+        state = self.edge.state
+        if not state or state.jobs != self.jobs or self.edge.errors.keys() & {"routes", "jobs", "feed"}:
+            return None
+        nameless = {endpoint.task_id for job in state.jobs.values() for endpoint in job.endpoints
+                    if endpoint.agent not in state.addresses}
+        unreached = nameless | self.edge.reach.unreached_tasks(self.edge.backends().values())
+        return unreached if self.is_asked_for_reach and len(unreached) <= UNREACHED_TASKS_PER_CALL else None
 
     def next_request(self) -> dict[str, Any]:
         errors = self.edge.errors.copy()
-        wait_s = min(self.wait_s, 1 if errors else WAIT_S)
+        unreached = self.unreached_tasks()
+        wait_s = min(self.wait_s, 1 if errors or unreached else WAIT_S)
+
+        # An update is waiting for the first connection to a new instance.
+        if unreached and time.monotonic() - self.applied_at < 1:
+            wait_s = min(wait_s, BUSY_WAIT_S)
         request = {"edge": identity(self.edge), "waitMs": round(wait_s * 1000),
                    "error": "; ".join(errors.values())[:300]}
 
@@ -51,6 +69,11 @@ class Watcher(Follower[Job]):
             request["idleTasks"], self.newly_idle = self.newly_idle, []
         if self.edge.reach.report and not self.last_failure:
             request["unreachablePorts"] = self.edge.reach.report
+        if unreached is not None:
+            request["unreachedTasks"] = sorted(unreached)
+
+        # Should this call fail, the next may go to a scheduler that does not know the field.
+        self.is_asked_for_reach = False
         return request
 
     def merge(self, jobs: dict[str, Job], page: Any) -> None:
@@ -75,6 +98,7 @@ class Watcher(Follower[Job]):
     def accept(self, jobs: dict[str, Job], last_page: Any) -> None:
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = last_page["certificatesMark"]
+        self.is_asked_for_reach = last_page.get("takesUnreachedTasks", False)
         self.fetch_logins(jobs)
 
     def fetch_logins(self, jobs: dict[str, Job]) -> None:
@@ -108,6 +132,8 @@ class Watcher(Follower[Job]):
         try:
             if state != self.edge.state or "routes" in self.edge.errors:
                 self.edge.apply(state)
+                self.applied_at = time.monotonic()
+                self.edge.reach.has_news.set()
                 save_state(state)
             self.edge.tidy()
             self.edge.report("routes", None)

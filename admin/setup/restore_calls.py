@@ -17,7 +17,6 @@ from .steps import say, wait_until
 BACKUP_NAME = "offsite-restore"
 IMPORT_TIMEOUT_S = 14 * 24 * 3600  # the scheduler ends a transfer that stalls
 DELETE_TIMEOUT_S = 120
-STEADY_MS = 3000  # a service without a health check is available until it crashes
 ADVICE = "See `journalctl -u aurora-scheduler`."
 
 
@@ -179,29 +178,27 @@ def import_with_owners(machine: Machine, arguments: list[str], dump_command: lis
         return errors.read() + failure.encode()
 
 
-def why_unavailable(machine: Machine, job: str) -> str:
-    """Empty if all instances have been available for a while, or if the job is meant to have none."""
+def judge_service(machine: Machine, job: str) -> tuple[str, str]:
+    """The scheduler's verdict on the service, and its reason."""
     key = dict(zip(("role", "environment", "name"), job.split("/"), strict=True))
+    wait = {"waitedMs": 0, "asksOutcome": True}  # earlier crashes do not count: another service may have been missing
     try:
-        result = call(machine, "getJobStatus", job=key)["jobStatusResult"]
+        result = call(machine, "getJobStatus", job=key, wait=wait)["jobStatusResult"]
     except Rejection:  # it has been removed since
-        return ""
+        return "WORKS", ""
     except Failure as e:
-        return str(e)
-
-    if result["state"] == "STOPPED" or not result["isService"]:
-        return ""
-    if result["state"] == "FAILING" or result["available"] < result["active"]:
-        return str(result["summary"])
-    return "" if not result["active"] or result["steadyMs"] >= STEADY_MS else "It has only just started."
+        return "UNDECIDED", str(e)
+    is_short = result["available"] < result["active"]
+    return result["outcome"], result["summary"] if is_short else result.get("outcomeReason", "")
 
 
 def await_services(machine: Machine, jobs: list[str], seconds: float) -> dict[str, str]:
-    """Returns those that are not available in the end, with the reasons."""
+    """Returns those that do not work in the end, with the reasons."""
     deadline = time.monotonic() + seconds
     while True:
-        reasons = {job: why for job in jobs if (why := why_unavailable(machine, job))}
+        verdicts = {job: judge_service(machine, job) for job in jobs}
+        reasons = {job: why for job, (outcome, why) in verdicts.items() if outcome != "WORKS"}
+
         if not reasons or time.monotonic() > deadline:
             return reasons
-        jobs = list(reasons)
         time.sleep(1)

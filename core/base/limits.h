@@ -389,6 +389,9 @@
 #define LIMIT_ROUTES 10000
 /* Machines that run aurora-edge. */
 #define LIMIT_EDGES 100
+/* In one call of an edge. */
+#define LIMIT_UNREACHED_TASKS 1000
+#define LIMIT_UNREACHABLE_PORTS 100
 /* Stored runs of one batch or cron job. */
 #define LIMIT_JOB_RUNS 10
 /* Stored rolling restarts of one job, and the instances of a batch that one step examines. */

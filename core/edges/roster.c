@@ -1,8 +1,9 @@
 /* Which edges there are, and the problems edge_behind and edge_missing. Their names are stored, so that a new leader
- * misses them too. */
+ * misses them too. The record of the last one stays without its name, and says that the cluster has had an edge. */
 #include "core/edges/edges_impl.h"
 
 #include "core/base/text.h"
+#include "core/routes/reach.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
 #include "core/store/feature_records.h"
@@ -11,7 +12,6 @@
 
 enum {
     REVIEW_MS = 5 * 1000,
-    SILENCE_MS = 30 * 1000, /* longer than any call waits */
     FORGET_MS = 24 * 3600 * 1000,
     LAST_REQUESTS_MS = 10 * 1000, /* for which an edge goes on serving after it has taken leave */
     ERROR_BYTES = 300,
@@ -35,6 +35,7 @@ static struct contact *add_contact(struct sched *s, struct str name, const struc
     e->serial = ++s->edges->last_serial;
     buf_add_str(&e->name, name);
     map_add(&s->edges->contacts, &e->by_name, (struct str){ buf_cstr(&e->name), name.n });
+    reach_note_edge(s, name, NULL);
     return e;
 }
 
@@ -47,14 +48,6 @@ static void free_contact(struct sched *s, struct contact *e)
     free(e);
 }
 
-static void forget_edge(struct sched *s, struct contact *e)
-{
-    if (store_record(s->store, API_RECORD_KIND_EDGE, e->by_name.key))
-        step_remove_record(&s->step, API_RECORD_KIND_EDGE, e->by_name.key);
-    s->edges->complete_ms = s->mono_ms + LAST_REQUESTS_MS;
-    free_contact(s, e);
-}
-
 static struct api_edge *edge_of(const struct contact *e, struct arena *a)
 {
     struct api_edge *edge = ARENA_NEW(a, struct api_edge);
@@ -64,15 +57,38 @@ static struct api_edge *edge_of(const struct contact *e, struct arena *a)
     return edge;
 }
 
+static void save_record(struct sched *s, struct str key, struct api_edge *edge)
+{
+    struct api_feature_record record = { .key = key, .edge = edge };
+    THRIFT_SET(&record, kind, API_RECORD_KIND_EDGE);
+
+    const struct api_feature_record *stored = store_record(s->store, API_RECORD_KIND_EDGE, key);
+    if (!stored || !stored->edge || thrift_compare(&api_edge_desc, stored->edge, edge) != 0)
+        step_save_record(&s->step, &record);
+}
+
 static void store_edge(struct sched *s, const struct contact *e)
 {
     if (sched_group_is_mixed(s)) return;
-    struct api_feature_record record = { .key = e->by_name.key, .edge = edge_of(e, &s->step.scratch) };
-    THRIFT_SET(&record, kind, API_RECORD_KIND_EDGE);
+    const struct api_feature_record *first = store_next_record(s->store, API_RECORD_KIND_EDGE, NULL);
+    if (first && (!first->edge || !first->edge->name.n))
+        step_remove_record(&s->step, API_RECORD_KIND_EDGE, arena_str(&s->step.scratch, first->key));
+    save_record(s, e->by_name.key, edge_of(e, &s->step.scratch));
+}
 
-    const struct api_feature_record *stored = store_record(s->store, API_RECORD_KIND_EDGE, record.key);
-    if (!stored || !stored->edge || thrift_compare(&api_edge_desc, stored->edge, record.edge) != 0)
-        step_save_record(&s->step, &record);
+static void forget_edge(struct sched *s, struct contact *e)
+{
+    bool is_stored = store_record(s->store, API_RECORD_KIND_EDGE, e->by_name.key) != NULL;
+    if (is_stored && store_record_count(s->store, API_RECORD_KIND_EDGE) == 1) {
+        struct api_edge *nameless = edge_of(e, &s->step.scratch);
+        nameless->name = STR("");
+        save_record(s, e->by_name.key, nameless);
+    } else if (is_stored) {
+        step_remove_record(&s->step, API_RECORD_KIND_EDGE, e->by_name.key);
+    }
+    s->edges->complete_ms = s->mono_ms + LAST_REQUESTS_MS;
+    reach_forget_edge(s, e->by_name.key);
+    free_contact(s, e);
 }
 
 /* ---------------- the problem ---------------- */
@@ -80,7 +96,7 @@ static void store_edge(struct sched *s, const struct contact *e)
 /* Unset if the edge keeps up. */
 static struct str describe_trouble(const struct sched *s, struct contact *e, struct arena *a)
 {
-    if (s->mono_ms - e->heard_ms > SILENCE_MS)
+    if (s->mono_ms - e->heard_ms > EDGE_CONTACT_MS)
         return arena_strf(
             a,
             "Edge %s has stopped asking for changes: it is down, cannot reach the scheduler, or its token is rejected.",
@@ -117,7 +133,7 @@ static bool review_tokens(struct sched *s)
         problem_end(s, PROBLEM_EDGE_MISSING, STR(""));
         return false;
     }
-    if (++s->edges->reviews_with_idle_token > SILENCE_MS / REVIEW_MS)
+    if (++s->edges->reviews_with_idle_token > EDGE_CONTACT_MS / REVIEW_MS)
         problem_set(s, PROBLEM_EDGE_MISSING, STR(""), s->wall_ms,
                     arena_strf(&s->step.scratch,
                                "No edge runs with the token %s. Start aurora-edge again, or run 'aurora token revoke' "
@@ -197,6 +213,7 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
     feed_keep_report(&e->error, request->error, ERROR_BYTES);
     departures_note_idle(s, e->serial, request);
     unreachable_ports_note(s, request);
+    reach_note_edge(s, request->edge->name, request);
     return true;
 }
 

@@ -153,6 +153,7 @@ static void respond(struct command *c, struct feed_page *page)
     state->cursor = feed_page_cursor(page, c->a);
     THRIFT_SET(state, takes_stray_errors, true);
     THRIFT_SET(state, takes_unreachable_ports, true);
+    THRIFT_SET(state, takes_unreached_tasks, true);
     state->certificates_mark =
         arena_strf(c->a, "%lld-%lld", (long long)page->feed->epoch, (long long)routes_certificates_version(c->s));
     state->framework_id = arena_strf(c->a, "%.*s", STR_ARG(store_framework_id(c->s->store)));

@@ -5,7 +5,6 @@
 #include "core/tasks/availability.h"
 
 enum {
-    PORTS_PER_CALL = 100,
     MAX_JOBS = 200,
     EXPIRY_MS = 10 * 1000, /* longer than the pause between two calls of an edge */
 };
@@ -40,7 +39,7 @@ static void note_port(struct sched *s, struct str edge, const struct api_unreach
 
 void unreachable_ports_note(struct sched *s, const struct api_edge_request *request)
 {
-    for (uint32_t i = 0; i < request->n_unreachable_ports && i < PORTS_PER_CALL; i++)
+    for (uint32_t i = 0; i < request->n_unreachable_ports && i < LIMIT_UNREACHABLE_PORTS; i++)
         note_port(s, request->edge->name, &request->unreachable_ports[i]);
 }
 

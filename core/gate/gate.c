@@ -5,6 +5,7 @@
 #include "core/placement/fit/holds.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
+#include "core/routes/reach.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/health.h"
@@ -168,6 +169,12 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     if (ret_why->p) {
         room_wait_end(s, &r->room);
         return GATE_WAITS_FOR_RIVAL;
+    }
+
+    bool needs_edge = gate_checks(w, CHECK_EDGE) && !w->even_if_blocked && task_is_available(s, w->task);
+    if (needs_edge && !edges_would_follow(s, w->task)) {
+        room_wait_end(s, &r->room);
+        return GATE_WAITS_FOR_EDGE;
     }
 
     enum gate_verdict v = check_launch_first(s, r, ret_why);

@@ -81,6 +81,8 @@ enum replacement_stage watch_judge(const struct sched *s, const struct watch *w,
 int64_t watch_failures(const struct sched *s, const struct watch *w, const struct task *t);
 /* Why the task has failed its watch, as a sentence without its period, in the step's scratch memory. */
 struct str watch_explain_failure(struct sched *s, const struct watch *w, const struct task *t);
+/* Whether the task has failed its watch because no edge can connect to it. */
+bool watch_finds_unreachable(const struct sched *s, const struct watch *w, const struct task *t);
 /* The latest ancestor that stopped by its own failure; NULL: there is none, or it has been pruned. */
 const struct task *instance_last_failure(const struct store *s, const struct task *t);
 

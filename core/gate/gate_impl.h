@@ -4,7 +4,8 @@
 
 #include "core/gate/gate.h"
 
-enum { GATE_IDLE_MS = 2 * 60 * 1000 }; /* after which the gate forgets an unused job or read of secrets */
+enum { GATE_IDLE_MS = 2 * 60 * 1000 };  /* after which the gate forgets an unused job or read of secrets */
+enum { REACH_PATIENCE_MS = 30 * 1000 }; /* after its watch, for which an edge may fail to connect to a task */
 #define GATE_NEVER INT64_MIN
 
 enum gate_check {

@@ -11,6 +11,7 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
+#include "core/routes/reach.h"
 #include "core/sched/group_support.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
@@ -228,7 +229,8 @@ static struct census take_census(struct sched *s, const struct job *j, const str
         }
         if (t->is_extra) {
             c.own++;
-            c.covering += is_available && has_passed_watch(s, t, terms);
+            bool is_reached = !w || w->even_if_blocked || reach_of_task(s, t).reach != REACH_NONE;
+            c.covering += is_available && is_reached && has_passed_watch(s, t, terms);
 
             /* An extra that waits for the same dependency as the task does is as good as the task. */
             c.covering += assumes_recovery && t->config == w->task->config && budget_expects_recovery(s, w, t);

@@ -25,6 +25,7 @@ static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_CLEARING] = "until other tasks have made room for its next task, by shutdown or preemption",
     [GATE_WAITS_FOR_IMAGE] = "while the image of its next task is being pulled",
     [GATE_WAITS_FOR_QUOTA] = "until the role has the quota for its next task",
+    [GATE_WAITS_FOR_EDGE] = "while no edge is current, since none would learn of its next task",
     [GATE_WAITS_FOR_LAUNCH] = "while its next task cannot start.",
     [GATE_WAITS_FOR_CERTIFICATE] = "while its next task cannot start.",
     [GATE_WAITS_FOR_ROOM] = "while no agent can take its next task.",
@@ -99,7 +100,7 @@ struct str gate_explain(const struct sched *s, const struct replacement *r, stru
     bool is_drain = party_of(&r->wish) == PARTY_DRAIN;
     struct str text = arena_strf(a, "Instance %d %s.", r->instance, why);
     if (is_drain) text = arena_strf(a, "Instance %d of %.*s %s.", r->instance, STR_ARG(j->text), why);
-    if (is_drain && r->verdict >= GATE_WAITS_FOR_LAUNCH)
+    if (is_drain && r->verdict >= GATE_WAITS_FOR_EDGE)
         return arena_strf(a, "%s 'aurora agent drain --even-if-blocked' stops it anyway.", text.p);
 
     struct buf extra = { 0 };

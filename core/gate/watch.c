@@ -1,10 +1,11 @@
 /* Whether the next task of an instance works. The answer follows from the stored tasks, so every leader agrees.
- * Only the figures of requests are not stored, and a new leader counts them again. */
+ * Only what edges report is not stored, and a new leader hears it again. */
 #include "core/gate/gate_impl.h"
 
 #include "core/placement/agents/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/record/record.h"
+#include "core/routes/reach.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/health.h"
 #include "core/tasks/pulling.h"
@@ -59,12 +60,21 @@ static int64_t count_exits(const struct sched *s, const struct watch *w, const s
     return n;
 }
 
+bool watch_finds_unreachable(const struct sched *s, const struct watch *w, const struct task *t)
+{
+    if (!w->needs_edge || !task_is_available(s, t) || task_age_ms(s, t) < w->ms + REACH_PATIENCE_MS) return false;
+
+    struct task_reach r = reach_of_task(s, t);
+    return r.reach == REACH_NONE && r.has_failed;
+}
+
 int64_t watch_failures(const struct sched *s, const struct watch *w, const struct task *t)
 {
     /* A task that stays unhealthy has used up its retries, since nothing will start it again. */
     if (task_stays_unhealthy(s, t)) return w->max_failures + 1;
 
-    /* So has one whose version fails too many requests. */
+    /* So has one that no request can reach, or whose version fails too many of them. */
+    if (watch_finds_unreachable(s, w, t)) return w->max_failures + 1;
     if (w->judges_requests && error_rate_rejects(s, t)) return w->max_failures + 1;
     return count_exits(s, w, t);
 }
@@ -98,13 +108,18 @@ enum replacement_stage watch_judge(const struct sched *s, const struct watch *w,
         if (age_ms < 0) age_ms = 0;
         *stable_ms = s->mono_ms + (age_ms < w->ms ? w->ms - age_ms : 0);
     }
-    return s->mono_ms >= passing_ms(s, w, *stable_ms) ? STAGE_PASSED : STAGE_WATCHED;
+    if (s->mono_ms < passing_ms(s, w, *stable_ms)) return STAGE_WATCHED;
+    return w->needs_edge && reach_of_task(s, t).reach == REACH_NONE ? STAGE_WATCHED : STAGE_PASSED;
 }
 
 int64_t watch_next_ms(const struct sched *s, const struct replacement *r)
 {
+    enum { EDGE_POLL_MS = 250 };
     const struct watch *w = &r->wish.watch;
-    if (r->stage == STAGE_WATCHED) return passing_ms(s, w, r->stable_ms) - s->mono_ms;
+    if (r->stage == STAGE_WATCHED) {
+        int64_t left_ms = passing_ms(s, w, r->stable_ms) - s->mono_ms;
+        return left_ms > 0 ? left_ms : EDGE_POLL_MS;
+    }
     return w->patience_ms ? patience_left_ms(s, w, store_job(s->store, r->job->key)) : INT64_MAX;
 }
 
@@ -114,6 +129,7 @@ struct str watch_explain_failure(struct sched *s, const struct watch *w, const s
         const struct task *exited = instance_last_failure(s->store, t);
         return exited ? task_exit(exited, &s->step.scratch)->message : STR("The task has exited");
     }
+    if (watch_finds_unreachable(s, w, t)) return STR("No edge can connect to it");
     if (task_stays_unhealthy(s, t)) return STR("It keeps failing its health check");
     return arena_strf(&s->step.scratch, "After %lld minutes it %s", (long long)w->patience_ms / 60000,
                       task_why_unavailable(s, t));

@@ -46,6 +46,7 @@ struct watch {
     int64_t max_failures;
     bool counts_each_failure; /* as in Aurora; false: a single failure that may be the agent's fault is ignored */
     bool judges_requests;     /* update.max_error_rate applies */
+    bool needs_edge;          /* with routes, an edge must reach it, unless none is current */
     int64_t patience_ms;      /* the task must be available within this time after since_ms; 0: no limit */
 };
 
@@ -126,6 +127,7 @@ enum gate_verdict {
     GATE_WAITS_FOR_IMAGE,    /* its agent is pulling it */
     /* From here on they need attention. */
     GATE_WAITS_FOR_QUOTA,
+    GATE_WAITS_FOR_EDGE, /* which would send requests to it */
     GATE_WAITS_FOR_LAUNCH,
     GATE_WAITS_FOR_CERTIFICATE, /* for its downloads */
     GATE_WAITS_FOR_ROOM,

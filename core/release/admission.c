@@ -207,8 +207,8 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)
         note_force(c->s, m, job->description);
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && is_as_released(released, job->description) &&
-        job_keeps_data(c->s, app, j->key))
-        command_warn(c, STR("the job has stayed on a later version because of its data, and this file takes it back"));
+        job_is_database(c->s, j->key))
+        command_warn(c, STR("the database has another version than its release, and this file takes it back"));
 
     /* Repeat a batch job whose outcome is unknown, such as a migration that is newer than the restored data. */
     if (j->action == API_RELEASE_ACTION_RUN && last_outcome_is_unknown(c->s, j->key)) m->has_changes = true;
@@ -356,11 +356,12 @@ static void list_down_services(struct command *c, const struct admission *m)
     result->starting_jobs = ARENA_ARRAY(c->a, struct api_job_key, m->found.n_jobs);
     for (uint32_t i = 0; i < m->found.n_jobs; i++) {
         const struct api_job_key *key = m->found.jobs[i].key;
-        if (!service_is_down(c->s, key)) continue;
+        struct service_question q = { .job = key, .since_ms = c->s->wall_ms, .tolerated = INT32_MAX };
+        if (service_judge(c->s, q).outcome == API_SERVICE_OUTCOME_WORKS) continue;
 
         /* A client that does not wait takes each of downJobs for a failure. */
         struct api_job_key copy = *(struct api_job_key *)thrift_clone(&api_job_key_desc, key, c->a);
-        if (m->is_failing[i] || job_is_blocked(c->s, key))
+        if (job_was_down_lately(c->s, key) && (m->is_failing[i] || job_is_blocked(c->s, key)))
             result->down_jobs[result->n_down_jobs++] = copy;
         else
             result->starting_jobs[result->n_starting_jobs++] = copy;

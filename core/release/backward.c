@@ -121,15 +121,12 @@ static bool resume_or_give_up(struct sched *s, struct execution *x, struct api_r
 
 /* ---------------- following ---------------- */
 
-/* Waits until a service that has its version is available with it. */
+/* Waits until a service that has its version works with it. */
 static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    enum { RECOVERY_MS = 5000 }; /* for which an instance that has crashed must stay available */
-    const struct api_job_status_result *status = job_status_of(s, j);
-    bool is_up = status->available == status->active;
-    if (status->overdue.p || (!is_up && status->state == API_JOB_STATE_FAILING)) return resume_or_give_up(s, x, j);
-    if (!is_up || (status->failing && status->steady_ms < RECOVERY_MS))
-        return execution_wait(s, x, j->key, status->summary);
+    struct service_verdict v = service_verdict_of(s, x, j);
+    if (v.outcome == API_SERVICE_OUTCOME_FAILS) return resume_or_give_up(s, x, j);
+    if (v.outcome == API_SERVICE_OUTCOME_UNDECIDED) return execution_wait(s, x, j->key, v.why);
 
     if (!j->is_resuming) return succeed(s, x, j);
     return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
@@ -210,6 +207,11 @@ static bool stop_run(struct sched *s, struct execution *x, struct api_release_jo
     if (!long_command_of(s, j->key)) {
         if (!job_runs_batch(s, j->key) || (j->version && job_was_redeployed(s, j)))
             return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
+
+        /* Half a migration is worse than a whole one, so it is not stopped for the failure of a service. */
+        const struct api_release_failure *failure = x->release->failure;
+        if (!failure->is_abort && !job_key_eq(failure->job, j->key))
+            return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
         if (job_size(s, store_job(s->store, j->key))) job_kill(s, j->key, rollback_message(s, x), "release", 0);
     }
     return execution_wait(s, x, j->key, STR("It is stopping."));
@@ -285,10 +287,11 @@ static const char *why_kept(struct sched *s, const struct execution *x, const st
     bool is_at_zero = record_is_at_zero(record_load(s, j->key, &s->step.scratch));
     if (j->previous_instances && !job_is_live(s, j->key) && !is_at_zero) return REMARK_CHANGED;
 
-    /* Keep a job with data on its new version, which may have converted the files. */
+    /* Keep a database on its new version, which may have converted the files. */
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
     bool has_succeeded = j->state == API_RELEASE_JOB_STATE_DONE || status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
-    if (has_succeeded && job_has_data(s, j->key)) return "stays on this release, because it has data";
+    if (has_succeeded && job_is_database(s, j->key)) return "stays on this release, because it is a database";
+    if (has_succeeded && j->was_down) return "stays on this release, because it was down before";
 
     /* A revert leaves no job with data on a version that does not start, whatever that version's settings say. */
     if (x->release->reverts_to && job_has_data(s, j->key)) return NULL;

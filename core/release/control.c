@@ -131,12 +131,10 @@ static struct api_release_request revert_request(struct command *c, const struct
 }
 
 /* The present config of a running job with data that the revert would change; NULL for any other job. */
-static const struct api_task_config *data_job_to_change(struct command *c, const struct api_job_key *application,
-                                                        const struct api_deploy_request *wanted)
+static const struct api_task_config *data_job_to_change(struct command *c, const struct api_deploy_request *wanted)
 {
     const struct api_job_key *key = wanted->description->key;
-    if (job_is_batch(wanted->description) || !job_has_data(c->s, key) || job_keeps_data(c->s, application, key))
-        return NULL;
+    if (job_is_batch(wanted->description) || !job_has_data(c->s, key)) return NULL;
 
     const struct api_stored_job_version version = version_of_request(wanted);
     struct api_job_configuration present = record_job(c->s, record_load(c->s, key, c->a));
@@ -170,7 +168,7 @@ static void review_data_jobs(struct command *c, struct api_release *r, struct ap
     THRIFT_SET(ret, data_jobs, ARENA_ARRAY(c->a, struct api_job_key, r->n_jobs));
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct api_deploy_request *wanted = request_job(request, j->key);
-        const struct api_task_config *present = data_job_to_change(c, r->application, wanted);
+        const struct api_task_config *present = data_job_to_change(c, wanted);
         if (!present) continue;
 
         if (args->keep_data_jobs && job_is_live(c->s, j->key)) {

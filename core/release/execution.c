@@ -100,6 +100,8 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
     j->state = state;
     j->remark = arena_str(&x->op.arena, str_c(remark));
     x->is_changed = true;
+    x->services_are_judged = false;
+    service_excuse(s, x, j);
     buf_reset(&x->op.message);
 }
 
@@ -135,17 +137,6 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
     count_wait(s, x, job);
     if (!why.n) why = STR("Its update is in progress.");
     return operation_wait(&x->op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
-}
-
-bool execution_watch(struct sched *s, struct execution *x, const struct api_release_job *j,
-                     const struct api_job_status_result *status, int64_t watch_ms)
-{
-    if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
-    if (status->steady_ms >= watch_ms) return true;
-
-    operation_tick_within(&x->op, watch_ms - status->steady_ms);
-    return execution_wait(s, x, j->key,
-                          arena_strf(&s->step.scratch, "It must stay available for %g s.", (double)watch_ms / 1000));
 }
 
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job)
@@ -190,7 +181,7 @@ bool release_has_left_changes(struct sched *s, const struct api_release *r)
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
         if (j->state == API_RELEASE_JOB_STATE_WAITING || j->state == API_RELEASE_JOB_STATE_ROLLED_BACK) continue;
-        if (j->state != API_RELEASE_JOB_STATE_KEPT || !job_has_data(s, j->key)) return true;
+        if (j->state != API_RELEASE_JOB_STATE_KEPT || !job_is_database(s, j->key)) return true;
     }
     return false;
 }
@@ -215,9 +206,9 @@ static void mark_versions(struct sched *s, const struct api_release *r)
         /* The release has changed only the image, so the version is still that of the release before. */
         if (r->failure && j->version == j->previous_version) continue;
 
-        /* A job that stays for the sake of its data may run with no other version. */
-        bool keeps_data = j->state == API_RELEASE_JOB_STATE_KEPT && job_has_data(s, j->key);
-        version_set_release_outcome(s, j->key, j->version, !release_is_deployed(r) && !keeps_data);
+        /* A job that stays for the sake of its data, or because it was down, may run with no other version. */
+        bool must_stay = j->state == API_RELEASE_JOB_STATE_KEPT && (j->was_down || job_has_data(s, j->key));
+        version_set_release_outcome(s, j->key, j->version, !release_is_deployed(r) && !must_stay);
     }
 }
 
@@ -419,6 +410,26 @@ static bool review_waits(struct sched *s, struct execution *x)
 
 /* ---------------- the steps ---------------- */
 
+/* Work on data may have a database down, so a release judges its services only while it holds the lock. */
+static bool excuse_services(struct sched *s, struct execution *x)
+{
+    for (uint32_t i = 0; i < x->release->n_jobs; i++) service_excuse(s, x, &x->release->jobs[i]);
+    return false;
+}
+
+static void watch_services(struct sched *s, struct execution *x)
+{
+    if (!execution_has_begun(x) || lock_obstacle(s, &x->op.claim))
+        (void)excuse_services(s, x);
+    else
+        (void)services_judge(s, x, ROUND_MEANWHILE);
+}
+
+static bool await_verdict(struct sched *s, struct execution *x)
+{
+    return execution_has_lock(s, x) ? services_judge(s, x, ROUND_FINAL) : excuse_services(s, x);
+}
+
 /* Returns whether all jobs of the scope are finished. */
 static bool advance_jobs(struct sched *s, struct execution *x, enum order_scope scope)
 {
@@ -426,6 +437,7 @@ static bool advance_jobs(struct sched *s, struct execution *x, enum order_scope 
     bool was_turned_back = execution_is_turned_back(x);
     x->waits = (struct waits){ 0 };
     bool is_complete = queued && queued->reverts_to ? settle_data_jobs(s, x) : order_advance(s, x, scope);
+    if (!is_complete && !execution_is_turned_back(x)) watch_services(s, x);
     if (!is_complete && execution_is_turned_back(x) == was_turned_back) return review_waits(s, x);
 
     x->idle_since_ms = 0;
@@ -509,7 +521,7 @@ static bool deploy_jobs(struct sched *s, struct operation *op)
 static bool confirm_services(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    return execution_is_turned_back(x) || last_check_advance(s, x);
+    return execution_is_turned_back(x) || await_verdict(s, x);
 }
 
 static bool stop_other_jobs(struct sched *s, struct operation *op)
@@ -530,15 +542,19 @@ static bool confirm_stops(struct sched *s, struct operation *op)
 static bool roll_back(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    x->check = (struct last_check){ 0 };
     return !execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
 }
 
-/* A queued release does not wait for this check, since it is the cure for whatever the check could find. */
 static bool confirm_rollback(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    return !execution_is_turned_back(x) || find_queued(s, x) || last_check_advance(s, x);
+    if (!execution_is_turned_back(x)) return true;
+    const struct api_release *queued = find_queued(s, x);
+    if (!queued) return await_verdict(s, x);
+
+    /* A queued release is the cure for whatever the verdict could find. The user of an abort must learn of that. */
+    if (x->release->failure->is_abort && !queued->reverts_to) x->release->replaced_by = queued->number;
+    return true;
 }
 
 static bool finish(struct sched *s, struct operation *op)

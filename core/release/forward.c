@@ -343,9 +343,6 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
         return forward_fail(s, x, j, "Another command has deployed it since the release began.", (struct str){ 0 });
     }
 
-    if (r->reverts_to && job_keeps_data(s, r->application, j->key))
-        return keep(s, x, j, "stays on a later release, because it has data; 'aurora job revert' takes it back");
-
     forward_interrupt(s, x, j);
     const char *busy = job_why_busy(s, j->key);
     if (busy) {
@@ -458,8 +455,7 @@ static const char *describe_failed_update(struct sched *s, const struct api_rele
     cause = utf8_cut(cause, LIMIT_STATUS_MESSAGE_BYTES);
     const char *text = arena_strf(a, "Its update has failed.%s%.*s", cause.n ? " " : "", STR_ARG(cause)).p;
 
-    const struct api_task_exit *e = job_failure_since(s, j->key, j->started_ms);
-    return e ? arena_strf(a, "%s The task %s.", text, exit_words(e, a)).p : text;
+    return job_add_crash(s, j, text);
 }
 
 /* Deploys the job of a revert a second time. */
@@ -486,6 +482,12 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
 
     if (update_in(status, UPDATES_ACTIVE) && !update_turned_back(d))
         return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
+
+    /* A service that was down before is no reason to undo the others. Its verdict decides. */
+    if (j->was_down && !x->release->reverts_to) {
+        if (update_in(status, UPDATES_ACTIVE)) return execution_wait(s, x, j->key, STR("Its update is rolling back."));
+        return keep(s, x, j, "was down before the release, and its update has failed");
+    }
 
     enum second_chance chance = order_second_chance(s, x, j, d);
     if (chance == CHANCE_LATER) return false;
@@ -563,7 +565,12 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
 
     int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;
     if (watch_ms > STARTUP_MS && !request_of(s, x)->full_watch) watch_ms = STARTUP_MS;
-    return execution_watch(s, x, j, status, watch_ms) && complete(s, x, j);
+    if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
+    if (status->steady_ms >= watch_ms) return complete(s, x, j);
+
+    operation_tick_within(&x->op, watch_ms - status->steady_ms);
+    return execution_wait(s, x, j->key,
+                          arena_strf(&s->step.scratch, "It must stay available for %g s.", (double)watch_ms / 1000));
 }
 
 static bool follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)

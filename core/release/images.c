@@ -239,7 +239,6 @@ static bool check_old_image(struct sched *s, struct execution *x, struct api_rel
     const struct api_task_config *task = wanted->description->task_config;
     struct api_resolved_image present = image_at_present(s, j->key),
                               target = { .id = j->image_id, .digest = j->image_digest };
-    if (job_keeps_data(s, x->release->application, j->key)) return true;
 
     if (job_is_unchanged(s, wanted) && (!target.id.n || str_eq(present.id, target.id))) {
         /* The tasks of a job with `pull: always` go on following its tag. */

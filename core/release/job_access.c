@@ -11,6 +11,7 @@
 #include "core/status/status.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
+#include "core/thrift/task_routes.h"
 #include "core/update/engine.h"
 #include "core/update/fsm.h"
 
@@ -21,16 +22,31 @@ bool job_is_live(struct sched *s, const struct api_job_key *key)
     return r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_RUNNING;
 }
 
+const struct api_task_config *job_config(struct sched *s, const struct api_job_key *key)
+{
+    return record_job(s, record_load(s, key, &s->step.scratch)).task_config;
+}
+
 bool job_has_data(struct sched *s, const struct api_job_key *key)
 {
-    const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
+    const struct api_task_config *task = job_config(s, key);
     return task && task_data_mb(task) > 0;
+}
+
+bool job_has_ports(struct sched *s, const struct api_job_key *key)
+{
+    const struct api_task_config *task = job_config(s, key);
+    return task && task_has_ports(task);
+}
+
+bool job_is_database(struct sched *s, const struct api_job_key *key)
+{
+    return job_has_data(s, key) && !task_has_routes(job_config(s, key));
 }
 
 bool job_is_data_service(struct sched *s, const struct api_job_key *key)
 {
-    const struct api_task_config *task = record_job(s, record_load(s, key, &s->step.scratch)).task_config;
-    return task && task->is_service && task_data_mb(task) > 0;
+    return job_has_data(s, key) && job_config(s, key)->is_service;
 }
 
 bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted)
@@ -115,25 +131,6 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
     record_update_is_released(s, j->key, choose_watch(s, x, j));
 }
 
-bool job_keeps_data(struct sched *s, const struct api_job_key *application, const struct api_job_key *key)
-{
-    if (!job_is_live(s, key) || !job_has_data(s, key) || store_job(s->store, key)->active_update) return false;
-    int32_t version = record_load(s, key, &s->step.scratch)->release;
-    const struct api_stored_job_version *v = store_job_version(s->store, key, version);
-    if (!v || v->info->has_failure) return false;
-
-    /* The job keeps its version if a release has made that version, and no release has succeeded with it. */
-    const struct api_stored_application *app = application_find(s, application);
-    for (uint32_t i = app ? app->n_releases : 0; i-- > 0;) {
-        const struct api_stored_release *r = release_find(s, application, app->releases[i]);
-        const struct api_release_job *j = r && !r->info->reverts_to ? release_job(r->info, key) : NULL;
-        if (!j || j->version != version) continue;
-        if (r->info->state == API_RELEASE_STATE_SUCCEEDED) return false;
-        if (j->action != API_RELEASE_ACTION_NONE) return !release_is_deployed(r->info);
-    }
-    return false;
-}
-
 void job_abort_restart(struct sched *s, const struct api_release_job *j)
 {
     const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
@@ -193,6 +190,13 @@ struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_ke
     return NULL;
 }
 
+const char *job_add_crash(struct sched *s, const struct api_release_job *j, const char *sentence)
+{
+    struct arena *a = &s->step.scratch;
+    const struct api_task_exit *crash = job_failure_since(s, j->key, j->was_down ? 0 : j->started_ms);
+    return crash ? arena_strf(a, "%s The task %s.", sentence, exit_words(crash, a)).p : sentence;
+}
+
 const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence)
 {
     struct arena *a = &s->step.scratch;
@@ -201,12 +205,10 @@ const char *job_add_cause(struct sched *s, const struct api_release_job *j, cons
     for (int i = 0; t && i < LIMIT_STATUS_LOOKS && task_is_available(s, t); i++) t = store_job_previous(job, t);
 
     /* A crash is the cause, unless the instance that is not available has a trouble of its own. */
-    const struct api_task_exit *crash = job_failure_since(s, j->key, j->was_down ? 0 : j->started_ms);
-    bool is_blocked = job_is_blocked(s, j->key);
-    if (crash && !is_blocked && !(t && t->unhealthy))
-        return arena_strf(a, "%s The task %s.", sentence, exit_words(crash, a)).p;
+    if (job_is_blocked(s, j->key)) return arena_strf(a, "%s It lacks room, quota or a secret.", sentence).p;
+    const char *with_crash = job_add_crash(s, j, sentence);
+    if (with_crash != sentence && !(t && t->unhealthy)) return with_crash;
 
-    if (is_blocked) return arena_strf(a, "%s It lacks room, quota or a secret.", sentence).p;
     const char *why = t ? task_why_unavailable(s, t) : NULL;
     return why ? arena_strf(a, "%s Instance %d %s.", sentence, t->instance_id, why).p : sentence;
 }

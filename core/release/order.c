@@ -66,14 +66,15 @@ static bool is_postponed(const struct plan *p, const struct api_release_job *j)
     return p->x->is_postponed && p->x->is_postponed[j - p->x->release->jobs];
 }
 
-/* The file does not say where the jobs belong that a rollback starts again. One with data may be needed by any job of
- * the file, and any other may need those. */
-enum rank { RANK_FIRST, RANK_IN_FILE, RANK_LAST };
+/* A rollback begins with the jobs that have data. The file does not say where the jobs belong that it starts again: one
+ * with data may be needed by any job of the file, and any other may need those. */
+enum rank { RANK_PRUNED_DATA, RANK_DATA, RANK_IN_FILE, RANK_LAST };
 
 static enum rank rank_of(const struct plan *p, const struct api_release_job *j)
 {
-    if (j->action != API_RELEASE_ACTION_STOP || request_job(p->request, j->key)) return RANK_IN_FILE;
-    return job_is_data_service(p->s, j->key) ? RANK_FIRST : RANK_LAST;
+    bool is_pruned = j->action == API_RELEASE_ACTION_STOP && !request_job(p->request, j->key);
+    if (p->is_rollback && job_is_data_service(p->s, j->key)) return is_pruned ? RANK_PRUNED_DATA : RANK_DATA;
+    return is_pruned ? RANK_LAST : RANK_IN_FILE;
 }
 
 static void add_leaver(struct plan *p, struct api_release_job *j)
@@ -99,9 +100,11 @@ static struct plan make_plan(struct sched *s, struct execution *x)
                       .leavers.v = ARENA_ARRAY(a, struct api_release_job *, r->n_jobs),
                       .stopping.v = ARENA_ARRAY(a, struct api_release_job *, r->n_jobs) };
 
-    for (enum rank rank = RANK_FIRST; rank <= RANK_LAST; rank++)
+    enum rank *ranks = ARENA_ARRAY(a, enum rank, r->n_jobs);
+    for (uint32_t i = 0; i < r->n_jobs; i++) ranks[i] = rank_of(&p, &r->jobs[i]);
+    for (enum rank rank = RANK_PRUNED_DATA; rank <= RANK_LAST; rank++)
         for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-            if (rank_of(&p, j) == rank && !is_leaver(&p, j) && !is_postponed(&p, j)) p.deployed[p.n_deployed++] = j;
+            if (ranks[j - r->jobs] == rank && !is_leaver(&p, j) && !is_postponed(&p, j)) p.deployed[p.n_deployed++] = j;
 
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         if (is_leaver(&p, j)) add_leaver(&p, j);
@@ -129,10 +132,10 @@ static const struct api_job_configuration *data_job_wanted(const struct plan *p,
     struct sched *s = p->s;
     if (!execution_goes_back(p->x) || !job_is_data_service(s, j->key)) return NULL;
 
-    /* A rollback keeps every such job that it has not stopped. */
+    /* A rollback keeps each database that it has not stopped. */
     if (p->is_rollback) {
         const struct api_stored_job_version *v = store_job_version(s->store, j->key, j->previous_version);
-        return v && j->action == API_RELEASE_ACTION_STOP ? v->job : NULL;
+        return v && (j->action == API_RELEASE_ACTION_STOP || !job_is_database(s, j->key)) ? v->job : NULL;
     }
 
     const struct api_deploy_request *wanted = request_job(p->request, j->key);
@@ -140,8 +143,7 @@ static const struct api_job_configuration *data_job_wanted(const struct plan *p,
 
     struct api_stored_job_version version = version_of_request(wanted);
     struct api_job_configuration present = record_job(s, record_load(s, j->key, &s->step.scratch));
-    if (version_matches(&version, &present) || job_keeps_data(s, p->x->release->application, j->key)) return NULL;
-    return wanted->description;
+    return version_matches(&version, &present) ? NULL : wanted->description;
 }
 
 /* Whether an instance of the job has just gone down, as with its agent. The lock covers those that were stopped. */

@@ -4,6 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/gate/pulls.h"
+#include "core/gate/success.h"
 #include "core/jobs/ranges.h"
 #include "core/operation/operation.h"
 #include "core/placement/fit/fit.h"
@@ -126,10 +127,23 @@ struct image_check {
     const struct image_answer *answers;
 };
 
-/* The state of last_check_advance(). */
-struct last_check {
-    uint32_t n_passed; /* jobs, in this round */
-    bool is_stale;     /* the round has waited since one of them passed */
+/* A new leader begins them again. */
+struct service_times {
+    int64_t since_ms;     /* from when its failures count, on the wall clock */
+    int64_t undecided_ms; /* since when it has been waiting for its verdict, on the monotonic clock; 0: it is not */
+};
+
+enum round_kind {
+    ROUND_MEANWHILE, /* jobs are still being changed */
+    ROUND_FINAL,
+};
+
+/* The state of services_judge(). A round takes several steps in a large release. */
+struct round {
+    enum round_kind kind;
+    uint32_t at; /* the next job */
+    bool is_undecided;
+    int64_t next_ms; /* on the monotonic clock */
 };
 
 /* What the jobs of a release have waited for in one run of its steps. */
@@ -146,7 +160,9 @@ struct execution {
     struct api_stored_release *stored; /* the working copy, in op.arena */
     struct api_release *release;       /* stored->info */
     bool is_changed;                   /* the copy must be stored in this step */
-    struct last_check check;
+    struct round round;
+    bool services_are_judged;        /* the last round has left none undecided */
+    struct service_times *times;     /* for each job; may be NULL */
     struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
     bool *is_postponed;              /* for each job: order_postpone(). NULL: none is */
     bool *was_retried;               /* for each job: order_second_chance(). NULL: none was */
@@ -183,9 +199,6 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
                     const char *remark);
 /* Says what the job waits for. Returns false. */
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
-/* Returns whether all instances of the job have been available for so long. */
-bool execution_watch(struct sched *s, struct execution *x, const struct api_release_job *j,
-                     const struct api_job_status_result *status, int64_t watch_ms);
 /* Whether a service or a cron job is left on a release that has not succeeded. */
 bool release_has_left_changes(struct sched *s, const struct api_release *r);
 /* Whether it has come to any job. */
@@ -224,8 +237,6 @@ void release_note_lock(struct command *c, const struct api_release *draft, const
 
 /* ---------------- repairs.c ---------------- */
 
-/* Whether it is a service that should run, and none of its instances works. */
-bool service_is_down(struct sched *s, const struct api_job_key *key);
 /* Notes which services are down or failing, and whether the release will replace those. Returns whether `r` has
  * changed. */
 bool release_note_services(struct sched *s, struct api_release *r, const struct api_release_request *request);
@@ -282,10 +293,21 @@ static inline bool image_has_changed(const struct api_release_job *j)
     return j->image_id.n && j->previous_image_id.n && !str_eq(j->image_id, j->previous_image_id);
 }
 
-/* ---------------- last_check.c ---------------- */
+/* ---------------- services.c ---------------- */
 
-/* Checks all services of the file, or after a rollback those that have returned. Returns whether that is over. */
-bool last_check_advance(struct sched *s, struct execution *x);
+/* Judges the services that the release is not changing, and fails it for one that does not work. Returns whether that
+ * has happened, or all have their verdict. */
+bool services_judge(struct sched *s, struct execution *x, enum round_kind kind);
+/* The verdict on one job. */
+struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* The job's failures up to now do not count. */
+void service_excuse(struct sched *s, struct execution *x, const struct api_release_job *j);
+
+/* Whether the service was down before the release, whose update of it has failed. */
+static inline bool job_has_failed_to_recover(const struct api_release_job *j)
+{
+    return j->was_down && j->state == API_RELEASE_JOB_STATE_KEPT && j->update_id.p;
+}
 
 /* ---------------- order.c ---------------- */
 
@@ -356,10 +378,12 @@ static inline struct command release_command(struct sched *s, struct str user)
 
 /* Whether the job is a service or a cron job that should run. */
 bool job_is_live(struct sched *s, const struct api_job_key *key);
+/* That of its present version; NULL: it has none. */
+const struct api_task_config *job_config(struct sched *s, const struct api_job_key *key);
 bool job_has_data(struct sched *s, const struct api_job_key *key);
-/* Whether the job has data, and a version from a release that has not succeeded. Rollbacks and reverts leave such a job
- * alone. */
-bool job_keeps_data(struct sched *s, const struct api_job_key *application, const struct api_job_key *key);
+bool job_has_ports(struct sched *s, const struct api_job_key *key);
+/* Whether it has data and no routes. */
+bool job_is_database(struct sched *s, const struct api_job_key *key);
 /* Whether it is a service with data, or was one when it was stopped. */
 bool job_is_data_service(struct sched *s, const struct api_job_key *key);
 /* Whether the job is a live service and `wanted` a cron job, or the reverse. It must then be stopped first. */
@@ -390,6 +414,8 @@ void job_steer_update(struct sched *s, const struct api_job_update_details *d, e
                       struct str user, struct str message);
 /* The last task that has failed by its own fault since then; NULL: none. */
 struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_key *key, int64_t since_ms);
+/* The sentence, followed by one on the job's last crash in the release, if any. */
+const char *job_add_crash(struct sched *s, const struct api_release_job *j, const char *sentence);
 /* The sentence, followed by one on why the job's instances are not available. It quotes nothing private. */
 const char *job_add_cause(struct sched *s, const struct api_release_job *j, const char *sentence);
 /* Whether it has a newer version than the release has seen. */

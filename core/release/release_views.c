@@ -53,7 +53,7 @@ struct str release_summary(const struct api_release *r, struct arena *a)
     if (r->state == API_RELEASE_STATE_ROLLING_BACK) {
         buf_adds(&out, " It is being rolled back.");
     } else if (r->failure && r->failure->is_deployed) {
-        buf_adds(&out, " All jobs were deployed, and none is rolled back.");
+        buf_adds(&out, " The other jobs were deployed, and none is rolled back.");
     } else if (r->failure) {
         add_jobs(&out, r, API_RELEASE_JOB_STATE_ROLLED_BACK, " Rolled back: ");
         add_jobs(&out, r, API_RELEASE_JOB_STATE_DONE, r->reverts_to ? " Restored: " : " It had changed: ");
@@ -95,7 +95,10 @@ static void add_progress(struct sched *s, struct api_release *r, struct arena *a
     }
 
     if (x->op.message.len) r->waiting_for = arena_str(a, str_c(buf_cstr(&x->op.message)));
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs && !r->failure; j++) {
+
+    /* A client exits with 0 at the pause of canaries, so the other services must work by then. */
+    if (r->failure || !x->services_are_judged) return;
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct api_job_update_details *d = j->finished_ms ? NULL : job_update_of(s, j);
         if (d && canary_awaits_promotion(d)) r->awaits_promotion = j->key;
     }

@@ -6,30 +6,12 @@
 #include "core/status/status.h"
 #include "core/tasks/availability.h"
 
-enum {
-    EXAMINED_TASKS = 16,   /* of one job; those that changed last */
-    STEADY_MS = 30 * 1000, /* after which an instance that has crashed counts as working, even if it may crash again */
-};
-
 /* The job, if it is a service that should run; otherwise NULL. */
 static const struct job *find_service(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
     if (!j || !j->record || j->n_tasks == j->n_terminal) return NULL;
     return j->record->kind == API_JOB_KIND_SERVICE && j->record->goal == API_JOB_GOAL_RUNNING ? j : NULL;
-}
-
-bool service_is_down(struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = find_service(s, key);
-    if (!j) return false;
-
-    /* An instance without a health check is available between its crashes, but does not work. */
-    uint32_t n_working = job_running_healthy(j);
-    const struct task *t = NULL;
-    for (int i = 0; n_working && i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++)
-        n_working -= task_runs_healthy(t) && task_age_ms(s, t) < STEADY_MS && task_verdict(s, t).last_crash;
-    return !n_working;
 }
 
 /* Whether the request gives the service new tasks. */
@@ -49,7 +31,7 @@ bool release_note_services(struct sched *s, struct api_release *r, const struct 
     bool has_changed = false;
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct job *job = find_service(s, j->key);
-        bool is_down = service_is_down(s, j->key), is_failing = job && job->record->state == API_JOB_STATE_FAILING;
+        bool is_down = job_was_down_lately(s, j->key), is_failing = job && job->record->state == API_JOB_STATE_FAILING;
         has_changed |= is_down != j->was_down || is_failing != j->was_failing;
         j->was_down = j->has_was_down = is_down;
         j->was_failing = j->has_was_failing = is_failing;
@@ -79,7 +61,7 @@ bool release_is_repair(const struct api_release *r)
 bool rollback_would_change(struct sched *s, const struct api_release *r, const struct api_release_job *j)
 {
     if (r->reverts_to || j->state != API_RELEASE_JOB_STATE_DONE || j->action == API_RELEASE_ACTION_NONE) return false;
-    return !job_has_data(s, j->key);
+    return !job_is_database(s, j->key) && !j->was_down;
 }
 
 const struct api_release_job *execution_find_delayed_repair(struct sched *s, const struct execution *x,
@@ -99,7 +81,7 @@ const struct api_release_job *execution_find_delayed_repair(struct sched *s, con
         if (batch && rollback_would_change(s, r, j)) continue;
 
         bool is_yet_to_change = j->state == API_RELEASE_JOB_STATE_WAITING && j->action != API_RELEASE_ACTION_NONE;
-        if (is_yet_to_change || !service_is_down(s, j->key)) continue;
+        if (is_yet_to_change || !job_was_down_lately(s, j->key)) continue;
         const struct task *t = store_job_previous(store_job(s->store, j->key), NULL);
         if (lock_instance_is_down(s, t) && replaces_tasks(s, request, j->key)) return j;
     }

@@ -34,6 +34,9 @@ static void add_wait(struct buf *out, const struct sched *s, const struct job *j
     const char *why = gate_why(gate_waiting(s, next, PARTY_RESTART));
     if (why) buf_addf(out, " Instance %d %s.", next->instance_id, why);
 
+    if (!r->is_rebalance && !r->n_waiting && !r->n_current && !r->n_failed)
+        buf_adds(out, " The service has yet to pass its last check.");
+
     const struct task *t = r->n_current ? store_job_instance(j, r->current[0].first) : NULL;
     if (!t) return;
     if (task_is_available(s, t))

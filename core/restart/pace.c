@@ -4,6 +4,7 @@
 
 #include "core/base/logline.h"
 #include "core/base/map.h"
+#include "core/gate/success.h"
 #include "core/gate/surge.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
@@ -121,6 +122,7 @@ static struct wish wish_to_watch(struct pacer *p, const struct api_job_restart *
                                      .needs_contact = true,
                                      .since_ms = r->batch_ms + 1,
                                      .counts_each_failure = r->is_rebalance,
+                                     .needs_edge = !r->settings->even_if_blocked,
                                      .patience_ms = PATIENCE_MS },
                           .hooks = &hooks,
                           .arg = p };
@@ -128,15 +130,14 @@ static struct wish wish_to_watch(struct pacer *p, const struct api_job_restart *
 
 int64_t restart_time_left_ms(const struct sched *s, const struct job *j, const struct api_job_restart *r)
 {
-    const struct api_stored_job_version *v = store_job_version(s->store, &j->key, j->record->release);
-    int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
     int64_t waited_ms = s->wall_ms - r->changed_ms, in_touch_ms = s->mono_ms - sched_connected_since(s);
 
     /* A wait for the lock does not count either. */
     const struct pacer *p = (const struct pacer *)map_find(&s->restarts->pacers, j->text);
     if (p && p->locked_ms && s->mono_ms - p->locked_ms < waited_ms) waited_ms = s->mono_ms - p->locked_ms;
 
-    return time_left_without_pulls(s, j, ms ? ms : PATIENCE_MS, waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
+    return time_left_without_pulls(s, j, job_deadline_ms(s, &j->key),
+                                   waited_ms < in_touch_ms ? waited_ms : in_touch_ms);
 }
 
 static struct wish wish_to_restart(struct sched *s, struct pacer *p, const struct api_job_restart *r,
@@ -415,6 +416,34 @@ static bool has_too_many_failures(const struct api_job_restart *r)
     return r->n_failed && r->round >= r->settings->max_retries;
 }
 
+static struct service_verdict restart_verdict(struct sched *s, const struct job *j, const struct api_job_restart *r)
+{
+    /* The instances that it has not restarted may fail too. */
+    int64_t others = (int64_t)job_present(j) - r->total;
+    int64_t tolerated = (others > 0 ? others : 0) + r->failures;
+    return service_judge(s, (struct service_question){ .job = &j->key,
+                                                       .since_ms = r->batch_ms,
+                                                       .waited_ms = s->wall_ms - r->changed_ms,
+                                                       .watch_ms = &r->settings->watch_ms,
+                                                       .tolerated = (int32_t)tolerated });
+}
+
+/* For a restart whose instances have all had their turn. Returns whether it has ended. */
+static bool conclude(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
+{
+    enum { VERDICT_MS = 250 };
+    struct service_verdict v = { .outcome = API_SERVICE_OUTCOME_WORKS };
+    if (!r->is_rebalance) v = restart_verdict(s, j, r);
+    if (v.outcome == API_SERVICE_OUTCOME_UNDECIDED) {
+        pacer_look_within(s, p, VERDICT_MS + job_present(j));
+        return false;
+    }
+
+    r->state = v.outcome == API_SERVICE_OUTCOME_WORKS ? API_RESTART_STATE_COMPLETED : API_RESTART_STATE_FAILED;
+    if (r->state == API_RESTART_STATE_FAILED) r->last_failure = v.why;
+    return true;
+}
+
 /* Returns whether the restart has changed. */
 static bool advance(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
@@ -435,8 +464,7 @@ static bool advance(struct sched *s, struct pacer *p, const struct job *j, struc
             return has_changed;
         }
 
-        r->state = API_RESTART_STATE_COMPLETED;
-        return true;
+        return conclude(s, p, j, r) || has_changed;
     }
 
     /* Those that have failed get another round. */

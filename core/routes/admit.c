@@ -1,6 +1,8 @@
 /* Whether a job may have the routes that it asks for. */
 #include "core/routes/routes_impl.h"
 
+#include "core/routes/reach.h"
+
 #include "core/store/secret_records.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -171,7 +173,7 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
 {
     struct route_list routes = task_routes(task, c->a);
     if (!routes.n) return;
-    if (!store_record_count(c->s->store, API_RECORD_KIND_EDGE))
+    if (!any_edge_is_known(c->s))
         command_warn(c, STR("no aurora-edge is running, so nothing serves the job's routes yet"));
 
     struct route_list present = present_routes(c->s, task->job);

@@ -25,6 +25,8 @@
 
 extern const struct sched_feature routes_feature;
 
+enum { EDGE_CONTACT_MS = 30 * 1000 }; /* after which an edge is not in contact; longer than any call waits */
+
 /* ---------------- for commands that deploy a valid task: admit.c ---------------- */
 
 /* What becomes of a route that another job has. */

@@ -10,6 +10,7 @@
 struct routes {
     struct feed feed;
     struct map jobs_by_age, queue;
+    struct map edges; /* reach.c */
     struct cursor *cursors;
     uint32_t n_routes, n_jobs_with_routes;
     uint64_t hosts_version, certificates_version;

@@ -2,6 +2,7 @@
 #include "core/routes/routes_impl.h"
 
 #include "core/record/record.h"
+#include "core/routes/reach.h"
 #include "core/tasks/availability.h"
 
 #include <assert.h>
@@ -316,6 +317,7 @@ static void release(struct sched *s)
         next = l->next;
         free_job(all, (struct routed_job *)l);
     }
+    while (all->edges.first) reach_forget_edge(s, all->edges.first->key);
     sched_timer_cancel(s, &all->timer);
     buf_release(&all->last_host);
     buf_release(&all->admitted);

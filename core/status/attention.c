@@ -1,6 +1,8 @@
 /* Finds the jobs that need attention. An image fixes which jobs are examined; each is judged as it is now. */
 #include "core/status/status.h"
 
+#include "core/gate/success.h"
+
 #include "core/gate/gate.h"
 #include "core/launch/wall.h"
 #include "core/record/record.h"
@@ -67,13 +69,6 @@ static void describe_entry(struct api_job_attention *entry, const struct verdict
     qsort(entry->instances, entry->n_instances, sizeof(*entry->instances), compare_ids);
     THRIFT_SET(entry, since_ms, v->since_ms);
     entry->task_id = arena_str(a, v->culprit->id);
-}
-
-/* Tasks that are only reported lost in a mass failure may still serve, so they do not make a service down. */
-bool job_is_down(const struct job *j, const struct api_job_record *r)
-{
-    if (r->kind != API_JOB_KIND_SERVICE || r->goal != API_JOB_GOAL_RUNNING) return false;
-    return !j || job_running_healthy(j) == 0;
 }
 
 /* Returns the cost. */

@@ -6,6 +6,7 @@
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/queue/pending_groups.h"
+#include "core/gate/success.h"
 #include "core/record/images.h"
 #include "core/record/record.h"
 #include "core/restart/restart.h"
@@ -414,6 +415,21 @@ static bool count_next_batch(struct sched *s, struct batched_read *r)
     return true;
 }
 
+static void describe_wait(struct sched *s, struct inquiry *q)
+{
+    const struct api_job_wait *wait = q->args->wait;
+    q->result->overdue = job_overdue(s, store_job(s->store, q->args->job), wait, q->result, q->quiet_ms, q->a);
+    if (!wait->asks_outcome) return;
+
+    int64_t waited_ms = wait->waited_ms < 0 || wait->waited_ms > s->wall_ms ? 0 : wait->waited_ms;
+    struct service_question question = { .job = q->args->job,
+                                         .since_ms = s->wall_ms - waited_ms,
+                                         .waited_ms = waited_ms };
+    struct service_verdict v = service_judge(s, question);
+    THRIFT_SET(q->result, outcome, v.outcome);
+    q->result->outcome_reason = arena_str(q->a, v.why);
+}
+
 static void finish_inquiry(struct command *c, struct batched_read *read)
 {
     struct inquiry *q = (struct inquiry *)read;
@@ -434,8 +450,7 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
     if (zone_problem.p)
         r->summary =
             r->n_next_runs_ms ? arena_strf(q->a, "%.*s %s", STR_ARG(r->summary), zone_problem.p) : zone_problem;
-    if (q->args->wait)
-        r->overdue = job_overdue(c->s, store_job(c->s->store, q->args->job), q->args->wait, r, q->quiet_ms, q->a);
+    if (q->args->wait) describe_wait(c->s, q);
     command_result(c)->job_status_result = r;
 }
 

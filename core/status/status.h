@@ -78,9 +78,6 @@ const char *exit_words(const struct api_task_exit *e, struct arena *a);
 
 /* ---- attention.c ---- */
 
-/* Whether it is a service that should run, and has no instance that does. `j` may be NULL. */
-bool job_is_down(const struct job *j, const struct api_job_record *r);
-
 /* A search for the jobs that need attention, in batches. */
 struct attention_search {
     struct job_rows jobs;

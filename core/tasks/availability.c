@@ -14,22 +14,53 @@ bool task_is_available(const struct sched *s, const struct task *t)
     return task_runs_healthy(t) && !brake_doubts(s, t->id);
 }
 
-/* The time for three more checks. If they are far apart, one is enough. */
-static int64_t sustained_failure_ms(const struct config *config)
+static int64_t round_ms(const struct api_health_check *check)
 {
-    enum { FURTHER_CHECKS_MS = 30 * 1000, UNKNOWN_CHECK_MS = 20 * 1000 };
+    return (int64_t)((check->interval_secs + check->timeout_secs) * 1000);
+}
+
+/* If the checks are far apart, one is enough. */
+static int64_t three_checks_ms(const struct api_health_check *check)
+{
+    enum { FURTHER_CHECKS_MS = 30 * 1000 };
+    int64_t further_ms = 2 * (int64_t)(check->interval_secs * 1000);
+    return round_ms(check) + (further_ms < FURTHER_CHECKS_MS ? further_ms : FURTHER_CHECKS_MS);
+}
+
+static int64_t grace_ms(const struct api_health_check *check)
+{
+    return (int64_t)(check->grace_period_secs * 1000);
+}
+
+/* Among the checks of the command and its sidecars; 0: there is none. */
+static int64_t longest_ms(const struct config *config, int64_t (*time_of)(const struct api_health_check *check))
+{
     const struct launch_plan *plan = config_plan(config);
-    int64_t longest_ms = 0;
+    int64_t longest = 0;
     for (uint32_t i = 0; i < plan->n_processes; i++) {
         const struct api_health_check *check = plan->processes[i].command.health_check;
-        if (!check) continue;
-
-        int64_t every_ms = (int64_t)(check->interval_secs * 1000);
-        int64_t further_ms = 2 * every_ms < FURTHER_CHECKS_MS ? 2 * every_ms : FURTHER_CHECKS_MS;
-        int64_t ms = every_ms + (int64_t)(check->timeout_secs * 1000) + further_ms;
-        if (ms > longest_ms) longest_ms = ms;
+        if (check && time_of(check) > longest) longest = time_of(check);
     }
-    return longest_ms ? longest_ms : UNKNOWN_CHECK_MS;
+    return longest;
+}
+
+int64_t config_sustained_failure_ms(const struct config *config)
+{
+    enum { UNKNOWN_CHECK_MS = 20 * 1000 };
+    int64_t ms = longest_ms(config, three_checks_ms);
+    return ms ? ms : UNKNOWN_CHECK_MS;
+}
+
+int64_t config_check_round_ms(const struct config *config)
+{
+    enum { REPORT_MS = 1000 };
+    int64_t ms = longest_ms(config, round_ms);
+    return ms ? ms + REPORT_MS : 0;
+}
+
+int64_t config_grace_ms(const struct config *config)
+{
+    return longest_ms(config, grace_ms);
 }
 
 int64_t task_recovery_left_ms(const struct sched *s, const struct task *t)
@@ -38,7 +69,7 @@ int64_t task_recovery_left_ms(const struct sched *s, const struct task *t)
     if (brake_doubts(s, t->id) || members_are_stopping(s, t)) return 0;
 
     /* Only the first of consecutive failures is an event. */
-    int64_t left_ms = sustained_failure_ms(t->config) - task_age_ms(s, t);
+    int64_t left_ms = config_sustained_failure_ms(t->config) - task_age_ms(s, t);
     return left_ms > 0 ? left_ms : 0;
 }
 

@@ -31,6 +31,12 @@ static inline bool task_may_recover(const struct sched *s, const struct task *t)
     return t->unhealthy && task_recovery_left_ms(s, t) > 0;
 }
 
+/* The times of a config's health checks: after which a failure is sustained; in which the next check has begun, and
+ * its failure would have been reported; and in which a new task may fail them. The last two are 0 without a check. */
+int64_t config_sustained_failure_ms(const struct config *config);
+int64_t config_check_round_ms(const struct config *config);
+int64_t config_grace_ms(const struct config *config);
+
 /* Completes "the instance ...", for example with "is failing its health check". NULL if the task is available. */
 const char *task_why_unavailable(const struct sched *s, const struct task *t);
 

@@ -5,7 +5,6 @@
 #include "core/launch/plan.h"
 #include "core/launch/task_members.h"
 #include "core/tasks/status.h"
-#include "core/thrift/job_key.h"
 
 #include <assert.h>
 
@@ -101,13 +100,9 @@ enum task_health failed_checks_count(struct sched *s, const struct status_update
     return series->n < check->unavailable_after ? HEALTH_UNKNOWN : HEALTH_BAD;
 }
 
-bool failed_checks_are_tolerated(const struct sched *s, const struct api_job_key *job)
+bool failed_check_is_tolerated(const struct sched *s, const struct task *t)
 {
-    for (const struct map_link *link = s->failing_tasks.first; link; link = link->next) {
-        const struct task *t = store_task(s->store, link->key);
-        if (t && !t->unhealthy && job_key_eq(task_job(t), job)) return true;
-    }
-    return false;
+    return !t->unhealthy && s->failing_tasks.first && find(s, t->id);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)

@@ -12,7 +12,7 @@ extern const struct sched_feature failed_checks_feature;
 /* Counts the result of a check in an update of a task or a sidecar. Returns the health that counts:
  * HEALTH_UNKNOWN for a failure that is tolerated, and otherwise that of the update. */
 enum task_health failed_checks_count(struct sched *s, const struct status_update *u);
-/* Whether an instance of the job is available only because its failures are tolerated. */
-bool failed_checks_are_tolerated(const struct sched *s, const struct api_job_key *job);
+/* Whether the task is available only because its failures are tolerated. */
+bool failed_check_is_tolerated(const struct sched *s, const struct task *t);
 
 #endif

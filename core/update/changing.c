@@ -8,6 +8,7 @@
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_messages.h"
+#include "core/thrift/task_routes.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
 #include "core/update/updater_impl.h"
@@ -27,6 +28,7 @@ struct watch updater_watch(const struct updater *u, int64_t since_ms)
                            .since_ms = since_ms,
                            .max_failures = u->settings->max_per_instance_failures,
                            .judges_requests = u->forward,
+                           .needs_edge = u->forward && !u->even_if_blocked,
                            .counts_each_failure = u->cause == GATE_AURORA_UPDATE };
 }
 
@@ -207,6 +209,10 @@ static void review_wish(struct sched *s, struct replacement *r)
 {
     struct instance *i = r->wish.arg;
     if (!i->working) return;
+
+    /* No change of a task tells that no edge can reach an extra. */
+    if (r->verdict == GATE_WAITS_FOR_EXTRA && i->target && task_has_routes(i->target->api))
+        i->updater->extras.have_changed = true;
 
     /* If the instance needs anything else now, or must be deferred, on_news() has the updater see to it. */
     const struct task *t = r->wish.task;

@@ -206,6 +206,10 @@ static const char *how_it_failed(const struct sched *s, const struct updater *u,
     const struct task *failed = t ? instance_last_failure(s->store, t) : NULL;
     if (failed && launch_failed_to_fetch(failed)) return "could not download its files";
 
+    struct watch watch = updater_watch(u, 0);
+    if (t && watch_finds_unreachable(s, &watch, t))
+        return "cannot be reached by any edge; it must listen on its port at 0.0.0.0";
+
     /* It may have recovered while the failure was put off. */
     if (t && u->restore.has_failed && !failed) return "failed its health check";
     return "exited";

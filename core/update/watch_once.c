@@ -1,5 +1,6 @@
-/* A release watches a version once. After one task has passed the whole watch, the others need only pass their
- * health check. The release says so in the job's record (ReleaseWatch in storage.thrift). */
+/* The update of a release watches a version once. After one task has lasted the whole watch, and has then passed a
+ * check, the others need only pass theirs; the verdict at the release's end watches them together. The release says so
+ * in the job's record (ReleaseWatch in storage.thrift). */
 #include "core/gate/surge.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
@@ -14,15 +15,14 @@ static bool extra_has_passed(struct sched *s, const struct updater *u, const str
     for (uint32_t i = 0; i < extras.n; i++) {
         const struct task *t = extras.v[i];
         if (t->config != u->version || !task_is_available(s, t) || error_rate_doubts(s, t)) continue;
-        if (task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms) return true;
+        if (task_age_ms(s, t) >= u->watch_ms) return true;
     }
     return false;
 }
 
-static bool has_passed_once(struct sched *s, const struct updater *u, bool with_extras)
+static bool has_passed_once(struct sched *s, const struct updater *u, const struct job *j, bool with_extras)
 {
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
-    enum api_release_watch watch = j && j->record ? j->record->release_watch : API_RELEASE_WATCH_NO_RELEASE;
+    enum api_release_watch watch = j->record->release_watch;
     if (watch == API_RELEASE_WATCH_NO_TASK) return true;
 
     /* Each canary gets the whole watch. */
@@ -35,7 +35,15 @@ static bool has_passed_once(struct sched *s, const struct updater *u, bool with_
 
 void watch_once_review(struct sched *s, struct updater *u, bool with_extras)
 {
-    if (u->has_passed_once || !has_passed_once(s, u, with_extras)) return;
+    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    if (u->has_passed_once || !j || !j->record || j->record->release_watch == API_RELEASE_WATCH_NO_RELEASE) return;
+
+    /* A version that hangs within its watch shows that only when a check times out. */
+    u->watch_ms = u->settings->min_wait_in_instance_running_ms;
+    if (u->forward && u->version) u->watch_ms += config_check_round_ms(u->version);
+
+    if (!has_passed_once(s, u, j, with_extras)) return;
+    u->watch_ms = u->settings->min_wait_in_instance_running_ms;
     u->has_passed_once = true;
     if (u->watch_ms > SHORT_WATCH_MS) u->watch_ms = SHORT_WATCH_MS;
 }

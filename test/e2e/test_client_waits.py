@@ -53,7 +53,7 @@ class ClientWaitsTest(unittest.TestCase):
 
     def test_restart_of_a_service_that_crashes_before_its_first_check(self):
         self.aurora("job run KEY", {"command": "exit 7", "ports": ["http"], "health": {"path": "/"}}, status=4)
-        text = self.aurora("job restart --timeout=5m KEY")
+        text = self.aurora("job restart --timeout=5m KEY", status=4)
         self.assertRegex(text, "Instance 0 did not stay up: .*status 7")
         self.assertIn("threshold reached", text)
 

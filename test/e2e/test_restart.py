@@ -100,7 +100,7 @@ class RestartTest(Case):
         wait_until(lambda: all(self.aurora(f"task logs KEY/{i}").stdout == "up\n" for i in range(3)), 60,
                    what="the first tasks are past their test")
         os.mkdir(broken)
-        done = self.aurora("job restart --watch-secs=10h --json KEY")
+        done = self.aurora("job restart --watch-secs=10h --json KEY", status=4)
         self.assertEqual(done.stdout, f'{{"job":"local/{self.key}","failures":1}}\n')
         self.assertRegex(done.stderr, "Instance 0 did not stay up: .*status 3")
         self.assertRegex(self.aurora("job status KEY").stdout, "Restart: Gave up. .* Not restarted: 1-2. .*status 3")

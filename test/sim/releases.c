@@ -845,7 +845,7 @@ static int64_t time_of_success_ms(struct shop *shop)
 
 #define DATA "data: {size: 100}"
 
-/* Release 0.7.0 takes 473 s for these three releases, and 314 s for their reverts. */
+/* With a whole watch for each task, these three releases take 473 s, and their reverts 314 s. */
 static void a_version_is_watched_once(void **state)
 {
     (void)state;
@@ -863,8 +863,8 @@ static void a_version_is_watched_once(void **state)
         model_free(shop.m);
     }
     print_message("the releases take %d ms, and the reverts %d ms\n", (int)releases_ms, (int)reverts_ms);
-    assert_in_range(releases_ms, 3 * (30 + 45) * SECOND, 473 * SECOND * 6 / 10);
-    assert_in_range(reverts_ms, 1, 314 * SECOND * 6 / 10);
+    assert_in_range(releases_ms, 3 * (30 + 45) * SECOND, 473 * SECOND * 3 / 4);
+    assert_in_range(reverts_ms, 1, 314 * SECOND * 3 / 4);
 }
 
 static const struct api_task_config *database_config(struct shop *shop)

@@ -82,7 +82,7 @@ static const struct option options[] = {
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "seconds between status checks (default: 3)"),
     FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
-    FLAG("fail-on-give-up", 0, &o.fail_on_give_up, "exit with 4 if the restart gives up"),
+    FLAG("fail-on-give-up", 0, &o.fail_on_give_up, "exit with 4 if the restart gives up, as is the default"),
     GROUP(blocked_options),
     FLAG("abort", 0, &o.abort, "restart nothing, but end the restart of the job that is running"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
@@ -483,10 +483,8 @@ static enum status restart_job(void)
         warn("Restart failures threshold reached. The remaining instances were not restarted.");
     if (o.open_browser) open_job_page(c, &o.key.job);
 
-    /* Aurora's client exits with 0 in any case. */
     has_given_up = q.gave_up && !q.job_has_stopped;
-    if (o.fail_on_give_up && has_given_up) return STATUS_FAILED;
-    return STATUS_OK;
+    return has_given_up ? STATUS_FAILED : STATUS_OK;
 }
 
 static bool is_service(const struct api_job_configuration *job)
@@ -510,7 +508,7 @@ const struct verb job_restart = {
     .name = "restart",
     .summary = "Restart the instances of a job in batches",
     .description = "The scheduler paces the restart, and continues it after a failover; Ctrl-C and --timeout abort it. "
-                   "By default, the exit status is 0 even if it gives up after too many failures.",
+                   "The exit status is 4 if it gives up, or if the service does not work afterwards.",
     .options = options,
     .run = run,
 };

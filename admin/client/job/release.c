@@ -1,5 +1,6 @@
 #include "admin/client/job/release.h"
 
+#include "admin/client/job/outcome.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
 #include "admin/client/lib/diagnosis.h"
@@ -14,7 +15,6 @@
 
 enum {
     POLL_MS = 1000,
-    START_MS = 90 * 1000, /* for which a file without changes waits for its services, as the last check does */
     MAX_JOBS = LIMIT_RELEASE_JOBS + LIMIT_APPLICATION_JOBS,
 };
 
@@ -173,8 +173,12 @@ static bool has_ended(const struct api_release *r)
 
 static enum status status_of(const struct api_release *r, enum release_goal goal)
 {
-    if (!has_ended(r) || r->state == API_RELEASE_STATE_SUCCEEDED) return STATUS_OK;
-    if (goal == GOAL_SUCCESS) return r->replaced_by ? STATUS_REPLACED : STATUS_FAILED;
+    if (!has_ended(r)) return STATUS_OK;
+
+    /* An abort may come too late. */
+    if (r->state == API_RELEASE_STATE_SUCCEEDED) return goal == GOAL_SUCCESS ? STATUS_OK : STATUS_FAILED;
+    if (r->replaced_by) return STATUS_REPLACED;
+    if (goal == GOAL_SUCCESS || (r->failure && r->failure->is_deployed)) return STATUS_FAILED;
 
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         if (j->state == API_RELEASE_JOB_STATE_FAILED && j->action != API_RELEASE_ACTION_RUN) return STATUS_FAILED;
@@ -187,6 +191,8 @@ static enum status show_outcome(const struct cluster *c, const struct api_releas
     const struct api_release *r = result->release;
     enum status st = status_of(r, goal);
     if (client.json) print_json(&api_release_result_desc, result);
+    if (st && r->state == API_RELEASE_STATE_SUCCEEDED)
+        return fail(st, "%s It is too late for an abort; 'aurora app revert' undoes it.", one_line(r->summary));
     if (st) return fail(st, "%s", one_line(r->summary));
     if (result->n_down_jobs)
         return fail(STATUS_FAILED, "No changes, but %s is down. 'aurora job status' says why.",
@@ -258,36 +264,23 @@ static enum status look(struct follower *f, const struct api_release *started, s
     return STATUS_OK;
 }
 
-/* Returns whether a service that is down starts in time. One that is failing or blocked gets no time. */
-static bool service_returns(struct cluster *c, const struct api_job_key *job)
-{
-    bool is_over = false, has_returned = false;
-    for (struct wait w = { .pause_ms = POLL_MS, .limit_ms = START_MS }; !is_over && wait_round(&w);) {
-        struct arena a = { 0 };
-        const struct api_job_status_result *s = diagnosis_fetch(c, &(struct job_key){ .job = *job }, &a);
-        has_returned = s && s->available > s->failing;
-        is_over =
-            !s || has_returned || (s->needs_attention && (s->failing || wait_elapsed_ms(&w) > QUIET_DEPLOYMENT_MS));
-        arena_release(&a);
-    }
-    return has_returned;
-}
-
 static enum status show_unchanged(struct cluster *c, const struct api_release_result *started)
 {
     struct api_release_result result = *started;
-    if (!rollout_waits()) return show_outcome(c, &result, GOAL_SUCCESS);
+    for (uint32_t i = 0; rollout_waits() && i < started->n_starting_jobs && !result.n_down_jobs; i++) {
+        struct str why;
+        enum status st = outcome_await(c, &started->starting_jobs[i], &why);
+        if (st) return st;
+        if (!why.p) continue;
 
-    uint32_t n = started->n_down_jobs + started->n_starting_jobs;
-    result.down_jobs = ARENA_ARRAY(&client.arena, struct api_job_key, n);
-    result.n_down_jobs = result.n_starting_jobs = 0;
-    result.has_starting_jobs = false;
-    for (uint32_t i = 0; i < n; i++) {
-        const struct api_job_key *job =
-            i < started->n_down_jobs ? &started->down_jobs[i] : &started->starting_jobs[i - started->n_down_jobs];
-        if (result.n_down_jobs || !service_returns(c, job)) result.down_jobs[result.n_down_jobs++] = *job;
+        say("%s", one_line(why));
+        THRIFT_SET(&result, down_jobs, &started->starting_jobs[i]);
+        result.n_down_jobs = 1;
     }
-    result.has_down_jobs = result.n_down_jobs > 0;
+    if (rollout_waits()) {
+        result.n_starting_jobs = 0;
+        result.has_starting_jobs = false;
+    }
     return show_outcome(c, &result, GOAL_SUCCESS);
 }
 

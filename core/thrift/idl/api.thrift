@@ -1532,12 +1532,21 @@ struct JobRun {
   7: optional i32 skipped
 }
 
+enum ServiceOutcome {
+  /** It has lasted its watch, and has then passed a check. The edges have reached it. */
+  WORKS = 0,
+  UNDECIDED = 1,
+  FAILS = 2
+}
+
 /** A client waits for a job, and asks whether it should go on. */
 struct JobWait {
   /** For how long it has been waiting. Time before that does not count against the job. */
   1: i64 waitedMs
   /** The progress deadline; by default that of the job's version. */
   2: optional i32 deadlineMs
+  /** Asks for JobStatusResult.outcome, which visits all instances in one step. */
+  3: optional bool asksOutcome
 }
 
 struct RestartSettings {
@@ -1784,6 +1793,10 @@ struct JobStatusResult {
   102: optional bool mayRecover
   /** The Docker image that a release has resolved for the job: NAME@DIGEST, or on one server perhaps its id. */
   103: optional string resolvedImage
+  /** With wait.asksOutcome: whether the service works, in the sense of status 0. Failures count from the beginning of the wait. */
+  104: optional ServiceOutcome outcome
+  /** Unless it works. */
+  105: optional string outcomeReason
 }
 
 /** The jobs of an application, to be deployed as one release. Give either `file`, or `application` and `jobs`. */
@@ -1898,7 +1911,7 @@ struct ReleaseFailure {
   /** Of the task whose output explains it. */
   4: optional TaskExit taskExit
   5: bool isAbort
-  /** All jobs were deployed, and none was rolled back: `job` was down before the release, and still is. */
+  /** The release has come to all jobs, and was not rolled back: `job` was down before the release, and still is. */
   12: optional bool isDeployed
 }
 
@@ -1949,7 +1962,7 @@ struct ReleaseResult {
   30: optional list<JobKey> dataJobs
   /** With UNCHANGED: the services of which no instance works. */
   31: optional list<JobKey> downJobs
-  /** The same for those that are neither failing nor blocked, and so may be about to start. */
+  /** With UNCHANGED: the other services that have yet to show that they work. See JobStatusResult.outcome. */
   103: optional list<JobKey> startingJobs
   /** From getRelease with withFile: ReleaseRequest.fileText, if it was kept. A revert has that of its target. */
   60: optional string fileText
@@ -2463,6 +2476,8 @@ struct EdgeRequest {
   6: optional list<string> idleTasks
   /** One for each of at most 100 jobs. */
   7: optional list<UnreachablePort> unreachablePorts
+  /** The endpoints to which it has not connected, at most 1000. Unset unless it has applied all changes up to `cursor`. */
+  8: optional list<string> unreachedTasks
 }
 
 struct EdgeJob {
@@ -2493,6 +2508,8 @@ struct EdgeState {
   7: optional bool takesStrayErrors
   /** The leader accepts EdgeRequest.unreachablePorts. */
   8: optional bool takesUnreachablePorts
+  /** The leader accepts EdgeRequest.unreachedTasks. */
+  9: optional bool takesUnreachedTasks
 }
 
 /** Not in Aurora. */

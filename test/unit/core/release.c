@@ -37,6 +37,7 @@ static struct {
     const char *application, *task, *port, *settings, *options; /* what the next files have */
     const char *cron;                                           /* the name of their cron job */
     const char *broken; /* a job whose tasks fail, whatever its version; or NULL */
+    int watch_ms;
 } with;
 
 static struct task_list tasks_in(uint32_t states)
@@ -67,6 +68,7 @@ static int set_up(void **state)
     with.application = "store";
     with.cron = "nightly";
     with.broken = NULL;
+    with.watch_ms = 3 * SECOND;
     with.task = with.port = with.options = "";
     with.settings = ",'rollbackOnFailure':true";
     return 0;
@@ -90,9 +92,9 @@ static const char *job_json(struct str word)
     return TEXT(
         "{'description':{'key':%s,'instanceCount':%ld,%s'taskConfig':{'job':%s,'isService':%s,"
         "'resources':[{'numCpus':1},{'ramMb':1},{'diskMb':1}%s],'executorConfig':{'name':'shell','data':'%c%ld'}"
-        "%s}},'settings':{'updateGroupSize':1,'minWaitInInstanceRunningMs':3000%s},'metadata':[%s]}",
+        "%s}},'settings':{'updateGroupSize':1,'minWaitInInstanceRunningMs':%d%s},'metadata':[%s]}",
         key, instances, is_cron ? "'cronSchedule':'0 0 29 2 *'," : "", key, is_service ? "true" : "false", with.port,
-        *end > ' ' ? *end : '+', version, with.task, with.settings, with.options);
+        *end > ' ' ? *end : '+', version, with.task, with.watch_ms, with.settings, with.options);
 }
 
 static const char *send_file(const char *method, const char *file, const char *more)
@@ -381,7 +383,7 @@ CASE(any_failure_rolls_all_jobs_back)
 CASE(a_service_that_fails_after_its_update_fails_the_release)
 {
     run("web=1 worker=1x3");
-    EXPECT_IN(run("web=2~ worker=2x3")->summary.p, "at job web. It has not stayed available.");
+    EXPECT_IN(run("web=2~ worker=2x3")->summary.p, "at job web. It does not work. Instance 0 keeps crashing.");
     assert_string_equal(running(), "web=1 worker=1 worker=1 worker=1");
 }
 
@@ -605,9 +607,58 @@ CASE(a_revert_judges_an_unchanged_service_by_what_it_does_meanwhile)
     assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
 
     result_of(call("revertApplication", ",'number':2"));
+    small_run(m, 2 * SECOND);
+    with.broken = "db";
+    EXPECT_IN(finish()->summary.p, "at job db. It does not work. Instance 0 keeps crashing.");
+}
+
+/* ---------------- the verdict ---------------- */
+
+CASE(a_revert_watches_the_earlier_version_for_its_whole_watch)
+{
+    with.watch_ms = 20 * SECOND;
+    run("web=1");
+    run("web=2");
+    result_of(call("revertApplication", ""));
+    run_until("web=1");
+    small_run(m, 12 * SECOND);
+    with.broken = "web";
+    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
+}
+
+CASE(a_service_that_fails_is_rolled_back_at_once_and_spares_a_running_batch_job)
+{
+    run("web=1 smoke=1");
+    start("web=2~ smoke=2?");
+    EXPECT_IN(finish()->summary.p, "keeps crashing. The task failed. Job smoke was left running. Rolled back: web.");
+    assert_string_equal(running(), "smoke=2 web=1");
+}
+
+CASE(a_service_that_was_down_is_neither_rolled_back_nor_a_reason_for_that)
+{
+    run("web=1 worker=1");
+    with.broken = "web";
     small_run(m, MINUTE);
-    crash("db");
-    EXPECT_IN(finish()->summary.p, "at job db. It has not stayed available.");
+    start("web=2 worker=2!");
+    with.broken = NULL;
+    EXPECT_IN(finish()->summary.p, "Job web stays on this release, because it was down before.");
+    assert_string_equal(running(), "web=2 worker=1");
+
+    with.broken = "worker";
+    small_run(m, MINUTE);
+    EXPECT_IN(run("web=3 worker=3")->summary.p, "at job worker. It was down before the release, and still is.");
+    EXPECT_IN(running(), "web=3");
+}
+
+CASE(an_abort_has_failed_if_a_service_does_not_work_afterwards)
+{
+    run("web=1 smoke=1");
+    start("web=1 smoke=2?");
+    run_until("smoke=2");
+    with.broken = "web";
+    call("abortRelease", "");
+    assert_int_equal(finish()->jobs[0].state, API_RELEASE_JOB_STATE_FAILED);
+    EXPECT_IN(problem(), "Job web does not work.");
 }
 
 /* ---------------- services that a release does not change ---------------- */
@@ -618,7 +669,8 @@ CASE(a_release_that_breaks_an_unchanged_service_is_rolled_back)
     start("migrate=2 web=2 api=1");
     run_until("web=2");
     with.broken = "api";
-    EXPECT_IN(finish()->summary.p, "at job api. It has not stayed available. The task failed. Rolled back: web.");
+    EXPECT_IN(finish()->summary.p, "at job api. It does not work. Instance 0 keeps crashing. The task failed. Job api "
+                                   "does not work. Rolled back: web.");
 
     /* The migration is the only change, and its effect takes a moment. */
     with.broken = NULL;
@@ -716,7 +768,7 @@ CASE(a_service_that_fails_while_a_later_one_is_checked_fails_the_release)
     small_run(m, 12 * SECOND);
     EXPECT_IN(release(2)->waiting_for.p, "api: ");
     with.broken = "web";
-    EXPECT_IN(finish()->summary.p, "at job web. It has not stayed available.");
+    EXPECT_IN(finish()->summary.p, "at job web. It does not work. Instance 0 keeps crashing.");
 }
 
 CASE(a_service_that_needs_a_pruned_job_fails_the_release)
@@ -1244,6 +1296,10 @@ int main(void)
         TEST(a_full_cluster_is_released_and_rolled_back),
         TEST(each_task_is_traced_to_its_release),
         TEST(any_failure_rolls_all_jobs_back),
+        TEST(a_revert_watches_the_earlier_version_for_its_whole_watch),
+        TEST(a_service_that_fails_is_rolled_back_at_once_and_spares_a_running_batch_job),
+        TEST(a_service_that_was_down_is_neither_rolled_back_nor_a_reason_for_that),
+        TEST(an_abort_has_failed_if_a_service_does_not_work_afterwards),
         TEST(a_service_that_fails_after_its_update_fails_the_release),
         TEST(a_failed_first_release_leaves_nothing_and_blocks_nothing),
         TEST(the_deadline_and_the_rollback_setting_of_a_job_apply),

@@ -1,5 +1,6 @@
 /* The field `routes`: its rules, owners, the default surge, and what edges are told. */
 #include "core/jobspec/jobspec.h"
+#include "core/routes/reach.h"
 #include "core/routes/routes.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
@@ -18,6 +19,7 @@ enum { ROUTE_WORK = 40000 }; /* what a step may spend on each route of one job, 
 
 #define CLUSTER(...) start_cluster((const int[]){ __VA_ARGS__, 0 })
 #define EDGE "'edge':{'name':'e1','httpPort':80,'httpsPort':443}"
+#define FOLLOWER "'edge':{'name':'e2','httpPort':80,'httpsPort':443}"
 #define WEB "role/prod/web"
 #define NEXT "role/prod/next"
 #define STAGING "role/staging/web"
@@ -79,10 +81,23 @@ static const char *call(const char *method, const void *args)
     return rig_answer(&m->rig, r ? r : rig_finish(&m->rig));
 }
 
+/* Once a test has called as an edge, no instance is replaced without one that applies each change. */
+static void follow_as_edge(struct small_cluster *cluster)
+{
+    if (!any_edge_is_known(cluster->rig.s) || !routes_are_ready(cluster->rig.s)) return;
+    const char *cursor = "";
+    for (int i = 0; i < 2; i++) {
+        small_call(m, "getEdgeState",
+                   small_text(m, "{'request':{" FOLLOWER ",'cursor':'%s','unreachedTasks':[]}}", cursor));
+        cursor = small_text(m, "%s", m->rig.reply->result->edge_state->cursor.p);
+    }
+}
+
 static const char *apply(const char *key, const char *fields, bool takes)
 {
     struct api_apply_job_args args = { request_for(key, fields) };
     THRIFT_SET(args.request, take_routes, takes);
+    if (!m->check) m->check = follow_as_edge;
     return call("applyJob", &args);
 }
 
