@@ -14,7 +14,6 @@
 #include "core/jobspec/jobspec.h"
 #include "core/launch/names.h"
 #include "core/placement/queue/secret_warnings.h"
-#include "core/record/images.h"
 #include "core/record/instances.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
@@ -73,17 +72,6 @@ static void find_staying(struct deployment *d, struct arena *a)
     for (uint32_t i = 0; i < same.n; i++) d->staying.v[d->staying.n++] = same.v[i];
     for (uint32_t i = 0; i < changed.n; i++) d->staying.v[d->staying.n++] = changed.v[i];
     tasks_sort_by_instance(d->staying);
-}
-
-/* A deployment that replaces no task leaves the job its image, unless the caller will restart the tasks. */
-static void choose_image(struct deployment *d, struct command *c)
-{
-    struct change_terms *terms = &d->update.terms;
-    if (terms->image_is_binding || d->stays_at_zero) return;
-
-    bool only_scales = d->action == API_DEPLOY_ACTION_UPDATE && d->staying.n && !d->update.diff.changed.n;
-    if (d->action == API_DEPLOY_ACTION_NONE || d->is_in_place || only_scales)
-        terms->image = job_image(c->s, d->job->key, c->a);
 }
 
 /* The config of the job's schedule, or else of an instance. NULL if it has neither. */
@@ -293,6 +281,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     if (!d->job || !command_ready(c) || !job_size_ok(c, d->job->instance_count)) return false;
     if (d->job->cron_schedule.n) d->job->cron_schedule = schedule_portable(d->job->cron_schedule, c->a);
 
+    deployment_mark(c, d->job->task_config, &terms);
     d->update = describe_update(c, d, terms);
     const struct api_job_update_request *api = d->update.api;
     if (!update_scope_ok(c, api->task_config, api->settings) || !per_agent_mode_ok(c, api->task_config)) return false;
@@ -311,7 +300,6 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     }
 
     find_staying(d, c->a);
-    choose_image(d, c);
     int32_t end = terms.kept ? instance_set_end(terms.kept) : d->job->instance_count;
     d->pinned = stranded_check(c, d->config, end, d->staying);
     if (!d->update.diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->update.diff))
@@ -407,8 +395,6 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
         if (started && !c->is_dry) note_promised_size(c->s, d);
         break;
     case API_DEPLOY_ACTION_NONE:
-        if (terms->image_is_binding && !d->settings_version && !c->is_dry)
-            job_set_image(c->s, d->job->key, terms->image);
         if (d->settings_version && !command_is_dry(c, "change the update settings."))
             record_settings_changed(c->s, d->job->key, version_begin(c->s, d->settings_version, terms));
         break;

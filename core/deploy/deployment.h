@@ -52,6 +52,9 @@ void update_settings_compare(struct deployment *d, struct command *c);
 struct api_field_diff update_settings_diff(const struct api_stored_job_version *before,
                                            const struct api_stored_job_version *after, struct arena *a);
 
+/* marks.c: sets the marks of an accepted task, and terms->image to match them. */
+void deployment_mark(struct command *c, struct api_task_config *task, struct change_terms *terms);
+
 /* A job that is deployed without its file. Unless that is a revert, it only changes its size or starts again, which
  * makes no new version. */
 struct redeployment {
@@ -60,8 +63,7 @@ struct redeployment {
     const struct api_job_record *like;            /* if set, the job gets its instances, whatever its own count */
     struct str message;
     bool is_revert, even_if_blocked;
-    bool image_is_binding; /* that of `version`; as in change_terms */
-    bool stays_at_zero;    /* as in DeployRequest */
+    bool stays_at_zero; /* as in DeployRequest */
 };
 /* history.c: deploys it as applyJob would. */
 void deployment_of_version(struct command *c, struct redeployment what);

@@ -6,6 +6,7 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
+#include "core/record/images.h"
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -228,9 +229,10 @@ void deployment_of_version(struct command *c, struct redeployment what)
 {
     const struct api_stored_job_version *version = what.version;
     struct api_job_configuration job = what.job;
-    struct change_terms terms = { .image_is_binding = what.image_is_binding };
+    struct change_terms terms = { 0 };
     struct instance_set kept = { 0 };
-    if (version && version->image) terms.image = thrift_clone(&api_resolved_image_desc, version->image, c->a);
+    terms.image = version ? version_image(version, c->a) : NULL;
+    terms.has_image = terms.image != NULL;
     if (what.like) job.instance_count = what.like->instances;
     if (what.like && can_keep_ids(what.like, &job)) {
         kept = record_instances(what.like, c->a);

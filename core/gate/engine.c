@@ -68,7 +68,7 @@ static void stop_waiting(struct sched *s, struct replacement *r)
     r->verdict = GATE_ALLOWS;
     r->ticket = 0;
     r->policy_ms = r->policy_delay_ms = r->pulls_ms = 0;
-    r->pull_has_failed = r->has_read_tag = false;
+    r->pull_has_failed = false;
 }
 
 /* The only way to change the stage, except that a new wish begins anew. */

@@ -180,9 +180,6 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     enum gate_verdict v = check_launch_first(s, r, ret_why);
     if (v != GATE_ALLOWS) return v;
 
-    if (gate_checks(w, CHECK_LAUNCH_FIRST)) v = image_refresh(s, r);
-    if (v != GATE_ALLOWS) return v;
-
     if (gate_checks(w, CHECK_ROOM_FIRST)) v = check_room(s, r);
     if (v != GATE_ALLOWS) return v;
 

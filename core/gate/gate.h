@@ -92,6 +92,8 @@ enum { GATE_ANSWER_MS = 20 }; /* the delay before asking again after GATE_WAITS_
 
 /* The check LAUNCH. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. *ticket starts as 0, and must be kept between calls. */
 enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why);
+/* The part of it that reads the secrets. */
+enum gate_verdict gate_check_secrets(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why);
 /* Whether the task is pending for lack of room or of a secret. */
 bool gate_task_is_blocked(struct sched *s, const struct task *t);
 

@@ -96,8 +96,6 @@ void gate_stop(struct sched *s, struct replacement *r);
 enum gate_verdict image_check(struct sched *s, struct replacement *r, struct str *ret_why);
 /* Follows the stop: the successor prefers the agent that has passed the check, unless placement must choose. */
 void image_bind_successor(struct sched *s, const struct wish *w);
-/* Lets a user's restart take the image that someone has built or loaded under the job's tag. */
-enum gate_verdict image_refresh(struct sched *s, struct replacement *r);
 
 /* outages.c */
 /* The check LOCK. Sets *ret_why with GATE_WAITS_FOR_LOCK. */

@@ -10,10 +10,6 @@
 #include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
 #include "core/record/images.h"
-#include "core/record/record.h"
-#include "core/store/feature_records.h"
-#include "core/tasks/launch_failures.h"
-#include "core/thrift/job_key.h"
 
 enum {
     EXAMINED_TASKS = 16,
@@ -100,9 +96,6 @@ enum gate_verdict gate_check_images(struct sched *s, const struct task *own, con
     enum gate_verdict v = pull_images(s, own, config, agent_id, since_ms, &failure);
     if (v != GATE_WAITS_FOR_LAUNCH) return v;
 
-    /* The next attempt asks for the tag. */
-    if (pull_failure_is_final(failure) && image_note_gone(s, config)) return GATE_WAITS_FOR_IMAGE;
-
     *ret_why = arena_strf(&s->step.scratch, "Its image could not be pulled: %.*s", STR_ARG(failure));
     ret_why->n -= ret_why->p[ret_why->n - 1] == '.'; /* callers end the sentence */
     return v;
@@ -179,42 +172,4 @@ void image_bind_successor(struct sched *s, const struct wish *w)
 
     struct hold *h = hold_of(s, task_job(t), t->instance_id);
     if (h) h->is_target = true;
-}
-
-/* ---------------- restarts ---------------- */
-
-/* Whether the job belongs to an application that has no active release. That one would choose the image itself. */
-static bool is_between_releases(struct sched *s, const struct job *j)
-{
-    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, j->text);
-    if (!r || !r->member || !job_key_valid(r->member->application)) return false;
-    r = store_record(s->store, API_RECORD_KIND_APPLICATION, job_key_text(r->member->application, &s->step.scratch));
-    return r && r->application && !r->application->active;
-}
-
-enum gate_verdict image_refresh(struct sched *s, struct replacement *r)
-{
-    const struct task *t = r->wish.task;
-    const struct job *j = store_job_of(t);
-    const struct api_job_restart *restart = restart_running(j);
-    const struct launch_plan *plan = config_plan(t->config);
-    struct pull_request request = { .job = t->config->api, .name = image_name(t->config->api), .mode = PULL_NEVER };
-
-    /* Look only before the first instance, so that all get the same image. */
-    if (!restart || restart->turns || r->has_read_tag) return GATE_ALLOWS;
-    if (!plan->in_docker || plan->always_pulls || image_name_is_exact(request.name)) return GATE_ALLOWS;
-    if (!is_between_releases(s, j) || !job_is_on_one_server(s, &j->key)) return GATE_ALLOWS;
-
-    if (!r->pulls_ms) r->pulls_ms = s->mono_ms;
-    request.since_ms = r->pulls_ms;
-    struct pull_result result = pull_ask(s, &request);
-    if (result.state == PULL_UNDER_WAY) return GATE_WAITS_FOR_IMAGE;
-
-    r->has_read_tag = true;
-    if (!result.is_local || image_is_of_other_release(s, &j->key, result.image.id)) return GATE_ALLOWS;
-    if (str_eq(image_of_launch(s, t->config, true, &s->step.scratch).id, result.image.id)) return GATE_ALLOWS;
-
-    result.image.restart_id = restart->id;
-    job_set_image(s, &j->key, &result.image);
-    return GATE_ALLOWS;
 }

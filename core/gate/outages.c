@@ -93,16 +93,6 @@ bool gate_is_in_outage(struct sched *s, const struct job *j)
 
 /* ---------------- the claim ---------------- */
 
-/* Whether the job has a running restart that is no part of a release. */
-static bool has_own_restart(struct sched *s, const struct job *j)
-{
-    const struct api_job_restart *restart = restart_running(j);
-    if (!restart) return false;
-    for (const struct lock_claim *c = lock_claims(s, LOCK_RELEASE, &j->key); c; c = c->next)
-        if (str_eq(c->own_restart, restart->id)) return false;
-    return true;
-}
-
 static enum lock_state review_claim(struct sched *s, const struct job_claim *c)
 {
     const struct job *j = store_job(s->store, c->claim.key);
@@ -113,7 +103,7 @@ static enum lock_state review_claim(struct sched *s, const struct job_claim *c)
     if (gate_holdup(s, j->text)) return LOCK_ABSENT;
 
     /* A restart keeps its place from one instance to the next, and through its last watch. */
-    if (has_own_restart(s, j)) return LOCK_QUEUED;
+    if (restart_running(j)) return LOCK_QUEUED;
 
     bool is_asking = c->claim.state == LOCK_QUEUED && s->mono_ms - c->wanted_ms < RENEWAL_MS;
     return is_asking ? LOCK_QUEUED : LOCK_ABSENT;
@@ -170,7 +160,6 @@ static const struct lock_claim *find_obstacle(struct sched *s, const struct wish
     if (!t->config->api->is_service) return NULL;
     if (lock_instance_is_down(s, t)) return NULL;
     if (!is_data_service(t->config->api)) return find_release_of_data(s, j);
-    if (party_of(w) == PARTY_RESTART && !has_own_restart(s, j)) return NULL;
 
     struct lock_claim *claim = claim_of(s, &j->key, party_of(w) == PARTY_DRAIN ? t->slave_host : (struct str){ 0 });
     return gate_is_in_outage(s, j) ? lock_take(s, claim) : lock_queue(s, claim);

@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
 #include "core/gate/gate_impl.h"
+#include "core/launch/registry.h"
 #include "core/launch/transfer_task.h"
 #include "core/placement/probe_tasks.h"
 #include "core/placement/queue/secrets.h"
@@ -57,6 +58,18 @@ static struct pull *pull_of(const struct operation *op)
 
 /* ---------------- the probe ---------------- */
 
+/* Gives the probe the job's files from which Docker takes logins. Returns whether it has a login now. */
+static bool add_login_files(struct api_command_task *probe, const struct launch_plan *job, struct arena *a)
+{
+    const struct api_command_task *command = launch_command(job);
+    probe->files = ARENA_ARRAY(a, struct api_task_file, command->n_files);
+    for (uint32_t i = 0; job->in_docker && i < command->n_files; i++)
+        if (docker_setting_at(command->files[i].path) != DOCKER_IGNORES)
+            probe->files[probe->n_files++] = command->files[i];
+    probe->has_files = probe->n_files > 0;
+    return probe->registry || probe->n_files;
+}
+
 static struct config *probe_config(struct sched *s, const struct pull_request *request)
 {
     struct arena *a = &s->step.scratch;
@@ -64,6 +77,7 @@ static struct config *probe_config(struct sched *s, const struct pull_request *r
     struct str program = STR("true");
     struct api_command_task command = { .registry = launch_command(job)->registry, .n_entrypoint = 1 };
     THRIFT_SET(&command, entrypoint, &program);
+    bool has_login = add_login_files(&command, job, a);
     struct buf json = { 0 };
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
     struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data = str_c(buf_cstr(&json)) };
@@ -92,6 +106,12 @@ static struct config *probe_config(struct sched *s, const struct pull_request *r
                                     .n_resources = sizeof(resources) / sizeof(*resources),
                                     .executor_config = &executor,
                                     .container = &container };
+
+    /* Without another login, a download may be one, or unpack into one. */
+    if (job->in_docker && !has_login && job->task->n_mesos_fetcher_uris) {
+        THRIFT_SET(&task, mesos_fetcher_uris, job->task->mesos_fetcher_uris);
+        task.n_mesos_fetcher_uris = job->task->n_mesos_fetcher_uris;
+    }
 
     /* This chooses the account that owns the sandbox, which the role may lack. */
     struct api_metadata owner = { STR(OPTION_DOCKER_OWNER), task_option(job->task, OPTION_DOCKER_OWNER) };
@@ -180,7 +200,8 @@ static void on_probe_status(struct sched *s, struct pull *p, const struct status
     }
 
     /* The image is there even if its container fails, as one without `true` does. */
-    if (u->state == MESOS_RUNNING || u->state == MESOS_FINISHED || u->state == MESOS_FAILED) {
+    bool has_had_container = u->state == MESOS_FAILED && (u->source == SOURCE_EXECUTOR || *u->image_id);
+    if (u->state == MESOS_RUNNING || u->state == MESOS_FINISHED || has_had_container) {
         if (*u->image_id) p->result.image.id = arena_str(&p->op.arena, str_c(u->image_id));
         if (*u->image_digest) p->result.image.digest = arena_str(&p->op.arena, str_c(u->image_digest));
         p->result.is_local = u->knows_digests && !*u->image_digest;
@@ -189,7 +210,10 @@ static void on_probe_status(struct sched *s, struct pull *p, const struct status
     }
 
     p->op.progress_ms = s->mono_ms;
-    if (p->n_attempts == ATTEMPTS) conclude(p, PULL_UNANSWERED, (struct str){ 0 });
+    if (p->n_attempts < ATTEMPTS) return;
+    conclude(p, PULL_FAILED,
+             str_trim(arena_strf(&s->step.scratch, "The pull was interrupted %d times. %.*s", ATTEMPTS,
+                                 STR_ARG(utf8_cut(u->message, FAILURE_BYTES)))));
 }
 
 /* ---------------- the operation ---------------- */

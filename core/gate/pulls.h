@@ -1,7 +1,8 @@
 /* Brings an image to an agent before a task needs it there, and tells which image its name stands for.
  *
  * Mesos has no call for that. So a pull is an operation whose task, the *probe*, starts the image with the job's login.
- * The container has no network, files or variables, and runs `true` in place of the image's program. mesos-local
+ * The container has no network or variables, and only the files that may be that login,
+ * and runs `true` in place of the image's program. mesos-local
  * creates no container for it.
  *
  * Callers ask again until the pull has ended, and share it. A new leader ends the pulls of its predecessor. */

@@ -67,7 +67,11 @@ enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint
         *ret_why = arena_str(&s->step.scratch, problem);
         return GATE_WAITS_FOR_LAUNCH;
     }
+    return gate_check_secrets(s, config, ticket, ret_why);
+}
 
+enum gate_verdict gate_check_secrets(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why)
+{
     struct secret_list secrets = config_plan(config)->secrets;
     if (!secrets.n) return GATE_ALLOWS;
 

@@ -160,7 +160,6 @@ struct replacement {
     const struct task *task;  /* the counted reference behind wish.task */
     struct config *successor; /* the counted reference behind wish.successor */
     struct buf message, why, pull_failure;
-    bool has_read_tag; /* image_refresh() */
     uint64_t ticket;   /* of gate_check_launch() */
     int64_t pulls_ms;  /* earlier pulls do not count, on the monotonic clock; 0: it has asked for none */
     int64_t policy_ms; /* when the policy is checked or the coordinator asked next, on the monotonic clock */

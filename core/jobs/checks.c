@@ -11,6 +11,7 @@
 #include "core/store/job_versions.h"
 #include "core/tasks/creation.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/release_marks.h"
 
 struct str command_user(const struct command *c)
 {
@@ -68,9 +69,18 @@ static bool features_accept(struct command *c, const struct api_task_config *tas
     return true;
 }
 
+/* A caller must not name an image past -trusted_images. A deployment adds the job's marks afterwards. */
+static void drop_marks(struct command *c, struct api_task_config *task)
+{
+    struct release_marks marks = task_marks(task);
+    if (marks.image_id.p || marks.image_digest.p || marks.forced_by.p)
+        task_set_marks(task, (struct release_marks){ 0 }, c->a);
+}
+
 /* An update can create a job. One that exists stays manageable after its environment was disallowed. */
 bool task_accept(struct command *c, struct api_task_config *task, int32_t instance_count)
 {
+    drop_marks(c, task);
     struct validation v = validation_for(c);
     if (!validate_task(&v, task, instance_count) ||
         !(job_exists(c->s, task->job) || validate_environment(&v, task->job)))
@@ -90,6 +100,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
         command_fail_blank(c);
         return NULL;
     }
+    drop_marks(c, job->task_config);
     struct validation v = validation_for(c);
     if (!validate_job(&v, job)) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s%.*s", prefix, STR_ARG(v.message));

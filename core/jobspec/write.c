@@ -1,13 +1,15 @@
 /* Writes job files. The short format is used only after reading it back has shown that nothing is lost. */
 #include "core/jobspec/field.h"
+#include "core/thrift/release_marks.h"
 
 static struct str write_compact(const struct api_job_configuration *job, enum jobspec_format format, struct arena *a)
 {
     struct buf json = { 0 };
+    struct api_job_configuration shown = job_without_marks(job, a);
     if (format == JOBSPEC_SHORT)
-        short_format_write(&json, job, a);
+        short_format_write(&json, &shown, a);
     else
-        long_format_write(&json, job, a);
+        long_format_write(&json, &shown, a);
     return move_to_arena(&json, a);
 }
 
@@ -23,8 +25,8 @@ static bool reads_back(const struct node *root, const struct api_job_configurati
     struct jobspec_report report = { .arena = &a };
     struct jobspec again;
 
-    struct api_job_configuration expected = *job;
-    struct api_task_config task = *job->task_config;
+    struct api_job_configuration expected = job_without_marks(job, &a);
+    struct api_task_config task = *expected.task_config;
     expected.task_config = &task;
     if (format == JOBSPEC_SHORT) jobspec_omit_chosen_owner(&task, &a);
 

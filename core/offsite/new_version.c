@@ -4,7 +4,6 @@
 
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
-#include "core/record/images.h"
 #include "core/record/record.h"
 
 /* Checks the deployment as a dry run. Returns the job as it would be stored, or NULL with an error in the response. */
@@ -38,11 +37,8 @@ static const char *deploy(struct sched *s, const struct api_volume_transfer *t, 
     /* Replace the waiting task without an update, whose rollback would start the old version on the new volume. */
     struct api_deploy_request request = { .description = job, .message = STR("Restored from a dump") };
     THRIFT_SET(&request, start_empty, true);
-
-    /* A stopped job that the file leaves unchanged keeps the image that has loaded the dump. */
-    struct change_terms terms = { .image = job_has_config(s, job->task_config) ? job_image(s, job->key, c.a) : NULL };
     if (restarts) job_stop(&c, job->key, request.message);
-    if (c.response->response_code == API_RESPONSE_CODE_OK) deployment_apply(&c, &request, terms);
+    if (c.response->response_code == API_RESPONSE_CODE_OK) deployment_apply(&c, &request, (struct change_terms){ 0 });
     return deployment_error(c.response, c.a).p;
 }
 

@@ -40,8 +40,7 @@ struct lock_claim {
     /* Of a release. */
     const struct api_release *release;
     bool is_repair;
-    bool stops_data;        /* it is changing a service with data, or is about to */
-    struct str own_restart; /* the id of a restart that is a part of it; may be unset */
+    bool stops_data; /* it is changing a service with data, or is about to */
 
     /* Of other work. */
     bool is_on_service;      /* the key is that of a service, and not of a cron job or a shared directory */

@@ -5,9 +5,8 @@
 #include "core/record/record_impl.h"
 #include "core/store/feature_records.h"
 #include "core/tasks/availability.h"
-#include "core/tasks/launch_failures.h"
 #include "core/tasks/tasks.h"
-#include "core/thrift/job_key.h"
+#include "core/thrift/release_marks.h"
 
 enum { EXAMINED_TASKS = 16 }; /* of one job, both active and terminal */
 
@@ -73,11 +72,11 @@ static const struct api_stored_job_version *present_version(const struct sched *
     return j && j->record ? store_job_version(s->store, key, j->record->release) : NULL;
 }
 
-/* The version whose image a task with this config runs; NULL: none, as for a job outside applications. */
+/* For a config without an image, which release 0.10 stored with its version. NULL: there is none. */
 static const struct api_stored_job_version *version_of(const struct sched *s, const struct config *config)
 {
     const struct api_task_config *task = config->api;
-    const struct job *j = config_plan(config)->in_docker ? store_job(s->store, task->job) : NULL;
+    const struct job *j = store_job(s->store, task->job);
     if (!j || !store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, j->text)) return NULL;
 
     const struct api_stored_job_version *present = present_version(s, task->job);
@@ -94,118 +93,24 @@ static const struct api_stored_job_version *version_of(const struct sched *s, co
     return str_eq(image_name(present->job->task_config), image_name(task)) ? present : NULL;
 }
 
-void version_set_image(struct sched *s, const struct api_stored_job_version *stored,
-                       const struct api_resolved_image *image)
+struct api_resolved_image *version_image(const struct api_stored_job_version *v, struct arena *a)
 {
-    if (!stored->image && !image) return;
-    if (stored->image && image && thrift_compare(&api_resolved_image_desc, stored->image, image) == 0) return;
-
-    struct api_stored_job_version *v = thrift_clone(&api_stored_job_version_desc, stored, &s->step.scratch);
-    v->image = image ? thrift_clone(&api_resolved_image_desc, image, &s->step.scratch) : NULL;
-    s->step.bytes += store_job_version_bytes(s->store, stored);
-    version_store(s, v);
-    job_changed(s, v->job->key);
+    struct release_marks marks = task_marks(v->job->task_config);
+    struct api_resolved_image image = { .id = marks.image_id, .digest = marks.image_digest };
+    if (!image.id.n && v->image) image = (struct api_resolved_image){ .id = v->image->id, .digest = v->image->digest };
+    return image.id.n ? thrift_clone(&api_resolved_image_desc, &image, a) : NULL;
 }
 
 struct api_resolved_image *job_image(const struct sched *s, const struct api_job_key *key, struct arena *a)
 {
-    const struct api_stored_job_version *v = present_version(s, key);
-    return v && v->image ? thrift_clone(&api_resolved_image_desc, v->image, a) : NULL;
+    const struct api_stored_job_version *v = store_job_version(s->store, key, record_load(s, key, a)->release);
+    return v ? version_image(v, a) : NULL;
 }
 
-void job_set_image(struct sched *s, const struct api_job_key *key, const struct api_resolved_image *image)
+struct api_resolved_image job_present_image(const struct sched *s, const struct api_job_key *key, struct arena *a)
 {
-    const struct api_stored_job_version *v = present_version(s, key);
-    if (v) version_set_image(s, v, image);
-}
-
-/* ---------------- releases ---------------- */
-
-static const struct api_release_job *release_job_of(const struct api_feature_record *r, const struct api_job_key *key)
-{
-    const struct api_release *release = r && r->release ? r->release->info : NULL;
-    for (uint32_t i = 0; release && i < release->n_jobs; i++)
-        if (release->jobs[i].key && job_key_eq(release->jobs[i].key, key)) return &release->jobs[i];
-    return NULL;
-}
-
-/* A job for which the release has resolved the name, if possible no batch job; NULL: none. */
-static const struct api_release_job *resolved_by(const struct sched *s, const struct api_feature_record *r,
-                                                 struct str name)
-{
-    const struct api_release_job *found = NULL;
-    const struct api_feature_record *stored = store_record(s->store, API_RECORD_KIND_RELEASE_REQUEST, r->key);
-    const struct api_release_request *request = stored ? stored->release_request : NULL;
-    for (uint32_t i = 0; request && i < request->n_jobs; i++) {
-        const struct api_job_configuration *job = request->jobs[i].description;
-        if (!job || !job->key || !job->task_config || !str_eq(image_name(job->task_config), name)) continue;
-        const struct api_release_job *j = release_job_of(r, job->key);
-        if (j && j->image_id.n && (!found || found->action == API_RELEASE_ACTION_RUN)) found = j;
-    }
-    return found;
-}
-
-/* Whether the last release that has resolved the name has not succeeded, and found another image than this one. */
-static bool tag_is_tainted(const struct sched *s, struct str name, struct str id)
-{
-    int64_t latest_ms = INT64_MIN;
-    bool is_tainted = false;
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));) {
-        const struct api_release *release = r->release ? r->release->info : NULL;
-        if (!release || release->reverts_to || release->created_ms < latest_ms) continue;
-        const struct api_release_job *j = resolved_by(s, r, name);
-        if (!j) continue;
-
-        /* A release that has only kept this image has not looked at the tag. */
-        bool is_same = str_eq(j->image_id, id);
-        if (is_same && (j->action == API_RELEASE_ACTION_RUN || str_eq(j->previous_image_id, id))) continue;
-        latest_ms = release->created_ms;
-        is_tainted = !is_same && release->state != API_RELEASE_STATE_SUCCEEDED;
-    }
-    return is_tainted;
-}
-
-/* The record of the current release of the job's application; NULL: it has none. */
-static const struct api_feature_record *current_release_of(const struct sched *s, const struct api_job_key *key,
-                                                           struct arena *a)
-{
-    const struct api_feature_record *r =
-        store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(key, a));
-    if (!r || !r->member || !job_key_valid(r->member->application)) return NULL;
-    struct str application = job_key_text(r->member->application, a);
-    r = store_record(s->store, API_RECORD_KIND_APPLICATION, application);
-    if (!r || !r->application) return NULL;
-    return store_record(s->store, API_RECORD_KIND_RELEASE,
-                        arena_strf(a, "%s/%d", application.p, r->application->current));
-}
-
-static bool release_has_image(const struct api_feature_record *r, struct str id)
-{
-    const struct api_release *release = r && r->release ? r->release->info : NULL;
-    for (uint32_t i = 0; release && i < release->n_jobs; i++)
-        if (str_eq(release->jobs[i].image_id, id)) return true;
-    return false;
-}
-
-/* Whether it is no revert, and no release has followed it. */
-static bool is_newest_file(struct sched *s, const struct api_release *release)
-{
-    struct arena *a = &s->step.scratch;
-    const struct api_feature_record *r =
-        store_record(s->store, API_RECORD_KIND_APPLICATION, job_key_text(release->application, a));
-    const struct api_stored_application *app = r ? r->application : NULL;
-    return !release->reverts_to && app && app->n_releases && app->releases[app->n_releases - 1] == release->number;
-}
-
-bool image_is_of_other_release(struct sched *s, const struct api_job_key *key, struct str id)
-{
-    /* A revert, even one that has failed, may have left the current release because of that very image. */
-    const struct api_feature_record *own = current_release_of(s, key, &s->step.scratch);
-    if (release_has_image(own, id) && is_newest_file(s, own->release->info)) return false;
-
-    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, API_RECORD_KIND_RELEASE, r));)
-        if (release_has_image(r, id)) return true;
-    return false;
+    const struct api_resolved_image *image = job_image(s, key, a);
+    return image ? *image : (struct api_resolved_image){ .id = job_running_image_id(s, key, a) };
 }
 
 /* ---------------- launches ---------------- */
@@ -235,46 +140,18 @@ struct str job_running_image_id(const struct sched *s, const struct api_job_key 
 struct launch_image image_of_launch(const struct sched *s, const struct config *config, bool is_one_server,
                                     struct arena *a)
 {
-    const struct api_stored_job_version *v = version_of(s, config);
-    if (!v) return (struct launch_image){ 0 };
-    return image_locate(image_name(config->api), v->image, is_one_server, a);
-}
+    if (!config_plan(config)->in_docker) return (struct launch_image){ 0 };
 
-bool image_note_gone(struct sched *s, const struct config *config)
-{
-    const struct api_stored_job_version *v = version_of(s, config);
-    if (!v || !v->image || !v->image->id.n) return false;
-    if (tag_is_tainted(s, image_name(config->api), v->image->id)) return false;
-
-    version_set_image(
-        s, v, &(struct api_resolved_image){ .lost_id = v->image->lost_id.n ? v->image->lost_id : v->image->id });
-    return true;
-}
-
-/* A version has no image if no agent could be asked, if its image is gone, or if release 0.9 has stored it. */
-static void adopt_image(struct sched *s, const struct task *t, const struct status_update *u)
-{
-    const struct api_stored_job_version *v = version_of(s, t->config);
-    if (!v || (v->image && v->image->id.n)) return;
-    if (config_plan(t->config)->always_pulls || image_name_is_exact(image_name(t->config->api))) return;
-
-    struct api_resolved_image image = { .id = str_c(u->image_id) };
-    if (*u->image_digest) image.digest = str_c(u->image_digest);
-    if (v->image && !str_eq(v->image->lost_id, image.id)) image.lost_id = v->image->lost_id;
-    version_set_image(s, v, &image);
+    struct release_marks marks = task_marks(config->api);
+    struct api_resolved_image own = { .id = marks.image_id, .digest = marks.image_digest };
+    const struct api_stored_job_version *v = own.id.n ? NULL : version_of(s, config);
+    return image_locate(image_name(config->api), v ? v->image : &own, is_one_server, a);
 }
 
 void images_note_status(struct sched *s, const struct status_update *u)
 {
-    bool is_gone = launch_failed_to_pull(u) && pull_failure_is_final(u->message);
-    const struct task *t = is_gone || *u->image_id ? store_task(s->store, u->task_id) : NULL;
+    const struct task *t = *u->image_id ? store_task(s->store, u->task_id) : NULL;
     if (!t || !config_plan(t->config)->in_docker || task_image_id(t).p) return;
-    if (!store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text)) return;
-    if (is_gone) {
-        (void)image_note_gone(s, t->config);
-        return;
-    }
-
-    adopt_image(s, t, u);
-    task_set_image_id(s, t, str_c(u->image_id));
+    if (store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text))
+        task_set_image_id(s, t, str_c(u->image_id));
 }

@@ -51,7 +51,8 @@ struct change_terms {
     struct api_metadata *metadata;
     uint32_t n_metadata;
     struct api_resolved_image *image; /* NULL: the name is not resolved */
-    bool image_is_binding;            /* also if no task is replaced; the job would otherwise keep its image */
+    bool has_image;                   /* `image` replaces the one that the job has for its name */
+    int32_t forced_by;                /* the release that replaces the tasks in any case; 0: none */
 
     int32_t reverts_to;              /* the stored version that it restores; 0: it is no revert */
     int32_t kept_version;            /* the stored version that it scales or starts; 0: it makes a new one */
@@ -122,8 +123,6 @@ int32_t version_ensure(struct sched *s, const struct api_job_key *key);
 void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source);
 
 bool version_has_config(const struct api_stored_job_version *v, const struct api_task_config *task);
-/* The same for the job's present version. */
-bool job_has_config(struct sched *s, const struct api_task_config *task);
 /* Whether two jobs are the same, apart from their number of instances. */
 bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
 /* Release 0.2.0 stored each scaling as a version, with the update settings of whichever version came before. Returns

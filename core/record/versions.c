@@ -26,13 +26,6 @@ bool version_has_config(const struct api_stored_job_version *v, const struct api
     return thrift_compare(&api_task_config_desc, v->job->task_config, task) == 0;
 }
 
-bool job_has_config(struct sched *s, const struct api_task_config *task)
-{
-    const struct api_stored_job_version *v =
-        store_job_version(s->store, task->job, record_load(s, task->job, &s->step.scratch)->release);
-    return v && version_has_config(v, task);
-}
-
 bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job)
 {
     if (!job->task_config || v->job->cron_schedule.n != job->cron_schedule.n) return false;

@@ -9,8 +9,10 @@
 #include "core/operation/migrations.h"
 #include "core/routes/routes.h"
 #include "core/sched/read.h"
+#include "core/status/problems.h"
 #include "core/status/status.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/release_marks.h"
 
 #include <assert.h>
 
@@ -30,9 +32,8 @@ struct admission {
     struct route_list routes[LIMIT_RELEASE_JOBS];
     struct str rejections[LIMIT_RELEASE_JOBS], warnings[LIMIT_RELEASE_JOBS];
     uint32_t n_rejections, n_warnings;
-    struct str stale;      /* a sentence on the first job that `force` might change; may be unset */
-    struct str not_pulled; /* a sentence on the first image that `force` cannot pull; may be unset */
-    struct str restarted;  /* the names of the unchanged services that it restarts; may be unset */
+    struct str stale;     /* a sentence on the first job that `force` might change; may be unset */
+    struct str restarted; /* the names of the unchanged services that it restarts; may be unset */
 };
 
 /* ---------------- the form of the request ---------------- */
@@ -150,16 +151,6 @@ static bool fits_release(struct command *c, struct admission *m, uint32_t at)
     return !job_is_batch(job->description) || limit_to_one_run(c, m, at);
 }
 
-/* Whether the job is as an earlier release had it. The size of a service or a cron job is ignored: the deployment
- * compares that with the running job. */
-static bool is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job)
-{
-    if (!released) return false;
-    struct api_job_configuration before = *released->description;
-    if (!job_is_batch(job)) before.instance_count = job->instance_count;
-    return jobspec_job_equivalent(&before, job);
-}
-
 static void add_warning(struct admission *m, struct str job, const char *text)
 {
     if (m->n_warnings < LIMIT_RELEASE_JOBS)
@@ -189,10 +180,11 @@ static bool last_outcome_is_unknown(struct sched *s, const struct api_job_key *j
 static void note_deployment(struct command *c, struct admission *m, struct api_deploy_request *job,
                             const struct deployment *d)
 {
-    /* Store the config exactly as the tasks will have it, so that getTaskReleases can match each task to its
-     * release. */
+    /* Store the config as the tasks will have it, apart from its marks, so that getTaskReleases can match each task to
+     * its release. */
     struct api_job_configuration valid = *d->job;
     valid.task_config = (struct api_task_config *)d->update.config->api;
+    valid = job_without_marks(&valid, c->a);
     job->description = thrift_clone(&api_job_configuration_desc, &valid, &m->read.arena);
 
     struct api_release_job *j = &m->found.jobs[m->found.n_jobs - 1];
@@ -200,22 +192,25 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     const struct api_deploy_request *released = request_job(request_find(c->s, app, m->compared), j->key);
     j->action = release_action_of(d->job, d->action, d->settings_version != NULL);
     if (m->is_plan) release_compare_job(j, released, job, &m->read.arena);
-    if (!is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
+    if (!job_is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
 
-    if (m->request->force && !m->not_pulled.p)
-        m->not_pulled = arena_str(&m->read.arena, str_c(image_why_not_pulled(c->s, job->description->task_config)));
     if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)
         note_force(c->s, m, job->description);
-    if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && is_as_released(released, job->description) &&
+    if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && job_is_as_released(released, job->description) &&
         job_is_database(c->s, j->key))
         command_warn(c, STR("the database has another version than its release, and this file takes it back"));
 
     /* Repeat a batch job whose outcome is unknown, such as a migration that is newer than the restored data. */
     if (j->action == API_RELEASE_ACTION_RUN && last_outcome_is_unknown(c->s, j->key)) m->has_changes = true;
 
+    /* The release takes the tag's image for a service whose own is gone. */
+    if (job->even_if_blocked && problem_of(c->s, PROBLEM_IMAGE_GONE, job_key_text(j->key, c->a))) m->has_changes = true;
+
     /* No other batch job counts as a change. None takes quota from later jobs, since it ends before they begin. */
     if (j->action == API_RELEASE_ACTION_RUN) return;
     if (j->action != API_RELEASE_ACTION_NONE || job_why_busy(c->s, j->key)) m->has_changes = true;
+    if (j->action == API_RELEASE_ACTION_NONE && m->request->force && job_is_restarted_by_force(c->s, job->description))
+        j->action = API_RELEASE_ACTION_UPDATE;
     usage_add(&m->quota_taken, deployment_quota_change(d, c), 1);
 }
 
@@ -421,7 +416,6 @@ static void make_release(struct command *c, struct admission *m, const struct ap
         command_note(c, arena_strf(c->a, "--force %s these unchanged services: %s.",
                                    m->is_plan ? "would restart" : "restarts", m->restarted.p)
                             .p);
-    if (m->not_pulled.p) command_note(c, m->not_pulled.p);
     release_note_lock(c, r, m->request);
     if (m->is_plan) {
         release_add_stops(c->s, r, m->request, c->a);

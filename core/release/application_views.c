@@ -5,6 +5,7 @@
 #include "core/record/record.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
+#include "core/thrift/release_marks.h"
 
 enum {
     JOBS_PER_BATCH = 100, /* listApplications reads only their last announced states */
@@ -145,7 +146,8 @@ struct timeline {
     struct {
         int32_t number;
         int64_t since_ms;
-        struct api_stored_job_version version;
+        const struct api_deploy_request *request;
+        struct str image_id;
     } v[LIMIT_RELEASES];
     uint32_t n;
 };
@@ -166,17 +168,27 @@ static void read_timeline(struct sched *s, const struct api_stored_application *
 
         ret->v[ret->n].number = app->releases[i];
         ret->v[ret->n].since_ms = j->started_ms;
-        ret->v[ret->n++].version = version_of_request(request);
+        ret->v[ret->n].image_id = j->image_id;
+        ret->v[ret->n++].request = request;
     }
+}
+
+/* Whether a release has given the job this image. A config or a release without one fits any. */
+static bool has_image(struct str id, const struct api_task_config *task)
+{
+    struct str own = task_marks(task).image_id;
+    return !id.n || !own.n || str_eq(id, own);
 }
 
 /* The newest release with the job's configuration; 0: none. The application's current release is preferred to later,
  * failed ones. */
-static int32_t release_of_job(const struct timeline *line, const struct api_job_configuration *job, int32_t current)
+static int32_t release_of_job(struct sched *s, const struct timeline *line, const struct api_job_configuration *job,
+                              int32_t current)
 {
     int32_t found = 0;
     for (uint32_t i = 0; i < line->n; i++) {
-        if (!version_matches(&line->v[i].version, job)) continue;
+        if (!job_matches_request(s, job, line->v[i].request) || !has_image(line->v[i].image_id, job->task_config))
+            continue;
         found = line->v[i].number;
         if (found == current && !job_is_batch(job)) break;
     }
@@ -228,7 +240,7 @@ static void describe_job(struct sched *s, const struct api_stored_application *a
     struct timeline line;
     struct api_job_configuration job = record_job(s, r);
     read_timeline(s, app, out->key, &line);
-    int32_t release = release_of_job(&line, &job, app->current);
+    int32_t release = release_of_job(s, &line, &job, app->current);
     if (release) THRIFT_SET(out, release, release);
     out->note = job_note(s, app, r, release, a);
 }
@@ -285,6 +297,7 @@ struct tracing {
         bool is_in[LIMIT_RELEASES]; /* by the index in the timeline */
     } configs[TRACED_CONFIGS];
     uint32_t n_configs;
+    struct arena *arena;
 };
 
 /* Returns which releases of the timeline have this config, and caches the result. NULL: the cache is full. */
@@ -296,8 +309,12 @@ static const bool *releases_of_config(struct tracing *k, const struct config *co
 
     k->configs[k->n_configs].config = config;
     bool *is_in = k->configs[k->n_configs++].is_in;
+    struct api_task_config unmarked = *config->api;
+    task_set_marks(&unmarked, (struct release_marks){ 0 }, k->arena);
     for (uint32_t i = 0; i < k->line.n; i++)
-        is_in[i] = thrift_compare(&api_task_config_desc, k->line.v[i].version.job->task_config, config->api) == 0;
+        is_in[i] =
+            has_image(k->line.v[i].image_id, config->api) &&
+            thrift_compare(&api_task_config_desc, k->line.v[i].request->description->task_config, &unmarked) == 0;
     return is_in;
 }
 
@@ -340,7 +357,7 @@ void cmd_get_task_releases(struct command *c)
     out->application = thrift_clone(&api_job_key_desc, member->application, c->a);
     out->releases_keys = ARENA_ARRAY(c->a, struct str, (size_t)2 * TRACED_TASKS);
     out->releases = ARENA_ARRAY(c->a, int32_t, (size_t)2 * TRACED_TASKS);
-    struct tracing k = { 0 };
+    struct tracing k = { .arena = c->a };
     read_timeline(c->s, application_load(c->s, member->application), key, &k.line);
     trace_tasks(c, &k, j, store_job_previous(j, NULL));
     trace_tasks(c, &k, j, store_job_last_terminal(j));

@@ -4,7 +4,7 @@
 #include "core/deploy/deployment.h"
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
-#include "core/restart/restart.h"
+#include "core/record/images.h"
 #include "core/sched/long_command.h"
 #include "core/store/update_status.h"
 #include "core/tasks/update_configs.h"
@@ -44,16 +44,6 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
         return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
                       "has returned to the version that it had; --keep-data-jobs leaves it there");
 
-    /* Instances whose config has not changed may have been started with the release's image. */
-    if (image_must_return(s, j)) {
-        if (!image_can_return(s, j))
-            return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
-                          "has its earlier version, but its tag names a newer image");
-        if (restart_running(store_job(s->store, j->key)))
-            (void)restart_abort(s, j->key, STR("because a release restarts the job"));
-        return forward_restart(s, x, j, image_strays(s, j->key, j->previous_image_id)).p && give_up(s, x, j);
-    }
-
     const char *remark = job_runs_other_version(s, j->key) ? REMARK_RUN_CONTINUES : remark_on_password(s, j);
     return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
 }
@@ -61,6 +51,16 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
 static struct str rollback_message(struct sched *s, const struct execution *x)
 {
     return arena_strf(&s->step.scratch, "Rollback of release %d", x->release->number);
+}
+
+/* Whether the previous version follows its tag, as with `pull: always`, and would start the release's image again. */
+static bool tag_has_moved(struct sched *s, const struct api_release_job *j)
+{
+    const struct api_stored_job_version *previous = store_job_version(s->store, j->key, j->previous_version);
+    const struct api_task_config *present = job_config(s, j->key);
+    if (!previous || previous->image || !present || !j->image_id.n || !j->previous_image_id.n) return false;
+    return !str_eq(j->image_id, j->previous_image_id) &&
+           str_eq(image_name(previous->job->task_config), image_name(present));
 }
 
 /* Deploys a stored version. With `instances` of 0, the job keeps its size. Returns false if that is rejected. */
@@ -72,10 +72,10 @@ static bool redeploy(struct sched *s, struct execution *x, struct api_release_jo
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = true; /* the job returns to the routes that it had */
     struct api_stored_job_version restored = *v;
-    restored.image = image_to_restore(s, j, v);
+    struct api_resolved_image previous = { .id = j->previous_image_id, .digest = j->previous_image_digest };
+    if (v->info->number == j->previous_version && tag_has_moved(s, j)) restored.image = &previous;
     struct redeployment what = { .job = *v->job,
                                  .version = &restored,
-                                 .image_is_binding = true,
                                  .like = instances ? NULL : record_load(s, j->key, c.a),
                                  .message = rollback_message(s, x),
                                  .is_revert = true,
@@ -178,18 +178,8 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
 }
 
-static bool follow_restart(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    struct str summary;
-    enum api_restart_state state = forward_restart_state(s, j, &summary);
-    if (state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, summary);
-    if (state != API_RESTART_STATE_COMPLETED) return give_up(s, x, j);
-    return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, NULL);
-}
-
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (j->restart_id.p) return follow_restart(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
     if (long_command_of(s, j->key)) return execution_wait(s, x, j->key, STR("It is being changed."));
 
@@ -215,20 +205,6 @@ static bool stop_run(struct sched *s, struct execution *x, struct api_release_jo
         if (job_size(s, store_job(s->store, j->key))) job_kill(s, j->key, rollback_message(s, x), "release", 0);
     }
     return execution_wait(s, x, j->key, STR("It is stopping."));
-}
-
-/* Ends the restart of a job that the release has not changed. */
-static bool stop_restart(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    job_abort_restart(s, j);
-    if (!image_can_return(s, j)) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was not restarted completely");
-
-    /* The release has changed its image, so from here on it is rolled back like a job that was updated. */
-    j->action = API_RELEASE_ACTION_UPDATE;
-    j->state = API_RELEASE_JOB_STATE_DONE;
-    x->is_changed = true;
-    operation_tick_within(&x->op, 1);
-    return false;
 }
 
 /* Stops a job that the release has started. */
@@ -305,15 +281,13 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
 {
     if (!execution_take_turn(s, x)) return false;
 
-    /* From here on, a restart of the job is that of the rollback. */
-    job_abort_restart(s, j);
-    j->restart_id = (struct str){ 0 };
-
-    /* Turn an active update back, instead of starting another one. */
+    /* Turn an active update back, instead of starting another one, unless its old config would get the new image. */
     const struct api_job_update_details *d = job_update_of(s, j);
-    if (d && !update_turned_back(d))
+    bool needs_image = d && tag_has_moved(s, j);
+    if (needs_image) job_steer_update(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, rollback_message(s, x));
+    if (d && !needs_image && !update_turned_back(d))
         job_steer_update(s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, x->release->user, rollback_message(s, x));
-    if (d && update_turned_back(d)) {
+    if (d && !needs_image && update_turned_back(d)) {
         execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
         return follow(s, x, j);
     }
@@ -329,7 +303,8 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
 
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (j->action == API_RELEASE_ACTION_NONE) return stop_restart(s, x, j);
+    if (j->action == API_RELEASE_ACTION_NONE)
+        return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "has not been changed");
     if (j->action == API_RELEASE_ACTION_RUN) return stop_run(s, x, j);
     return j->state == API_RELEASE_JOB_STATE_ROLLING_BACK ? follow(s, x, j) : begin(s, x, j);
 }

@@ -6,7 +6,9 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
 #include "core/jobs/kept_paths.h"
+#include "core/record/images.h"
 #include "core/record/record.h"
+#include "core/thrift/release_marks.h"
 
 static struct str abort_reason(struct command *c)
 {
@@ -66,9 +68,11 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     return NULL;
 }
 
-static struct api_deploy_request request_of_version(const struct api_stored_job_version *v)
+static struct api_deploy_request request_of_version(const struct api_stored_job_version *v, struct arena *a)
 {
-    return (struct api_deploy_request){ .description = v->job,
+    struct api_job_configuration *job = ARENA_NEW(a, struct api_job_configuration);
+    *job = job_without_marks(v->job, a);
+    return (struct api_deploy_request){ .description = job,
                                         .settings = v->settings,
                                         .has_metadata = true,
                                         .metadata = v->metadata,
@@ -95,7 +99,7 @@ static void add_pruned_jobs(struct command *c, const struct api_stored_applicati
                                        STR_ARG(key.name)));
             continue;
         }
-        request->jobs[request->n_jobs++] = request_of_version(v);
+        request->jobs[request->n_jobs++] = request_of_version(v, c->a);
     }
 }
 
@@ -131,14 +135,14 @@ static struct api_release_request revert_request(struct command *c, const struct
 }
 
 /* The present config of a running job with data that the revert would change; NULL for any other job. */
-static const struct api_task_config *data_job_to_change(struct command *c, const struct api_deploy_request *wanted)
+static const struct api_task_config *data_job_to_change(struct command *c, const struct api_release_job *j,
+                                                        const struct api_deploy_request *wanted)
 {
     const struct api_job_key *key = wanted->description->key;
     if (job_is_batch(wanted->description) || !job_has_data(c->s, key)) return NULL;
 
-    const struct api_stored_job_version version = version_of_request(wanted);
     struct api_job_configuration present = record_job(c->s, record_load(c->s, key, c->a));
-    return version_matches(&version, &present) ? NULL : present.task_config;
+    return job_matches_request(c->s, &present, wanted) && !job_gets_other_image(c->s, j) ? NULL : present.task_config;
 }
 
 /* Whether both configs run the same program, whatever their resources are. */
@@ -156,8 +160,11 @@ static void record_present_version(struct command *c, struct api_release_job *j,
     const struct api_stored_job_version *v = store_job_version(c->s->store, j->key, number);
     if (!v) return;
 
+    struct api_resolved_image image = job_present_image(c->s, j->key, c->a);
     j->version = number;
-    request->jobs[request_job(request, j->key) - request->jobs] = request_of_version(v);
+    j->image_id = image.id;
+    j->image_digest = image.digest;
+    request->jobs[request_job(request, j->key) - request->jobs] = request_of_version(v, c->a);
 }
 
 /* Marks the jobs with data that stay, and warns of the others. ret->dataJobs gets those whose program changes. */
@@ -168,7 +175,7 @@ static void review_data_jobs(struct command *c, struct api_release *r, struct ap
     THRIFT_SET(ret, data_jobs, ARENA_ARRAY(c->a, struct api_job_key, r->n_jobs));
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct api_deploy_request *wanted = request_job(request, j->key);
-        const struct api_task_config *present = data_job_to_change(c, wanted);
+        const struct api_task_config *present = data_job_to_change(c, j, wanted);
         if (!present) continue;
 
         if (args->keep_data_jobs && job_is_live(c->s, j->key)) {
@@ -181,7 +188,7 @@ static void review_data_jobs(struct command *c, struct api_release *r, struct ap
         command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
                                    STR_ARG(j->key->name), r->reverts_to));
         data_warn_of_retention(c, wanted->description->task_config);
-        if (!has_same_program(present, wanted->description->task_config))
+        if (!has_same_program(present, wanted->description->task_config) || job_gets_other_image(c->s, j))
             ret->data_jobs[ret->n_data_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, j->key, c->a);
     }
 }
@@ -203,11 +210,10 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
         if (job_is_batch(job)) continue;
         const struct api_release_job *original = release_job(target->info, job->key);
         release_add_job(r, job->key, job->cron_schedule.p ? API_RELEASE_ACTION_SCHEDULE : API_RELEASE_ACTION_UPDATE);
-        r->jobs[r->n_jobs - 1].version =
-            original ? original->version : version_beside_release(c->s, app, r->reverts_to, job->key);
-        if (!original) continue;
-        r->jobs[r->n_jobs - 1].image_id = original->image_id;
-        r->jobs[r->n_jobs - 1].image_digest = original->image_digest;
+        struct api_release_job *j = &r->jobs[r->n_jobs - 1];
+        j->version = original ? original->version : version_beside_release(c->s, app, r->reverts_to, job->key);
+        j->image_id = original ? original->image_id : (struct str){ 0 };
+        j->image_digest = original ? original->image_digest : (struct str){ 0 };
     }
     return draft;
 }
@@ -259,8 +265,8 @@ static void note_mere_abort(struct command *c, const struct api_stored_applicati
 static void mark_unchanged_jobs(struct sched *s, struct api_release *r, const struct api_release_request *request)
 {
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        bool has_image = !j->image_id.n || str_eq(image_at_present(s, j->key).id, j->image_id);
-        if (has_image && job_is_unchanged(s, request_job(request, j->key))) j->action = API_RELEASE_ACTION_NONE;
+        if (!job_gets_other_image(s, j) && job_is_unchanged(s, request_job(request, j->key)))
+            j->action = API_RELEASE_ACTION_NONE;
     }
 }
 

@@ -46,6 +46,13 @@ struct execution *execution_find(const struct sched *s, const struct api_job_key
     return x;
 }
 
+const struct api_release_request *execution_request(struct sched *s, const struct execution *x)
+{
+    const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
+    assert(request);
+    return request;
+}
+
 bool execution_has_begun(const struct execution *x)
 {
     for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
@@ -57,7 +64,7 @@ bool execution_has_changed_job(const struct execution *x)
 {
     for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         bool is_change = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
-        if (j->started_ms && (is_change || j->restart_id.p)) return true;
+        if (j->started_ms && is_change) return true;
     }
     return false;
 }
@@ -83,6 +90,17 @@ bool execution_take_turn(struct sched *s, struct execution *x)
         return false;
     }
     s->releases->is_turn_taken = true;
+    return true;
+}
+
+bool execution_has_capacity(struct sched *s, struct execution *x)
+{
+    enum { JOB_LOOKS = 500 };
+    if (!step_has_capacity(&s->step)) {
+        operation_tick_within(&x->op, 1);
+        return false;
+    }
+    s->step.sla_looks += JOB_LOOKS;
     return true;
 }
 
@@ -201,10 +219,7 @@ static void mark_versions(struct sched *s, const struct api_release *r)
     if (r->reverts_to) return;
 
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (!j->version || (r->failure && j->action == API_RELEASE_ACTION_NONE)) continue;
-
-        /* The release has changed only the image, so the version is still that of the release before. */
-        if (r->failure && j->version == j->previous_version) continue;
+        if (!j->version || (r->failure && j->version == j->previous_version)) continue;
 
         /* A job that stays for the sake of its data, or because it was down, may run with no other version. */
         bool must_stay = j->state == API_RELEASE_JOB_STATE_KEPT && (j->was_down || job_has_data(s, j->key));
@@ -240,7 +255,6 @@ static void conclude(struct sched *s, struct execution *x)
     r->finished_ms = s->wall_ms;
     if (!r->failure) {
         r->state = API_RELEASE_STATE_SUCCEEDED;
-        images_record(s, x);
         app->current = r->number;
         app->failed = 0;
         app->is_mixed = false;
@@ -249,7 +263,6 @@ static void conclude(struct sched *s, struct execution *x)
         if (has_failed_rollback(r)) app->failed = r->number;
     } else {
         r->state = API_RELEASE_STATE_FAILED;
-        if (r->failure->is_deployed) images_record(s, x);
         app->failed = r->number;
     }
 
@@ -276,7 +289,6 @@ static void leave_jobs(struct sched *s, struct execution *x, enum batch_jobs bat
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) continue;
         if (j->action != API_RELEASE_ACTION_RUN) {
-            job_abort_restart(s, j);
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
         } else if (batch_jobs == SPARE_BATCH_JOBS) {
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
@@ -507,6 +519,11 @@ static bool await_earlier_runs(struct sched *s, struct operation *op)
     return execution_await_earlier_work(s, x) || execution_is_turned_back(x);
 }
 
+static bool check_secrets(struct sched *s, struct operation *op)
+{
+    return secrets_check(s, execution_of(op));
+}
+
 static bool check_images(struct sched *s, struct operation *op)
 {
     return images_check(s, execution_of(op));
@@ -568,16 +585,9 @@ static bool finish(struct sched *s, struct operation *op)
 /* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
  * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
-    { .run = await_earlier_runs },
-    { .run = check_images },
-    { .run = deploy_jobs },
-    { .run = confirm_services },
-    { .run = stop_other_jobs },
-    { .run = confirm_stops },
-    { .run = roll_back },
-    { .run = confirm_rollback },
-    { .run = finish },
-    { .run = NULL },
+    { .run = await_earlier_runs }, { .run = check_secrets },   { .run = check_images },  { .run = deploy_jobs },
+    { .run = confirm_services },   { .run = stop_other_jobs }, { .run = confirm_stops }, { .run = roll_back },
+    { .run = confirm_rollback },   { .run = finish },          { .run = NULL },
 };
 
 /* ---------------- the operation ---------------- */

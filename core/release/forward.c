@@ -4,7 +4,7 @@
 #include "core/deploy/deployment.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
-#include "core/restart/restart.h"
+#include "core/record/images.h"
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"
 #include "core/status/status.h"
@@ -13,18 +13,9 @@
 #include "core/thrift/job_options.h"
 #include "core/update/engine.h"
 
-#include <assert.h>
-
 /* For which a new service is watched before the next job begins. The client uses the same time for a file without an
  * application. */
 enum { STARTUP_MS = 5000 };
-
-static const struct api_release_request *request_of(struct sched *s, const struct execution *x)
-{
-    const struct api_release_request *request = request_find(s, x->release->application, x->release->number);
-    assert(request);
-    return request;
-}
 
 static void note_failure(struct sched *s, struct execution *x, const struct api_release_job *j, const char *reason,
                          struct str details)
@@ -98,7 +89,7 @@ static bool revert_keeps_size(struct sched *s, const struct execution *x, const 
     if (!j->previous_instances) return false;
 
     const struct api_release_request *replaced = request_find(s, x->release->application, x->release->replaces);
-    if (request_of(s, x)->keep_instances || (replaced && replaced->keep_instances)) return true;
+    if (execution_request(s, x)->keep_instances || (replaced && replaced->keep_instances)) return true;
 
     /* Do not mistake the size that a failed update has left for a user's choice. */
     struct job_versions all = store_job_versions(s->store, j->key);
@@ -146,9 +137,8 @@ static void submit_revert(struct command *c, const struct execution *x, const st
     struct api_stored_job_version version = version_of_request(wanted);
     version.info = &(struct api_job_version){ .number = j->version ? j->version : j->previous_version };
     deny_surge_to_worker(c, &version);
-    version.image = image_to_deploy(c->s, x, j, wanted->description->task_config);
+    version.image = &(struct api_resolved_image){ .id = j->image_id, .digest = j->image_digest };
     struct redeployment what = { .job = *wanted->description,
-                                 .image_is_binding = version.image || j->image_remark.n,
                                  .version = &version,
                                  .message = version_message(x->release, c->a),
                                  .is_revert = true,
@@ -175,14 +165,18 @@ static void submit(struct command *c, const struct execution *x, const struct ap
 {
     struct api_deploy_request *request = thrift_clone(&api_deploy_request_desc, wanted, c->a);
     request->message = version_message(x->release, c->a);
-    if (request_of(c->s, x)->keep_instances) request_keep_size(c->s, request);
+    if (execution_request(c->s, x)->keep_instances) request_keep_size(c->s, request);
 
-    /* With `force`, a job gets the image even if it is otherwise unchanged, unless that would need an outage. */
     const struct api_job_configuration *job = wanted->description;
-    bool takes_image = !job_is_live(c->s, j->key) || job->cron_schedule.p || job_is_restarted_by_force(c->s, job);
-    deployment_apply(c, request,
-                     (struct change_terms){ .image = image_to_deploy(c->s, x, j, job->task_config),
-                                            .image_is_binding = request_of(c->s, x)->force && takes_image });
+    struct change_terms terms = { 0 };
+    if (execution_request(c->s, x)->force && job_is_restarted_by_force(c->s, job)) terms.forced_by = x->release->number;
+
+    /* A job with `pull: always` follows its tag. */
+    struct api_resolved_image image = { .id = j->image_id, .digest = j->image_digest };
+    bool follows_tag = task_always_pulls(c->s, job->task_config);
+    terms.has_image = follows_tag ? execution_request(c->s, x)->force : image.id.n || j->image_remark.n;
+    if (image.id.n && !follows_tag) terms.image = thrift_clone(&api_resolved_image_desc, &image, c->a);
+    deployment_apply(c, request, terms);
 }
 
 static void note_previous(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -190,8 +184,11 @@ static void note_previous(struct sched *s, struct execution *x, struct api_relea
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
     j->newest_version = r->newest_release;
     if (record_is_at_zero(r)) j->previous_version = r->release;
-    if (record_is_at_zero(r) || job_is_live(s, j->key)) image_note_previous(s, x, j);
     if (!job_is_live(s, j->key)) return;
+
+    struct api_resolved_image image = job_present_image(s, j->key, &x->op.arena);
+    j->previous_image_id = image.id;
+    j->previous_image_digest = image.digest;
     j->previous_version = r->release;
     j->previous_instances = r->instances;
 }
@@ -223,12 +220,10 @@ static bool was_interrupted(struct sched *s, const struct execution *x, const st
            end->last_modified_timestamp_ms >= x->release->created_ms;
 }
 
-static bool complete(struct sched *s, struct execution *x, struct api_release_job *j);
-
 /* Deploys the job, and records that in the release. Both are one transaction, so no leader begins a job twice. */
 static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     if (!wanted) return forward_fail(s, x, j, "Its configuration is not stored.", (struct str){ 0 });
 
     struct command c = release_command(s, x->release->user);
@@ -253,14 +248,13 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     /* A large job gets its version in a later step. */
     j->version = 0;
     if (!c.deferred) note_version(s, x, j);
-    if (applied->update && !applied->in_place) image_prepare_rollback(s, j, wanted->description->task_config);
 
     /* Follow even an unchanged job if its update was just aborted: an instance that the update has stopped has yet to
      * return. */
     if (was_updating && j->action == API_RELEASE_ACTION_NONE) j->action = API_RELEASE_ACTION_UPDATE;
 
     if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE || was_updating) return false;
-    return complete(s, x, j);
+    return succeed(s, x, j);
 }
 
 static bool keep(struct sched *s, struct execution *x, struct api_release_job *j, const char *remark)
@@ -311,7 +305,7 @@ void forward_interrupt(struct sched *s, const struct execution *x, const struct 
     if (!job || !job->active_update || member_of_other(s, x->release->application, j->key)) return;
 
     /* Let a job with data return to the version that has run on its files, unless that is blocked. */
-    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     bool is_urgent = (wanted && wanted->even_if_blocked) || job_is_blocked(s, j->key);
     if (update_turned_back(job->active_update) && job_has_data(s, j->key) && !is_urgent) return;
 
@@ -333,7 +327,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     bool stops = j->action == API_RELEASE_ACTION_STOP;
     if (member_of_other(s, r->application, j->key)) {
         if (r->reverts_to || stops) return keep(s, x, j, "stays as it is, because another application has adopted it");
-        if (!request_of(s, x)->adopt)
+        if (!execution_request(s, x)->adopt)
             return forward_fail(s, x, j, "Another application has taken it.", (struct str){ 0 });
     }
 
@@ -351,91 +345,10 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     }
 
     if (!execution_has_lock(s, x)) return false;
-    if ((j->action != API_RELEASE_ACTION_NONE || request_of(s, x)->force) && !execution_may_stop(s, x, j)) return false;
+    if (j->action != API_RELEASE_ACTION_NONE && !execution_may_stop(s, x, j)) return false;
 
-    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);
-}
-
-/* ---------------- restarting ---------------- */
-
-static bool has_task_from_before(const struct job *job, int64_t ms)
-{
-    const struct task *t = NULL;
-    for (int i = 0; job && i < LIMIT_STATUS_LOOKS && (t = store_job_previous(job, t)); i++)
-        if (t->slave_id.p && !t->is_extra && !task_is_leaving(t) && t->events[0].timestamp_ms < ms) return true;
-    return false;
-}
-
-struct str forward_restart(struct sched *s, struct execution *x, struct api_release_job *j, struct ranges instances)
-{
-    struct command c = release_command(s, x->release->user);
-    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
-    struct api_restart_settings settings = { .has_even_if_blocked = true,
-                                             .even_if_blocked = wanted && wanted->even_if_blocked };
-    struct api_restart_job_args args = { .job = j->key, .settings = &settings };
-    if (instances.n) THRIFT_SET(&args, instances, ARENA_ARRAY(c.a, int32_t, (size_t)ranges_count(&instances)));
-    for (const struct api_range *range = instances.v; range < instances.v + instances.n; range++)
-        for (int32_t id = range->first; id <= range->last; id++) args.instances[args.n_instances++] = id;
-
-    restart_start(&c, &args);
-    struct str error = deployment_error(c.response, c.a);
-    if (error.p) return error;
-
-    j->restart_id = arena_str(&x->op.arena, c.response->result->job_restart->id);
-    x->is_changed = true;
-    execution_review_lock(s, x);
-    return (struct str){ 0 };
-}
-
-enum api_restart_state forward_restart_state(struct sched *s, const struct api_release_job *j, struct str *ret_summary)
-{
-    struct api_job_status_result *status = ARENA_NEW(&s->step.scratch, struct api_job_status_result);
-    restart_describe(s, record_load(s, j->key, &s->step.scratch), status, &s->step.scratch);
-    *ret_summary = status->restart_summary;
-    for (const struct api_job_restart *r = status->restarts; r < status->restarts + status->n_restarts; r++)
-        if (str_eq(r->id, j->restart_id)) return r->state;
-    return API_RESTART_STATE_ABORTED;
-}
-
-/* For a job whose deployment has succeeded. With `force`, a service whose tasks it has not replaced is restarted. A
- * revert restarts the instances that have the right config, but another image. */
-static bool complete(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    const struct api_deploy_request *wanted = request_of(s, x)->force ? request_job(request_of(s, x), j->key) : NULL;
-    const struct job *job = store_job(s->store, j->key);
-    bool is_forced =
-        wanted && job_is_restarted_by_force(s, wanted->description) && has_task_from_before(job, j->started_ms);
-    struct ranges strays = { 0 };
-    if (x->release->reverts_to && !job_has_data(s, j->key) && has_task_from_before(job, j->started_ms))
-        strays = image_strays(s, j->key, j->image_id);
-    if (!is_forced && !strays.n) {
-        /* A new image is a change that a rollback must undo, also if no task had to be restarted for it. */
-        if (j->action == API_RELEASE_ACTION_NONE && image_has_changed(j) && job && job->cron)
-            j->action = API_RELEASE_ACTION_SCHEDULE;
-        if (j->action == API_RELEASE_ACTION_NONE && image_has_changed(j)) j->action = API_RELEASE_ACTION_UPDATE;
-        return succeed(s, x, j);
-    }
-
-    /* A user's restart of a job with data is waiting for this release, and no revert waits for a restart. The one below
-     * does its work. */
-    if (restart_running(job) && (strays.n || job_has_data(s, j->key)))
-        (void)restart_abort(s, j->key, STR("because a release restarts the job"));
-    if (restart_running(job))
-        return execution_wait(s, x, j->key,
-                              STR("Another restart of the job has not ended ('aurora job restart --abort' ends it)."));
-
-    struct str error = forward_restart(s, x, j, strays);
-    return error.p && fail_for_rejection(s, x, j, "Its restart was rejected.", error);
-}
-
-static bool follow_restart(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    struct str summary;
-    enum api_restart_state state = forward_restart_state(s, j, &summary);
-    if (state == API_RESTART_STATE_COMPLETED) return succeed(s, x, j);
-    if (state == API_RESTART_STATE_RUNNING) return execution_wait(s, x, j->key, summary);
-    return fail_with_cause(s, x, j, "Its restart has not succeeded.", summary);
 }
 
 /* ---------------- following ---------------- */
@@ -476,7 +389,7 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     if (!d) return forward_fail(s, x, j, "Its update is no longer stored.", (struct str){ 0 });
 
     enum api_job_update_status status = d->update->summary->state->status;
-    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return complete(s, x, j);
+    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return succeed(s, x, j);
     if (status == API_JOB_UPDATE_STATUS_ABORTED)
         return forward_fail(s, x, j, "Its update was aborted.", why_update_failed(d));
 
@@ -525,7 +438,7 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
 /* A task's own time limit counts only while it runs, so the release applies it to the wait for room as well. */
 static bool has_waited_too_long(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
-    const struct api_deploy_request *wanted = request_job(request_of(s, x), j->key);
+    const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     int64_t limit_ms = wanted ? option_positive(task_option(wanted->description->task_config, OPTION_TIME_LIMIT)) : 0;
     if (!limit_ms || s->wall_ms - j->started_ms < limit_ms || !job_is_blocked(s, j->key)) return false;
 
@@ -564,9 +477,9 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
     if (status->state != API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
 
     int64_t watch_ms = j->action == API_RELEASE_ACTION_CREATE ? status->watch_ms : 0;
-    if (watch_ms > STARTUP_MS && !request_of(s, x)->full_watch) watch_ms = STARTUP_MS;
+    if (watch_ms > STARTUP_MS && !execution_request(s, x)->full_watch) watch_ms = STARTUP_MS;
     if (status->available < status->active) return execution_wait(s, x, j->key, status->summary);
-    if (status->steady_ms >= watch_ms) return complete(s, x, j);
+    if (status->steady_ms >= watch_ms) return succeed(s, x, j);
 
     operation_tick_within(&x->op, watch_ms - status->steady_ms);
     return execution_wait(s, x, j->key,
@@ -576,7 +489,7 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
 static bool follow_stop(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (!execution_await_stop(s, x, j->key)) return false;
-    if (!request_job(request_of(s, x), j->key)) return succeed(s, x, j);
+    if (!request_job(execution_request(s, x), j->key)) return succeed(s, x, j);
 
     /* The job was stopped in order to change its kind. */
     const char *busy = job_why_busy(s, j->key);
@@ -587,7 +500,11 @@ static bool follow_stop(struct sched *s, struct execution *x, struct api_release
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->action == API_RELEASE_ACTION_STOP) return follow_stop(s, x, j);
-    if (j->restart_id.p) return follow_restart(s, x, j);
+
+    /* Release 0.10 has begun a restart in place of an update. */
+    if (j->restart_id.p && restart_running(store_job(s->store, j->key)))
+        return execution_wait(s, x, j->key, STR("It is being restarted."));
+    if (j->restart_id.p) return follow_service(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
 
     if (!j->version) {

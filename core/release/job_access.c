@@ -3,13 +3,14 @@
 
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
+#include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/record/record.h"
-#include "core/restart/restart.h"
 #include "core/sched/long_command.h"
 #include "core/status/older_secrets.h"
 #include "core/status/status.h"
 #include "core/tasks/availability.h"
+#include "core/thrift/release_marks.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
 #include "core/update/engine.h"
@@ -47,6 +48,29 @@ bool job_is_database(struct sched *s, const struct api_job_key *key)
 bool job_is_data_service(struct sched *s, const struct api_job_key *key)
 {
     return job_has_data(s, key) && job_config(s, key)->is_service;
+}
+
+bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
+                         const struct api_deploy_request *wanted)
+{
+    struct api_stored_job_version version = version_of_request(wanted);
+    struct api_job_configuration unmarked = job_without_marks(job, &s->step.scratch);
+    return version_matches(&version, &unmarked);
+}
+
+bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted)
+{
+    struct api_job_configuration present = record_job(s, record_load(s, wanted->description->key, &s->step.scratch));
+    return job_is_live(s, wanted->description->key) && job_matches_request(s, &present, wanted);
+}
+
+/* The size of a service or a cron job is ignored: the deployment compares that with the running job. */
+bool job_is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job)
+{
+    if (!released) return false;
+    struct api_job_configuration before = *released->description;
+    if (!job_is_batch(job)) before.instance_count = job->instance_count;
+    return jobspec_job_equivalent(&before, job);
 }
 
 bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted)
@@ -129,13 +153,6 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
 
     j->update_id = arena_str(&x->op.arena, result->update->id);
     record_update_is_released(s, j->key, choose_watch(s, x, j));
-}
-
-void job_abort_restart(struct sched *s, const struct api_release_job *j)
-{
-    const struct api_job_restart *running = restart_running(store_job(s->store, j->key));
-    if (running && str_eq(running->id, j->restart_id))
-        (void)restart_abort(s, j->key, STR("because its release has ended"));
 }
 
 bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)

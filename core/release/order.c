@@ -49,7 +49,6 @@ static enum progress progress_of(const struct plan *p, const struct api_release_
 
     /* A rollback has work with each service and cron job that the release has changed. */
     bool was_changed = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
-    if (j->state == API_RELEASE_JOB_STATE_DONE && j->restart_id.p && image_can_return(p->s, j)) return NOT_BEGUN;
     return j->state == API_RELEASE_JOB_STATE_DONE && was_changed ? NOT_BEGUN : FINISHED;
 }
 
@@ -139,11 +138,7 @@ static const struct api_job_configuration *data_job_wanted(const struct plan *p,
     }
 
     const struct api_deploy_request *wanted = request_job(p->request, j->key);
-    if (!wanted || !job_is_live(s, j->key)) return wanted ? wanted->description : NULL;
-
-    struct api_stored_job_version version = version_of_request(wanted);
-    struct api_job_configuration present = record_job(s, record_load(s, j->key, &s->step.scratch));
-    return version_matches(&version, &present) ? NULL : wanted->description;
+    return wanted && (!job_is_unchanged(s, wanted) || job_gets_other_image(s, j)) ? wanted->description : NULL;
 }
 
 /* Whether an instance of the job has just gone down, as with its agent. The lock covers those that were stopped. */

@@ -125,6 +125,13 @@ struct image_answer {
 struct image_check {
     uint32_t n_checked; /* jobs */
     const struct image_answer *answers;
+    const struct image_use *uses;
+};
+
+/* The state of secrets_check(). */
+struct secret_check {
+    uint32_t n_checked; /* jobs */
+    uint64_t ticket;    /* of gate_check_secrets() */
 };
 
 /* A new leader begins them again. */
@@ -167,6 +174,7 @@ struct execution {
     bool *is_postponed;              /* for each job: order_postpone(). NULL: none is */
     bool *was_retried;               /* for each job: order_second_chance(). NULL: none was */
     struct image_check images;
+    struct secret_check secrets;
     struct str delayed_job; /* the subject of its problem PROBLEM_LOCK_WAIT; unset: there is none */
     struct waits waits;
     int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
@@ -177,6 +185,7 @@ struct execution *execution_find(const struct sched *s, const struct api_job_key
 /* Walks through the active releases. NULL is the start and the end. */
 struct execution *execution_next(const struct sched *s, const struct execution *x);
 uint32_t executions_count(const struct sched *s);
+const struct api_release_request *execution_request(struct sched *s, const struct execution *x);
 /* Begins the queued release, unless one is active. */
 void execution_begin_next(struct sched *s, const struct api_job_key *application);
 /* Appends the application's running jobs that the release stops. */
@@ -193,6 +202,8 @@ void execution_abandon(struct sched *s, struct execution *x, struct api_release_
 /* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
  * claimed already. */
 bool execution_take_turn(struct sched *s, struct execution *x);
+/* The same for a look at a job, of which a step has room for several. */
+bool execution_has_capacity(struct sched *s, struct execution *x);
 /* Gives the claim back, so that a job that has to wait does not block the others. */
 void execution_return_turn(struct sched *s);
 void execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
@@ -203,7 +214,7 @@ bool execution_wait(struct sched *s, struct execution *x, const struct api_job_k
 bool release_has_left_changes(struct sched *s, const struct api_release *r);
 /* Whether it has come to any job. */
 bool execution_has_begun(const struct execution *x);
-/* Whether it has changed or restarted a service or a cron job. */
+/* Whether it has changed a service or a cron job. */
 bool execution_has_changed_job(const struct execution *x);
 /* For a job that is about to be changed. Returns false while a batch job or a slow worker of an earlier release is at
  * work, and after a failure. */
@@ -255,43 +266,16 @@ const struct api_release_job *execution_find_delayed_repair(struct sched *s, con
 
 /* The step that fetches the images of a release or a revert, and notes them with its jobs. It may end the release. */
 bool images_check(struct sched *s, struct execution *x);
-/* Whether the job runs, and has the config of this request. */
-bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted);
 /* An operation_kind.pulls_for. */
 bool images_pull_for(struct sched *s, const struct execution *x, const struct task *t);
-/* A sentence if the task has an image that `force` should pull, and cannot; otherwise NULL. */
-const char *image_why_not_pulled(struct sched *s, const struct api_task_config *task);
-
-/* ---------------- job_images.c ---------------- */
-
 bool task_always_pulls(struct sched *s, const struct api_task_config *task);
-/* What the job runs, in the step's scratch memory. It has no id if that is unknown. */
-struct api_resolved_image image_at_present(struct sched *s, const struct api_job_key *key);
-/* Notes the image that the release gives the job. */
-void image_note(struct execution *x, struct api_release_job *j, struct api_resolved_image image);
-/* Notes the image of each job in a release that has succeeded. */
-void images_record(struct sched *s, struct execution *x);
-/* Notes the image that the job has before the release changes it. */
-void image_note_previous(struct sched *s, struct execution *x, struct api_release_job *j);
-/* The image for the version that the release is about to make, and for the version `v` in a rollback. NULL: none. */
-struct api_resolved_image *image_to_deploy(struct sched *s, const struct execution *x, const struct api_release_job *j,
-                                           const struct api_task_config *task);
-struct api_resolved_image *image_to_restore(struct sched *s, const struct api_release_job *j,
-                                            const struct api_stored_job_version *v);
-/* For a job whose tasks an update replaces with this config. A previous version that follows its tag, as with
- * `pull: always`, is bound to its image if the tag has moved: a rollback would otherwise start the new one again. */
-void image_prepare_rollback(struct sched *s, const struct api_release_job *j, const struct api_task_config *task);
-/* The instances of a service that were started with another image than this one, in the step's scratch memory. */
-struct ranges image_strays(struct sched *s, const struct api_job_key *key, struct str id);
-/* Whether a service that is rolled back runs another image than before the release. */
-bool image_must_return(struct sched *s, const struct api_release_job *j);
-/* Whether the release has given the job another image, and agents can be asked for the previous one. */
-bool image_can_return(struct sched *s, const struct api_release_job *j);
+/* Whether the release has noted another image for the job than it has now. */
+bool job_gets_other_image(struct sched *s, const struct api_release_job *j);
 
-static inline bool image_has_changed(const struct api_release_job *j)
-{
-    return j->image_id.n && j->previous_image_id.n && !str_eq(j->image_id, j->previous_image_id);
-}
+/* ---------------- secrets.c ---------------- */
+
+/* The step that looks for the secrets of the jobs that will change. It may end the release. */
+bool secrets_check(struct sched *s, struct execution *x);
 
 /* ---------------- services.c ---------------- */
 
@@ -356,10 +340,6 @@ bool forward_advance(struct sched *s, struct execution *x, struct api_release_jo
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
-/* Restarts these instances of the job, or all if there are none, and notes that. Returns why it is rejected. */
-struct str forward_restart(struct sched *s, struct execution *x, struct api_release_job *j, struct ranges instances);
-/* The state of that restart. *ret_summary is in the step's scratch memory. */
-enum api_restart_state forward_restart_state(struct sched *s, const struct api_release_job *j, struct str *ret_summary);
 /* Records the job's failure, which turns a release back. Returns true. */
 bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
                   struct str details);
@@ -386,13 +366,20 @@ bool job_has_ports(struct sched *s, const struct api_job_key *key);
 bool job_is_database(struct sched *s, const struct api_job_key *key);
 /* Whether it is a service with data, or was one when it was stopped. */
 bool job_is_data_service(struct sched *s, const struct api_job_key *key);
+/* Whether the job has the config of this request, apart from its size and its marks. */
+bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
+                         const struct api_deploy_request *wanted);
+/* The same for the present config of a job that runs. */
+bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted);
+/* Whether the job is as an earlier release had it. `released` may be NULL. */
+bool job_is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job);
 /* Whether the job is a live service and `wanted` a cron job, or the reverse. It must then be stopped first. */
 bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted);
 /* Whether a cron job has a run in progress with another config than that of its schedule. */
 bool job_runs_other_version(struct sched *s, const struct api_job_key *key);
 /* Why a restart might change the job although its config has not, as a predicate; NULL: there is no such sign. */
 const char *job_why_stale(struct sched *s, const struct api_job_configuration *job);
-/* Whether ReleaseRequest.force restarts the job, if nothing else does. */
+/* Whether ReleaseRequest.force replaces the job's tasks, if nothing else does. */
 bool job_is_restarted_by_force(struct sched *s, const struct api_job_configuration *job);
 /* The remark for a batch job that the release stops. */
 const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_job *j);
@@ -402,8 +389,6 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
 const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task);
 /* Whether a task of the job has handed its instance over (core/update/handover.c), and has not terminated. */
 bool job_has_lingering_task(struct sched *s, const struct api_job_key *key);
-/* Aborts the restart that a forced release has begun, if that is still running. */
-void job_abort_restart(struct sched *s, const struct api_release_job *j);
 bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);

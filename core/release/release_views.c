@@ -201,7 +201,15 @@ static bool compare_next_job(struct sched *s, struct batched_read *read)
     struct api_release_job *j = &r->jobs[k->at++];
     const struct api_deploy_request *after = request_job(request_find(s, r->application, r->number), j->key);
     j->n_changes = 0;
-    if (after) release_compare_job(j, request_job(before, j->key), after, &read->arena);
+    if (!after) return true;
+    release_compare_job(j, request_job(before, j->key), after, &read->arena);
+
+    /* The same name may stand for another image. */
+    const struct api_stored_release *replaced = release_find(s, r->application, r->replaces);
+    const struct api_release_job *old = replaced ? release_job(replaced->info, j->key) : NULL;
+    if (old && old->image_id.n && j->image_id.n && !j->n_changes)
+        add_change(j, (struct api_field_diff){ .field = STR("image"), .before = old->image_id, .after = j->image_id },
+                   &read->arena);
     return true;
 }
 

@@ -19,11 +19,7 @@ static bool replaces_tasks(struct sched *s, const struct api_release_request *re
 {
     const struct api_deploy_request *wanted = request_job(request, key);
     if (!wanted) return false;
-    if (request->force && job_is_restarted_by_force(s, wanted->description)) return true;
-
-    struct api_stored_job_version version = version_of_request(wanted);
-    struct api_job_configuration present = record_job(s, record_load(s, key, &s->step.scratch));
-    return !version_matches(&version, &present);
+    return (request->force && job_is_restarted_by_force(s, wanted->description)) || !job_is_unchanged(s, wanted);
 }
 
 bool release_note_services(struct sched *s, struct api_release *r, const struct api_release_request *request)
@@ -40,14 +36,15 @@ bool release_note_services(struct sched *s, struct api_release *r, const struct 
         bool may_be_replaced = j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_UPDATE;
         if (!job || j->state != API_RELEASE_JOB_STATE_WAITING || !may_be_replaced) continue;
         if (is_down || job_has_data(s, j->key))
-            j->action = replaces_tasks(s, request, j->key) ? API_RELEASE_ACTION_UPDATE : API_RELEASE_ACTION_NONE;
+            j->action = replaces_tasks(s, request, j->key) || job_gets_other_image(s, j) ? API_RELEASE_ACTION_UPDATE
+                                                                                         : API_RELEASE_ACTION_NONE;
     }
     return has_changed;
 }
 
 bool job_is_repaired(const struct api_release_job *j)
 {
-    return j->was_down && (j->action == API_RELEASE_ACTION_UPDATE || j->restart_id.p);
+    return j->was_down && j->action == API_RELEASE_ACTION_UPDATE;
 }
 
 bool release_is_repair(const struct api_release *r)

@@ -7,12 +7,11 @@
 enum {
     ROUND_MS = 1000,              /* between two rounds while jobs are being changed */
     DOWN_DEADLINE_MS = 30 * 1000, /* for an unchanged service that was down before */
-    JOB_LOOKS = 300,              /* the cost of a job, for step.sla_looks */
 };
 
 static bool is_unchanged(const struct api_release_job *j)
 {
-    return j->action == API_RELEASE_ACTION_NONE && !j->restart_id.p;
+    return j->action == API_RELEASE_ACTION_NONE;
 }
 
 static bool is_judged(struct sched *s, const struct execution *x, const struct api_release_job *j)
@@ -154,11 +153,7 @@ bool services_judge(struct sched *s, struct execution *x, enum round_kind kind)
 
     bool was_turned_back = execution_is_turned_back(x);
     for (; round->at < x->release->n_jobs && execution_is_turned_back(x) == was_turned_back; round->at++) {
-        if (!step_has_capacity(&s->step)) {
-            operation_tick_within(&x->op, 1);
-            return false;
-        }
-        s->step.sla_looks += JOB_LOOKS;
+        if (!execution_has_capacity(s, x)) return false;
         judge_service(s, x, &x->release->jobs[round->at], kind);
     }
 

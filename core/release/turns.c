@@ -120,13 +120,10 @@ void execution_review_lock(struct sched *s, struct execution *x)
         x->is_changed |= release_note_services(s, x->release, request);
     claim->is_repair = release_is_repair(x->release);
 
-    /* A job with data holds back all later ones, so only one of them is being restarted. */
-    claim->own_restart = (struct str){ 0 };
     claim->stops_data = x->waits.to_stop_data;
     for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         if (!release_job_is_changing(j) || !job_is_data_service(s, j->key)) continue;
         claim->stops_data = true;
-        if (j->restart_id.p) claim->own_restart = j->restart_id;
     }
 
     report_long_wait(s, x);

@@ -4,7 +4,6 @@
 #include "core/base/buf.h"
 #include "core/gate/gate.h"
 #include "core/jobs/ranges.h"
-#include "core/record/images.h"
 #include "core/tasks/availability.h"
 
 enum {
@@ -65,8 +64,6 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
         out->restarts[out->n_restarts] =
             *(struct api_job_restart *)thrift_clone(&api_job_restart_desc, &record->restarts[out->n_restarts], a);
 
-    const struct api_resolved_image *image = job_image(s, record->key, a);
-    if (image && str_eq(image->restart_id, out->restarts[0].id)) out->restarts[0].new_image_id = image->id;
     if (!is_worth_a_word(s, record)) return;
 
     const struct api_job_restart *r = record->restarts;

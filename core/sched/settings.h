@@ -67,6 +67,7 @@ struct sched_config {
     struct api_docker_parameter *default_docker_parameters;
     uint32_t n_default_docker_parameters;
     bool partition_aware;
+    bool has_secrets_dir;
     bool has_mesos_role;   /* which persistent volumes need */
     struct str mesos_role; /* its name */
     struct str dns_domain; /* unset without -dns_port */

@@ -10,6 +10,7 @@
 #include "core/status/secret_watch.h"
 #include "core/store/job_records.h"
 #include "core/store/update_status.h"
+#include "core/tasks/launch_failures.h"
 #include "core/tasks/status.h"
 #include "core/tasks/status_message.h"
 #include "core/tasks/unconfirmed.h"
@@ -349,14 +350,18 @@ static struct finding find_overdue_run(const struct inquiry *q)
 static struct finding find_gone_image(const struct inquiry *q)
 {
     const struct api_stored_job_version *v = store_job_version(q->s->store, &q->j->key, q->r->release);
-    if (!v || !v->image || !v->image->lost_id.n || q->r->goal != API_JOB_GOAL_RUNNING) return NO_PROBLEM;
-    if (q->r->kind == API_JOB_KIND_BATCH) return NO_PROBLEM;
+    const struct task *last = store_job_last_terminal(q->j);
+    if (!v || !last || q->r->goal != API_JOB_GOAL_RUNNING || q->r->kind == API_JOB_KIND_BATCH) return NO_PROBLEM;
+    if (!v->image || !launch_lacked_image(last) || !version_has_config(v, last->config->api)) return NO_PROBLEM;
+
+    const struct task *next = store_job_instance(q->j, last->instance_id);
+    if (next && task_has_run(next)) return NO_PROBLEM;
 
     struct str reason =
         arena_strf(q->a,
-                   "Its released image, %.*s, is gone from an agent and from its registry, so new tasks "
-                   "get the image of its tag. 'aurora job run --force' makes a release with that one.",
-                   STR_ARG(v->image->lost_id));
+                   "Its stored image, %.*s, is not on its agent, and cannot be pulled. If it is gone for "
+                   "good, 'aurora job run --even-if-blocked' takes the image of its tag.",
+                   STR_ARG(v->image->id));
     return (struct finding){ reason, q->s->wall_ms };
 }
 

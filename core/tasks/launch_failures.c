@@ -173,25 +173,26 @@ bool launch_failed_to_fetch(const struct task *t)
     return t->n_events && contains(t->events[t->n_events - 1].message, FETCH_FAILED);
 }
 
+/* The first words are those of mesos-local. Mesos quotes the command line of `docker pull`. */
+static bool tells_of_pull(struct str message)
+{
+    return contains(message, "Failed to pull image") || contains(message, " pull ");
+}
+
 bool launch_failed_to_pull(const struct status_update *u)
 {
     if (u->state != MESOS_FAILED) return false;
 
-    /* The first words are those of mesos-local. Mesos quotes the command line of `docker pull`. */
-    if (contains(u->message, "Failed to pull image") || contains(u->message, " pull ")) return true;
+    if (tells_of_pull(u->message)) return true;
 
     /* The Mesos containerizer downloads with curl. */
     return u->source == SOURCE_SLAVE && (contains(u->message, "manifest") || contains(u->message, "perform 'curl'") ||
                                          contains(u->message, "download the blob"));
 }
 
-bool pull_failure_is_final(struct str message)
+bool launch_lacked_image(const struct task *t)
 {
-    /* The words of mesos-local, of Docker's two image stores, and of a registry that has lost the whole repository. */
-    static const char *const words[] = { "no registry knows an id", "manifest unknown", ": not found", "name unknown" };
-    for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
-        if (contains(message, words[i])) return true;
-    return false;
+    return t->n_events && !task_has_run(t) && tells_of_pull(t->events[t->n_events - 1].message);
 }
 
 bool launch_lacked_space(const struct task *t)

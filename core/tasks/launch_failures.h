@@ -15,8 +15,8 @@ bool launch_failed_by_agent(const struct status_update *u, const struct task *t)
 bool launch_failed_to_fetch(const struct task *t);
 /* Whether the update says that the agent lacks the Docker image, and could not pull it. */
 bool launch_failed_to_pull(const struct status_update *u);
-/* Whether such a failure says that the image does not exist, rather than that its registry is down or denies access. */
-bool pull_failure_is_final(struct str message);
+/* The same for a task that has terminated. */
+bool launch_lacked_image(const struct task *t);
 /* Whether the task has terminated because its agent or Docker had no disk space to start it. */
 bool launch_lacked_space(const struct task *t);
 /* Whether the agent could not fetch the task's files from the previous leader, or download_fall_back(), which it calls,

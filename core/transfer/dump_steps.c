@@ -263,11 +263,10 @@ static const struct task *new_loader(struct sched *s, const struct transfer *t)
     return loader;
 }
 
-/* A job file that changes the job is deployed with the image that its name has now, so that one must load the dump. */
+/* The job keeps its stored image unless the job file names another. */
 static struct launch_image image_of_loader(struct sched *s, struct operation *op)
 {
     const struct transfer *t = transfer_of(op);
-    if (t->new_job && !t->old_config && !job_has_config(s, t->new_job->task_config)) return (struct launch_image){ 0 };
     return image_of_launch(s, t->load.loader->config, host_is_loopback(target_of(s, op)->host), &s->step.scratch);
 }
 

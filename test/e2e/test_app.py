@@ -52,25 +52,26 @@ class AppTest(unittest.TestCase):
         return json.loads(web["assignedTask"]["task"]["executorConfig"]["data"])["environment"]
 
     def test_a_revert_names_what_it_opens(self):
-        def run(route, allow):
+        def run(route, allow, *options, status=0):
             common = {"command": "exec sleep 999", "cpus": 0.01, "ram": 32, "disk": 8, "update": {"watch": "0s"}}
             jobs = [common | {"job": "www/prod/web", "ports": ["http"], "routes": [route], "allow": allow,
                               "shutdown_delay": "0s"}, common | {"job": "www/prod/worker"}]
             self.write("open.json", json.dumps({"application": APP, "jobs": jobs}))
-            self.aurora("job run open.json")
+            return self.aurora("job run open.json", *options, status=status)
 
         route = {"host": "shop.example.com"}
         run(route, ["a/b", "c/*"])
-        run(route | {"password": {"secret": "site"}}, ["a/b"])
+        self.assertIn("needs the secret site", run(route | {"password": {"secret": "site"}}, ["a/b"], status=4))
+        run(route | {"password": {"secret": "site"}}, ["a/b"], "--even-if-blocked")
         named = r'(?s)drops the password of shop.example.com.*restores "allow: c/\*"'
         plan = self.aurora(f"app revert --dry-run {APP}")
         self.assertRegex(plan, named)
         self.assertIn("release 1.\nwww/prod/web would change.\nwww/prod/worker would stay as it is.", plan)
         self.assertNotIn("a/b", plan)
-        self.assertIsNone(self.state(3))
+        self.assertIsNone(self.state(4))
 
         self.assertRegex(self.aurora(f"app revert {APP}"), named)
-        self.assertNotIn("password of", self.aurora(f"app revert --to 2 {APP}"))
+        self.assertNotIn("password of", self.aurora(f"app revert --even-if-blocked --to 3 {APP}"))
         self.assertRegex(self.aurora("job revert www/prod/web 1"), named)
 
     def test_a_password_that_goes_with_its_job_or_in_a_rollback_is_named(self):
@@ -81,7 +82,7 @@ class AppTest(unittest.TestCase):
                    "shutdown_delay": "0s", "update": {"watch": "0s"}}
             jobs = [common | job for job in (web, *more_jobs)]
             self.write("open.json", json.dumps({"application": APP, "jobs": jobs}))
-            return self.aurora("job run --take-routes --prune open.json", status=status)
+            return self.aurora("job run --take-routes --prune --even-if-blocked open.json", status=status)
 
         public, private = {"host": "shop.example.com"}, {"host": "shop.example.com", "password": {"secret": "site"}}
         run("old", public)

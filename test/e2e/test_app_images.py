@@ -20,7 +20,7 @@ from container_agents import container_agents, give_helpers
 from edges import Edge
 from engines import Engine
 from real_mesos import START
-from registry import Registry, Valve
+from registry import AUTH, Registry, Valve
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import extended, in_ci
@@ -128,65 +128,58 @@ class MovingTags(ImageCase):
         self.assertEqual(command.stdout, b"first")
 
     @extended
-    def test_no_migration_gets_ahead_of_a_service_with_data(self):
+    def test_a_database_and_its_migration_keep_their_image(self):
         image, data = self.push("one"), {"size": 10, "mount": "/srv"}
         migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
                      "service": False, "command": "grep one /etc/edition"}
         self.release(image, before=[migration], data=data)
-        self.push("two")
-        self.assertIn("keeps its image", self.release(image, "--force", before=[migration], data=data))
-        self.assertIn("gets the image that the agent has", self.release(image, "--force", data=data, env={"V": "2"}))
+        ENGINE.run("pull", self.push("two"))
+        self.release(image, "--force", before=[migration], data=data)
+        self.release(image, "--force", before=[migration], data=data, env={"V": "2"})
+        self.aurora("job", "restart", self.application)
         self.assertEqual(self.edition(), "one")
 
     @extended
-    def test_a_service_with_data_follows_its_built_migration_at_a_restart(self):
-        image, data = self.build("one"), {"size": 10, "mount": "/srv"}
-        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
-                     "service": False, "command": "cat /etc/edition"}
-        self.release(image, before=[migration], data=data)
-        self.build("two")
-        self.release(image, "--force", before=[migration], data=data)
-        self.assertEqual(self.aurora("task", "logs", f"{self.application}-up").stdout.strip(), b"two")
-        self.aurora("job", "restart", self.application)
-        self.assertEqual(self.edition(), "two")
+    def test_a_site_with_data_takes_the_tag_only_by_force(self):
+        site = {"data": {"size": 10, "mount": "/srv"}, "ports": {"http": {"container": 8000}},
+                "routes": [{"host": "notes.test", "certificate": "none"}]}
+        image = self.push("of the wiki")
+        self.release(image, **site)
+        self.push("of the new wiki")
+        self.release(image, env={"V": "2"}, **site)
+        self.assertEqual(self.edition(), "of the wiki")
+        self.release(image, "--force", env={"V": "2"}, **site)
+        self.assertEqual(self.edition(), "of the new wiki")
 
     @extended
-    def test_no_restart_brings_back_the_image_that_a_service_with_data_has_kept(self):
-        image = self.build("good")
-        files = {"job": f"{self.application}-files", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
-                 "command": "exec sleep 9999", "data": {"size": 10, "mount": "/srv"}, "update": {"watch": "0s"}}
-        self.release(image, before=[files])
-        self.build("bad")
-        self.release(image, "--force", before=[files])
-        self.aurora("job", "restart", files["job"])
-        self.revert()
-        self.aurora("job", "restart", self.application)
-        self.assertEqual(self.edition(), "good")
-
-    @extended
-    def test_a_change_that_restarts_nothing_gives_the_migration_no_other_image(self):
+    def test_a_change_takes_the_image_of_the_registry(self):
         image = self.push("released")
-        migration = {"job": f"{self.application}-up", "docker": {"image": image}, "cpus": 0.05, "ram": 32,
-                     "service": False, "command": "grep released /etc/edition"}
-        self.release(image, before=[migration])
-        ENGINE.run("pull", self.push("of staging"))
-        self.release(image, before=[migration], contact="ops@example.com")
+        self.release(image)
+        self.push("pushed again")
+        self.assertIn("No changes", self.release(image))
+        self.release(image, ram=48)
+        self.assertEqual(self.edition(), "pushed again")
 
     @extended
-    def test_a_failure_that_was_repaired_does_not_keep_a_job_from_its_tag(self):
+    def test_a_job_whose_image_is_gone_waits_for_consent(self):
         image = self.push("good at first")
         self.release(image)
-        self.push("broken for a while")
-        self.release(image, "--force", status=4)
-        self.push("repaired")
-        self.release(image, "--force")
         self.aurora("job", "stop", self.application)
-        ENGINE.run("rmi", "--force", self.image_of(3))
+        ENGINE.run("rmi", "--force", self.image_of(1))
         shutil.rmtree(self.registry.directory / "content")
         self.push("rebuilt")
         self.aurora("job", "start", "--detach", self.application)
-        wait_until(lambda: self.running(self.name), DEADLINE_S)
+        wait_until(lambda: b"image_gone" in self.aurora("status", status=None).stdout, DEADLINE_S, pause=1)
+        self.release(image, "--even-if-blocked")
         self.assertEqual(self.edition(), "rebuilt")
+
+    @extended
+    def test_the_pull_has_the_login_in_the_files_of_the_job(self):
+        registry = self.enterContext(Registry(Path(self.enterContext(tempfile.TemporaryDirectory())), private=True))
+        login = {".docker/config.json": {"text": json.dumps({"auths": {registry.address: {"auth": AUTH}}})}}
+        for edition in "private", "more private":
+            self.release(registry.push(self.name, edition), "--force", files=login)
+            self.assertEqual(self.edition(), edition)
 
     @extended
     def test_a_rollback_returns_to_the_image(self):
@@ -216,7 +209,7 @@ class MovingTags(ImageCase):
         ENGINE.run("rmi", "--force", self.image_of(1))
         shutil.rmtree(self.registry.directory / "content")
         before = self.running(self.name)
-        self.assertIn("Its image is gone. No job was changed.", self.revert(status=4))
+        self.assertIn("Its stored image is gone, or cannot be pulled. No job was changed.", self.revert(status=4))
 
         self.registry.process.kill9()
         output = self.release(image, "--force", status=4)
@@ -269,7 +262,7 @@ class MovingTags(ImageCase):
         image = self.build("built first")
         self.release(image)
         self.build("built second")
-        self.assertIn("did not come from its registry", self.release(image, "--force"))
+        self.release(image, "--force")
         self.assertEqual(self.edition(), "built second")
 
         ENGINE.run("image", "prune", "--force")
@@ -278,8 +271,8 @@ class MovingTags(ImageCase):
         self.assertEqual(self.edition(), "built first")
 
         self.build("built third")
-        self.assertIn(b"built or loaded under its tag", self.aurora("job", "restart", self.application).stderr)
-        self.assertEqual(self.edition(), "built third")
+        self.aurora("job", "restart", self.application)
+        self.assertEqual(self.edition(), "built first")
 
     @extended
     def test_a_slow_pull_fails_no_request(self):
@@ -294,13 +287,6 @@ class MovingTags(ImageCase):
         output = self.release(self.registry.push(self.name, "zstd", "oci", zstd=True), status=None)
         is_old = int(ENGINE.run("version", "--format={{.Server.Version}}").partition(".")[0]) < 23
         self.assertIn("use Debian 13" if is_old else "is running", output)
-
-    @extended
-    def test_force_says_that_a_name_has_no_registry(self):
-        ENGINE.run("pull", self.push("local"))
-        ENGINE.run("tag", self.push("local"), "localhost/built")
-        self.release("localhost/built")
-        self.assertIn("that name has no registry", self.release("localhost/built", "--force"))
 
 
 @extended

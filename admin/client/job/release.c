@@ -52,7 +52,6 @@ static const char *outcome_of_job(const struct api_release_job *j)
         [API_RELEASE_ACTION_RUN] = "succeeded",  [API_RELEASE_ACTION_STOP] = "stopped",
     };
     if (j->remark.n) return one_line(j->remark);
-    if (j->state == API_RELEASE_JOB_STATE_DONE && j->restart_id.n) return "restarted";
     if (j->state == API_RELEASE_JOB_STATE_DONE && (size_t)j->action < sizeof(done) / sizeof(*done))
         return done[j->action];
     return enum_words(&api_release_job_state_enum, j->state);

@@ -168,10 +168,6 @@ static enum status follow(struct follower *f, struct arena *a, bool *ret_done)
         return fail(STATUS_REFUSED, "The %s was aborted %s.", r->is_rebalance ? "rebalance" : "restart",
                     one_line(r->cause));
 
-    if (r->new_image_id.n)
-        say("The job now has the image %s, which was built or loaded under its tag. Other jobs with that tag keep "
-            "theirs.",
-            one_line(r->new_image_id));
     f->outcome->job_has_stopped = r->state == API_RESTART_STATE_JOB_STOPPED;
     f->outcome->gave_up = r->state != API_RESTART_STATE_COMPLETED;
     *ret_done = true;

@@ -133,6 +133,7 @@ static void set_job_rules(struct sched_config *c, const struct flags *f)
     c->updates_disabled = !flag_bool(f, FLAG_enable_job_updates);
     c->partition_aware = flag_bool(f, FLAG_partition_aware);
     if (flag_text(f, FLAG_dns_port)) c->dns_domain = flag_str(f, FLAG_dns_domain);
+    c->has_secrets_dir = flag_str(f, FLAG_secrets_dir).n > 0;
     c->has_mesos_role = flag_str(f, FLAG_mesos_role).n && !str_eq(flag_str(f, FLAG_mesos_role), STR("*"));
     if (c->has_mesos_role) c->mesos_role = flag_str(f, FLAG_mesos_role);
 }

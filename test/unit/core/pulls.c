@@ -5,6 +5,7 @@
 #include "core/record/images.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/problems.h"
+#include "core/tasks/status.h"
 #include "test/lib/small_cluster.h"
 
 #include <setjmp.h>
@@ -414,7 +415,7 @@ static void test_a_revert_of_a_reused_tag_works_on_new_agents(void **state)
     assert_string_equal(images(), "11");
 }
 
-static void test_the_tag_stands_in_for_an_image_that_is_gone(void **state)
+static void test_only_consent_takes_the_tag_for_an_image_that_is_gone(void **state)
 {
     (void)state;
     release("latest", 1, false);
@@ -422,19 +423,72 @@ static void test_the_tag_stands_in_for_an_image_that_is_gone(void **state)
     memset(world.tag, 0, sizeof(world.tag));
     world.pushed = 2;
 
-    /* A registry that is down has not lost it. */
-    world.registry_is_down = true;
-    crash();
-    assert_false(image_is_reported_gone());
-
-    world.registry_is_down = false;
     world.deleted = 1;
-    small_run(m, 20 * (int64_t)MINUTE);
-    assert_string_equal(images(), "2");
+    crash();
+    assert_string_equal(images(), "");
     assert_true(image_is_reported_gone());
 
-    release("latest", 1, true);
+    const char *job = web("latest", 1);
+    call("startRelease",
+         TEXT("{'request':{'application':" KEY("shop") ",'jobs':[{'evenIfBlocked':true,%s]}}", job + 1));
+    assert_int_equal(await_release(), API_RELEASE_STATE_SUCCEEDED);
+    assert_string_equal(images(), "2");
     assert_false(image_is_reported_gone());
+}
+
+static void test_a_change_takes_the_tag_for_all_jobs_of_its_name(void **state)
+{
+    (void)state;
+    const char *file = "{'request':{'application':" KEY("shop") ",'jobs':[%s,%s]}}";
+    call("startRelease", TEXT(file, web("latest", 1), job_json("worker", "latest", 1)));
+    assert_int_equal(await_release(), API_RELEASE_STATE_SUCCEEDED);
+    world.pushed = 2;
+
+    /* Neither another command nor an unchanged file looks at the tag. */
+    call("applyJob", TEXT("{'request':%s}", web("latest", 2)));
+    call("restartJob", "{'job':" KEY("worker") "}");
+    small_run(m, MINUTE);
+    assert_string_equal(images(), "111");
+
+    call("startRelease", TEXT(file, web("latest", 2), job_json("nightly", "latest", 1)));
+    assert_int_equal(await_release(), API_RELEASE_STATE_SUCCEEDED);
+    assert_string_equal(images(), "122");
+}
+
+static void test_no_call_sets_the_image(void **state)
+{
+    (void)state;
+    const char *job = web("latest", 1), *at = strstr(job, "'resources'");
+    call("applyJob", TEXT("{'request':%.*s'metadata':[{'key':'aurora.release.image_id','value':'sha256:2'},"
+                          "{'key':'aurora.release.image_digest','value':'sha256:d2'}],%s}",
+                          (int)(at - job), job, at));
+    small_run(m, MINUTE);
+    assert_string_equal(images(), "1");
+}
+
+static void test_an_interrupted_pull_is_no_success(void **state)
+{
+    (void)state;
+    call("applyJob", TEXT("{'request':%s}", web("1", 1)));
+    small_run(m, MINUTE);
+    watch_from_now();
+    world.pull_ms = INT64_MAX;
+    call("applyJob", TEXT("{'request':%s}", web("2", 1)));
+    for (int i = 0; i < 3; i++) {
+        small_run(m, 5 * (int64_t)SECOND);
+        struct launch *probe = &world.launches[world.n_launches - 1];
+        assert_true(probe->is_probe);
+        probe->is_over = true;
+        rig_status_of(&m->rig, &(struct status_update){ .task_id = str_c(probe->task),
+                                                        .state = RIG_FAILED,
+                                                        .source = SOURCE_SLAVE,
+                                                        .reason = -1,
+                                                        .message = STR("Executor terminated"),
+                                                        .timestamp_ms = -1 });
+    }
+    small_run(m, 20 * (int64_t)SECOND);
+    EXPECT_IN(problem_of(m->rig.s, PROBLEM_UPDATE_FAILED, STR("role/prod/web"))->reason.p, "interrupted 3 times");
+    assert_int_equal(world.fewest_available, 1);
 }
 
 int main(void)
@@ -449,10 +503,13 @@ int main(void)
         TEST(test_a_drain_waits_for_the_registry_and_moves_the_released_image),
         TEST(test_a_drain_still_spreads_the_job),
         TEST(test_a_task_that_pulls_is_not_given_up),
+        TEST(test_an_interrupted_pull_is_no_success),
+        TEST(test_a_change_takes_the_tag_for_all_jobs_of_its_name),
+        TEST(test_no_call_sets_the_image),
         TEST(test_a_failed_release_never_goes_live),
         TEST(test_a_rollback_takes_the_image_from_jobs_without_tasks),
         TEST(test_a_revert_of_a_reused_tag_works_on_new_agents),
-        TEST(test_the_tag_stands_in_for_an_image_that_is_gone),
+        TEST(test_only_consent_takes_the_tag_for_an_image_that_is_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

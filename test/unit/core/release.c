@@ -1055,14 +1055,13 @@ CASE(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call)
     assert_int_equal(job_named("migrate")->n_tasks, 3);
 }
 
-CASE(a_revert_ends_the_restart_of_a_forced_release)
+CASE(a_forced_release_is_an_update_and_has_its_canaries)
 {
+    with.options = "{'key':'aurora.canary','value':'1'}";
     run("web=1x2");
     result_of(send_file("startRelease", "web=1x2", ",'force':true"));
-    small_run(m, SECOND);
-    assert_non_null(restart_running(job_named("web")));
-    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
     small_run(m, MINUTE);
+    assert_non_null(release(2)->awaits_promotion);
     assert_int_equal(job_named("web")->n_terminal, 1);
 }
 
@@ -1340,7 +1339,7 @@ int main(void)
         TEST(a_drain_waits_for_a_migration_and_says_so),
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
-        TEST(a_revert_ends_the_restart_of_a_forced_release),
+        TEST(a_forced_release_is_an_update_and_has_its_canaries),
         TEST(a_forced_release_follows_one_that_has_begun_only_as_a_repeated_call),
         TEST(a_release_keeps_the_text_of_its_file),
         TEST(an_unchanged_file_reports_a_service_that_has_just_crashed),
