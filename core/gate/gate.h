@@ -52,11 +52,12 @@ enum gate_verdict gate_check_images(struct sched *s, const struct task *own, con
 /* ---- outages.c ---- */
 
 extern const struct sched_feature outage_feature;
-/* Whether an instance that a restart or a drain has stopped is on its way back. */
-bool gate_is_in_outage(struct sched *s, const struct job *j);
-/* Lets the releases go on without waiting for that instance. Returns whether there is one. */
+/* Lets other work go on without waiting for an instance that a restart or a drain has stopped. Returns whether there is
+ * one. */
 bool gate_end_outage(struct sched *s, const struct api_job_key *job);
-/* The release for which a restart or a drain of the task would wait, in the step's scratch memory; unset: none. */
+/* The function is called when a revert or a restore ends the job's running restart. */
+void gate_set_restart_ender(struct sched *s, void (*end_restart)(struct sched *s, const struct api_job_key *job));
+/* The work for which a restart or a drain of the task would wait, in the step's scratch memory; unset: none. */
 struct str gate_lock_forecast(struct sched *s, const struct task *t);
 
 /* ---- waits.c ---- */

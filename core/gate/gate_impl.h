@@ -49,6 +49,7 @@ struct gate {
     struct map surging; /* jobs with extra instances: surge.c */
     struct coordinators *coordinators;
     sla_goal_fn goal_of;
+    void (*end_restart)(struct sched *s, const struct api_job_key *job);
     uint64_t n_reads; /* of secrets */
     bool is_closing;
 };

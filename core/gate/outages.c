@@ -1,12 +1,13 @@
-/* The engine's side of the lock (core/operation/lock.h). An *outage* lasts while an instance of a service with
- * data is down because something has stopped it on purpose. The job holds the lock until that instance is back, or the
- * work that has stopped it is given up. */
+/* The engine's side of the lock (core/operation/lock.h). An *outage* lasts while an instance of a service is down
+ * because something has stopped it on purpose. The job has a claim until that instance is back, or the work that has
+ * stopped it is given up. Outside applications, only a service with data has one. */
 #include "core/gate/gate_impl.h"
 
 #include "core/gate/surge.h"
-#include "core/operation/lock.h"
+#include "core/operation/operation.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/record/record.h"
+#include "core/store/feature_records.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -83,7 +84,7 @@ static bool is_returning(struct sched *s, const struct task *t)
     return task_runs_healthy(t) || !surge_gave_up_on(s, t);
 }
 
-bool gate_is_in_outage(struct sched *s, const struct job *j)
+static bool is_in_outage(struct sched *s, const struct job *j)
 {
     const struct task *t = NULL;
     for (int i = 0; i < EXAMINED_TASKS && (t = store_job_previous(j, t)); i++)
@@ -93,76 +94,98 @@ bool gate_is_in_outage(struct sched *s, const struct job *j)
 
 /* ---------------- the claim ---------------- */
 
-static enum lock_state review_claim(struct sched *s, const struct job_claim *c)
+static bool has_claims(struct sched *s, const struct task *t)
 {
-    const struct job *j = store_job(s->store, c->claim.key);
-    if (!j) return LOCK_ABSENT;
-    if (gate_is_in_outage(s, j)) return LOCK_HELD;
-
-    /* A wish that only waits for room, a secret or a coordinator lets the releases go first. */
-    if (gate_holdup(s, j->text)) return LOCK_ABSENT;
-
-    /* A restart keeps its place from one instance to the next, and through its last watch. */
-    if (restart_running(j)) return LOCK_QUEUED;
-
-    bool is_asking = c->claim.state == LOCK_QUEUED && s->mono_ms - c->wanted_ms < RENEWAL_MS;
-    return is_asking ? LOCK_QUEUED : LOCK_ABSENT;
+    if (is_data_service(t->config->api)) return true;
+    if (!t->config->api->is_service || !store_record_count(s->store, API_RECORD_KIND_APPLICATION_MEMBER)) return false;
+    return store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(task_job(t), &s->step.scratch)) !=
+           NULL;
 }
 
-static const struct job_claim_kind outage_kind = { LOCK_DATA, REVIEW_MS, review_claim };
+static bool review_claim(struct sched *s, struct job_claim *c)
+{
+    const struct job *j = store_job(s->store, c->claim.key);
+    if (!j) return false;
+
+    /* The instance returns by itself, and a drain asks again. */
+    if (c->claim.must_end) {
+        if (restart_running(j)) s->gate->end_restart(s, &j->key);
+        return false;
+    }
+
+    /* A stop that has not asked, or that a transfer has made, gets the lock as soon as that is free. */
+    if (is_in_outage(s, j)) {
+        if (!lock_holder_against(s, &c->claim)) (void)lock_take(s, &c->claim);
+        return true;
+    }
+
+    /* A wish that only waits for room, a secret or a coordinator holds nobody up. */
+    if (gate_holdup(s, j->text)) return false;
+
+    /* A restart keeps its claim from one instance to the next, and through its last watch. */
+    if (restart_running(j)) {
+        (void)lock_take(s, &c->claim);
+        return true;
+    }
+    return c->claim.state == LOCK_QUEUED && s->mono_ms - c->wanted_ms < RENEWAL_MS;
+}
+
+static const struct job_claim_kind outage_kind = { CLAIM_OF_OUTAGE, REVIEW_MS, review_claim };
 
 /* `drained` is the host of a drain; unset for any other stop. */
-static struct lock_claim *claim_of(struct sched *s, const struct api_job_key *job, struct str drained)
+static struct lock_claim *claim_of(struct sched *s, const struct task *t, struct str drained)
 {
-    struct job_claim *c = job_claim_of(s, &outage_kind, job);
+    struct job_claim *c = job_claim_of(s, &outage_kind, task_job(t));
     if (c->claim.state == LOCK_HELD) return &c->claim;
 
-    c->claim.is_outage = c->claim.is_on_service = true;
+    c->claim.scope = is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS;
     c->claim.noun = drained.p ? "the drain" : "the restart";
     if (drained.p)
         job_claim_set_remedy(c, "agent activate", drained);
     else
-        job_claim_set_remedy(c, "job restart --abort", job_key_text(job, &s->step.scratch));
+        job_claim_set_remedy(c, "job restart --abort", job_key_text(task_job(t), &s->step.scratch));
     return &c->claim;
 }
 
 bool gate_end_outage(struct sched *s, const struct api_job_key *job)
 {
     const struct job *j = store_job(s->store, job);
-    if (!j || !gate_is_in_outage(s, j)) return false;
-    job_claim_end(s, &outage_kind, job);
+    if (!j || !is_in_outage(s, j)) return false;
+    job_claim_end(s, CLAIM_OF_OUTAGE, job);
     return true;
+}
+
+void gate_set_restart_ender(struct sched *s, void (*end_restart)(struct sched *s, const struct api_job_key *job))
+{
+    s->gate->end_restart = end_restart;
 }
 
 /* ---------------- the check ---------------- */
 
-/* The work on data for which the update of a release pauses; NULL: none. It can have begun only while the release had
- * let the lock go, or by force. */
-static const struct lock_claim *find_work_on_data(struct sched *s, const struct job *j)
+/* The work for which the update of a release pauses; NULL: none. It has begun while the release had let the lock go. */
+static const struct lock_claim *find_obstacle_to_update(struct sched *s, const struct job *j)
 {
     if (!j->record || j->record->release_watch == API_RELEASE_WATCH_NO_RELEASE) return NULL;
-    return lock_obstacle_to_update(s, &j->key);
-}
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, j->text);
+    if (!r || !r->member || !r->member->application) return NULL;
 
-/* The release that has a database down, without which a restarted service would not start; NULL: none. */
-static const struct lock_claim *find_release_of_data(struct sched *s, const struct job *j)
-{
-    const struct lock_claim *c = lock_claims(s, LOCK_RELEASE, &j->key);
-    while (c && (c->state != LOCK_HELD || !c->stops_data)) c = c->next;
-    return c;
+    for (struct operation *op = s->operations->active; op; op = op->next)
+        if (op->record.application && job_key_eq(op->record.application, r->member->application) && op->claim.key)
+            return lock_holder_against(s, &op->claim);
+    return NULL;
 }
 
 static const struct lock_claim *find_obstacle(struct sched *s, const struct wish *w)
 {
     const struct task *t = w->task;
-    const struct job *j = store_job_of(t);
-    if (party_of(w) == PARTY_UPDATE) return find_work_on_data(s, j);
-    if (!t->config->api->is_service) return NULL;
-    if (lock_instance_is_down(s, t)) return NULL;
-    if (!is_data_service(t->config->api)) return find_release_of_data(s, j);
+    if (party_of(w) == PARTY_UPDATE) return find_obstacle_to_update(s, store_job_of(t));
+    if (has_claims(s, t))
+        return lock_take(s, claim_of(s, t, party_of(w) == PARTY_DRAIN ? t->slave_host : (struct str){ 0 }));
 
-    struct lock_claim *claim = claim_of(s, &j->key, party_of(w) == PARTY_DRAIN ? t->slave_host : (struct str){ 0 });
-    return gate_is_in_outage(s, j) ? lock_take(s, claim) : lock_queue(s, claim);
+    /* Any other service might not start while a database is down. */
+    const struct lock_claim *c = t->config->api->is_service ? lock_claims(s, task_job(t)) : NULL;
+    while (c && (c->state != LOCK_HELD || c->scope != LOCK_DATA)) c = c->next;
+    return c;
 }
 
 enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str *ret_why)
@@ -175,22 +198,24 @@ enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str
 
 struct str gate_lock_forecast(struct sched *s, const struct task *t)
 {
-    if (!is_data_service(t->config->api) || lock_instance_is_down(s, t)) return (struct str){ 0 };
-    return lock_forecast(s, LOCK_DATA, task_job(t));
+    if (!has_claims(s, t)) return (struct str){ 0 };
+    return lock_forecast(s, is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS, task_job(t));
 }
 
 /* ---------------- the feature ---------------- */
 
-/* Every stop counts, also one that has not asked for the lock. A new leader finds the outages here too. */
+/* An outage that has begun goes before all that wait. A new leader finds the outages here too. */
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     const struct task *t = c->task;
     bool is_inherited = c->from < 0 && t->ancestor_id.p;
     if (c->deleted || (!status_in(t->status, PLANNED_OUTAGES) && !is_inherited)) return;
-    if (!is_data_service(t->config->api) || !is_returning(s, t)) return;
+    if (!has_claims(s, t) || !is_returning(s, t)) return;
 
-    struct str drained = t->status == API_SCHEDULE_STATUS_DRAINING ? t->slave_host : (struct str){ 0 };
-    lock_seize(s, claim_of(s, task_job(t), drained));
+    struct lock_claim *claim =
+        claim_of(s, t, t->status == API_SCHEDULE_STATUS_DRAINING ? t->slave_host : (struct str){ 0 });
+    claim->since_ms = INT64_MIN;
+    (void)lock_queue(s, claim);
 }
 
 /* A restart has its place from its beginning. One that a new leader finds half done goes before all that wait. */
@@ -199,11 +224,11 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     const struct job *j = store_job(s->store, key);
     const struct api_job_restart *restart = restart_running(j);
     const struct task *t = restart ? store_job_previous(j, NULL) : NULL;
-    if (!t || !is_data_service(t->config->api) || gate_holdup(s, j->text)) return;
+    if (!t || !has_claims(s, t) || gate_holdup(s, j->text)) return;
 
-    struct lock_claim *claim = claim_of(s, key, (struct str){ 0 });
+    struct lock_claim *claim = claim_of(s, t, (struct str){ 0 });
     if (claim->state != LOCK_ABSENT) return;
-    claim->since_ms = restart->turns ? 0 : restart->changed_ms;
+    claim->since_ms = restart->turns ? INT64_MIN : restart->changed_ms;
     (void)lock_queue(s, claim);
 }
 

@@ -292,7 +292,8 @@ static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
     if (it->api->job) {
         struct transfer_refusal refusal;
         struct transfer_request request = offsite_export_of(it, lane->mode);
-        request.insists_since_ms = offsite_insists_since_ms(s, it, lane->is_requested);
+        request.gives_way = offsite_gives_way(s, it, lane->is_requested);
+        request.queued_ms = it->stored.put_off_ms;
         request.on_end = on_transfer_end;
 
         /* The user who has replaced the data may be about to undo that. */

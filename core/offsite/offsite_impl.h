@@ -187,8 +187,8 @@ void offsite_start_backup(struct sched *s, struct item *it);
 
 /* For a backup that is due: the release for which it must wait, or an unset string. Notes the wait in the item. */
 struct str offsite_await_lock(struct sched *s, struct item *it, enum transfer_access access, bool is_requested);
-/* For transfer_request.insists_since_ms. */
-int64_t offsite_insists_since_ms(const struct sched *s, const struct item *it, bool is_requested);
+/* For transfer_request.gives_way. */
+bool offsite_gives_way(const struct sched *s, const struct item *it, bool is_requested);
 /* The item's transfer has begun, and has a place of its own. */
 void offsite_leave_queue(struct sched *s, const struct item *it);
 /* The item's dump has given way. */

@@ -1,16 +1,16 @@
-/* The lock of an environment keeps its releases apart from work on its data.
+/* The lock of an environment decides which work goes first. The command decides that, and health never does.
  *
- * Any number of releases may hold it, or any amount of work on data, but not both. Whoever came first goes first, with
- * two exceptions: a dump gives way, and a *repair* never waits behind what it repairs. These are repairs:
+ * Two claims *conflict* if one of them changes or dumps a job with data that is in service. Two that conflict never
+ * hold the lock together. Of those:
  *
- *   - A revert, a rollback, and a release that replaces a service which is down. It goes ahead of all that do not hold
- *     the lock yet, and waits only for work on a service of its own file.
- *   - The transfer or the restart of an instance that is down. It seizes the lock.
+ *   - background work gives way to everything;
+ *   - a recovery ends any other kind of work, and begins when that has ended;
+ *   - all else waits in order.
  *
- *     ABSENT ──lock_queue()──► QUEUED ──lock_take(), lock_seize()──► HELD ──lock_drop()──► ABSENT
+ *     ABSENT ──lock_queue()──► QUEUED ──lock_take()──► HELD ──lock_drop()──► ABSENT
  *
- * Work on data holds the lock only while an instance is down, and keeps its place in the queue between two stops. So a
- * revert waits for one stop at most. Nobody is woken: those that wait ask again.
+ * Work that waits for a person or for room drops its claim. Nobody is woken: those that wait ask again. The releases of
+ * one application take their turns in core/release.
  *
  * The lock is not stored. Each owner stores when its work began, and makes its claim again under a new leader. */
 #ifndef AURORA_CORE_OPERATION_LOCK_H
@@ -19,79 +19,68 @@
 #include "core/base/map.h"
 #include "core/sched/sched_impl.h"
 
-enum lock_side {
-    LOCK_RELEASE,
-    LOCK_DEPLOYMENT, /* a batch job or an update. It concerns only dumps. */
-    LOCK_DATA,       /* a restore, a move, a drain or a restart */
-    LOCK_DUMP,
-    LOCK_SIDES
+enum lock_rank {
+    LOCK_BACKGROUND, /* a scheduled dump that has not given way yet, or a rehearsal */
+    LOCK_PLANNED,
+    LOCK_RECOVERY, /* a revert or a restore */
+};
+
+/* What the work does. */
+enum lock_scope {
+    LOCK_JOBS,       /* it changes only jobs without data */
+    LOCK_DATA,       /* it changes or stops a job with data */
+    LOCK_DUMP,       /* it only reads data */
+    LOCK_DEPLOYMENT, /* a batch job or an update, which may change tables. It concerns only dumps. */
 };
 
 enum lock_state { LOCK_ABSENT, LOCK_QUEUED, LOCK_HELD };
 
+enum { LONG_WAIT_MS = 15 * 60 * 1000 }; /* after which a wait is a problem */
+
 struct lock_claim {
-    /* Set by the owner. The pointers must outlast the claim. */
-    enum lock_side side;
+    /* Set by the owner. The pointers must outlast the claim, and the scope stays while it is held. */
+    enum lock_rank rank;
+    enum lock_scope scope;
     const struct api_job_key *key; /* of the application or the job */
     const char *noun;              /* "release 3" or "the move"; a message adds "of" and the key */
     const char *remedy;            /* the arguments with which `aurora` ends the work; NULL: it ends by itself soon */
     int64_t since_ms;              /* its place in the queue, on the wall clock */
 
-    /* Of a release. */
-    const struct api_release *release;
-    bool is_repair;
-    bool stops_data; /* it is changing a service with data, or is about to */
-
-    /* Of other work. */
-    bool is_on_service;      /* the key is that of a service, and not of a cron job or a shared directory */
-    bool is_outage;          /* a restart or a drain, which holds the lock until its instance is back */
-    bool is_run;             /* of a batch job */
-    bool insists;            /* a dump that gives way only to a repair */
-    bool awaits_deployments; /* a dump that does not begin during one */
-
     /* Set by the lock. */
     enum lock_state state;
-    bool must_give_way; /* a dump whose owner must abort it */
+    bool must_end;      /* a claim of a higher rank is waiting, so the owner must end the work */
+    bool is_reported;   /* as a long wait */
     int64_t waiting_ms; /* since when it has been kept waiting, on the monotonic clock; 0: it has not */
     struct environment_lock *lock;
     struct lock_claim *prev, *next;
 };
 
-static inline bool release_job_is_changing(const struct api_release_job *j)
-{
-    return j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
-}
-
-/* The claim that keeps this one from its next change; NULL: none. `c` may be absent, as for a dry run. */
+/* The claim that keeps this one from the lock; NULL: none. `c` may be absent, as for a dry run. */
 const struct lock_claim *lock_obstacle(struct sched *s, const struct lock_claim *c);
-/* Gives the claim its place in the queue, and gives up the lock if it holds that. Returns lock_obstacle(). */
+/* The same, but only a claim that holds the lock. */
+const struct lock_claim *lock_holder_against(struct sched *s, const struct lock_claim *c);
+/* Gives the claim its place in the queue, unless it holds the lock. Returns lock_obstacle(). */
 const struct lock_claim *lock_queue(struct sched *s, struct lock_claim *c);
-/* Takes the lock and returns NULL, or else returns the obstacle. The claim then has at least its place in the queue. */
+/* The same, and tells the holders that must end for it. */
+const struct lock_claim *lock_demand(struct sched *s, struct lock_claim *c);
+/* The same, and without an obstacle it takes the lock. */
 const struct lock_claim *lock_take(struct sched *s, struct lock_claim *c);
-/* Takes the lock whoever holds it, for work that cannot wait or has begun. The others then pause. */
-void lock_seize(struct sched *s, struct lock_claim *c);
 /* Does nothing if the claim is absent. */
 void lock_drop(struct sched *s, struct lock_claim *c);
-
-/* Whether the instance with this task is down, so that no release can use it, and its transfer or its restart may be
- * what a release needs. `t` is NULL for an instance without a task. */
-bool lock_instance_is_down(struct sched *s, const struct task *t);
-/* The work on data for which the update that a release has begun for this job must pause; NULL: none. */
-const struct lock_claim *lock_obstacle_to_update(struct sched *s, const struct api_job_key *job);
-/* Why the tasks of a batch job may not start yet, as a sentence without its period; unset: they may. */
-struct str lock_delay_of_run(struct sched *s, const struct api_job_key *job);
+/* The first claim in the key's environment; NULL: none. */
+const struct lock_claim *lock_claims(struct sched *s, const struct api_job_key *key);
 
 /* These strings are in the step's scratch memory. */
 /* "release 3 of shop/prod/store". */
 struct str lock_describe(struct sched *s, const struct lock_claim *c);
 /* The same for a claim that is in the way, with the command that ends it in parentheses. */
 struct str lock_explain(struct sched *s, const struct lock_claim *c);
-/* lock_explain() of the claim for which a newcomer of this side would wait; unset: it would not. */
-struct str lock_forecast(struct sched *s, enum lock_side side, const struct api_job_key *key);
-/* The first claim of this side in the key's environment; NULL: none. */
-const struct lock_claim *lock_claims(struct sched *s, enum lock_side side, const struct api_job_key *key);
+/* lock_explain() of the claim for which planned work would wait; unset: it would not. */
+struct str lock_forecast(struct sched *s, enum lock_scope scope, const struct api_job_key *key);
 
-/* ---- claims that the lock owns, for work without an operation. A job has at most one of each side. ---- */
+/* ---- claims that the lock owns, for work without an operation. A job has at most one of each use. ---- */
+
+enum job_claim_use { CLAIM_OF_OUTAGE, CLAIM_OF_BACKUP, CLAIM_OF_DEPLOYMENT, JOB_CLAIM_USES };
 
 struct job_claim {
     struct lock_claim claim;
@@ -99,22 +88,26 @@ struct job_claim {
 };
 
 struct job_claim_kind {
-    enum lock_side side;
+    enum job_claim_use use;
     int64_t review_ms;
-    /* The state that the claim must have now. LOCK_ABSENT frees it. */
-    enum lock_state (*review)(struct sched *s, const struct job_claim *c);
+    /* Brings the claim up to date. Returns false to free it. */
+    bool (*review)(struct sched *s, struct job_claim *c);
 };
 
-/* Finds the job's claim, or makes one that is absent and has come now. The caller sets its noun. */
+/* Finds the job's claim, or makes a planned one that is absent and has come now. The caller sets its scope and noun. */
 struct job_claim *job_claim_of(struct sched *s, const struct job_claim_kind *kind, const struct api_job_key *job);
 /* Sets the claim's remedy to a copy of the command and its last argument. */
 void job_claim_set_remedy(struct job_claim *c, const char *command, struct str argument);
 /* Frees the job's claim, if it has one. */
-void job_claim_end(struct sched *s, const struct job_claim_kind *kind, const struct api_job_key *job);
+void job_claim_end(struct sched *s, enum job_claim_use use, const struct api_job_key *job);
+/* Why the tasks of a batch job may not start yet, as a sentence without its period; unset: they may. */
+struct str lock_delay_of_run(struct sched *s, const struct api_job_key *job);
 
 /* For core/operation. */
 struct locks {
-    struct map environments, job_claims[LOCK_SIDES];
+    struct map environments, job_claims[JOB_CLAIM_USES];
+    /* Called when a wait has become long, and with `obstacle` NULL at its end. May be NULL. */
+    void (*on_long_wait)(struct sched *s, const struct lock_claim *c, const struct lock_claim *obstacle);
 };
 void locks_release(struct sched *s);
 

@@ -224,6 +224,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
+    s->operations->locks.on_long_wait = NULL;
     while (s->operations->active) free_operation(s, &s->operations->active, s->operations->active);
     while (s->operations->ended) free_operation(s, &s->operations->ended, s->operations->ended);
     locks_release(s);

@@ -120,6 +120,7 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
     x->is_changed = true;
     x->services_are_judged = false;
     service_excuse(s, x, j);
+    execution_times(s, x, j)->blocked_ms = 0;
     buf_reset(&x->op.message);
 }
 
@@ -282,16 +283,12 @@ static void conclude(struct sched *s, struct execution *x)
     log_state(s, r);
 }
 
-enum batch_jobs { STOP_BATCH_JOBS, SPARE_BATCH_JOBS };
-
-static void leave_jobs(struct sched *s, struct execution *x, enum batch_jobs batch_jobs)
+static void leave_jobs(struct sched *s, struct execution *x)
 {
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) continue;
         if (j->action != API_RELEASE_ACTION_RUN) {
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
-        } else if (batch_jobs == SPARE_BATCH_JOBS) {
-            execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
         } else {
             job_kill(s, j->key, STR("Its release has ended"), "release", 0);
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
@@ -302,7 +299,7 @@ static void leave_jobs(struct sched *s, struct execution *x, enum batch_jobs bat
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure)
 {
     execution_fail(x, failure);
-    leave_jobs(s, x, STOP_BATCH_JOBS);
+    leave_jobs(s, x);
     conclude(s, x);
     (void)operation_fail(s, &x->op, failure.reason.p);
 }
@@ -349,7 +346,7 @@ static bool settle_data_jobs(struct sched *s, struct execution *x)
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
         if (moves_data(s, j)) (void)backward_advance(s, x, j);
     if (execution_moves_data(s, x)) return false;
-    leave_jobs(s, x, STOP_BATCH_JOBS);
+    leave_jobs(s, x);
     return true;
 }
 
@@ -361,7 +358,7 @@ static const struct api_release *find_queued(struct sched *s, const struct execu
     return queued ? queued->info : NULL;
 }
 
-/* Lets the queued release take the place of this one, which is blocked. A release is rolled back first. A rollback or a
+/* Lets the queued release take the place of this one, which only waits. A release is rolled back first. A rollback or a
  * revert has nothing to return to, and ends. */
 static void give_way(struct sched *s, struct execution *x, int32_t successor)
 {
@@ -378,24 +375,18 @@ static void give_way(struct sched *s, struct execution *x, int32_t successor)
     execution_abandon(s, x, failure);
 }
 
-/* An operation_kind.check. Ends the release if it keeps the queued one from a repair. Its migration may be waiting for
- * that very service, and goes on. */
-static const char *give_way_to_repair(struct sched *s, struct operation *op)
+/* An operation_kind.check. A rollback would only delay the recovery, so there is none. */
+static const char *end_for_recovery(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    const struct api_release *queued = find_queued(s, x);
-    if (!queued || queued->reverts_to || !s->connected) return NULL;
-    const struct api_release_job *down = execution_find_delayed_repair(s, x, queued);
-    if (!down) return NULL;
+    if (!op->claim.must_end) return NULL;
 
-    struct str reason =
-        arena_strf(&s->step.scratch, "It is down, so release %d has replaced this one.", queued->number);
-    if (!x->release->failure) x->release->replaced_by = queued->number;
-    execution_fail(x, (struct api_release_failure){ .job = down->key, .reason = reason, .is_abort = true });
-
-    /* Roll back first only if that may bring the service back. */
-    if (rollback_would_change(s, x->release, down)) return NULL;
-    leave_jobs(s, x, SPARE_BATCH_JOBS);
+    struct str reason = STR("A restore, or the revert of another application, has ended it. Run the file again.");
+    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
+        if (moves_data(s, j) && job_update_of(s, j))
+            job_steer_update(s, job_update_of(s, j), API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
+    execution_fail(x, (struct api_release_failure){ .reason = reason });
+    leave_jobs(s, x);
     conclude(s, x);
     return reason.p;
 }
@@ -409,8 +400,7 @@ static bool review_waits(struct sched *s, struct execution *x)
     else if (!x->idle_since_ms)
         x->idle_since_ms = s->mono_ms;
 
-    /* A paused update waits for its own user, and not for another file. */
-    const struct api_release *queued = only_waits(s, x) && !waits.paused ? find_queued(s, x) : NULL;
+    const struct api_release *queued = only_waits(s, x) ? find_queued(s, x) : NULL;
     if (only_waits(s, x)) lock_drop(s, &x->op.claim);
 
     /* A job that was blocked may go on by itself. */
@@ -431,7 +421,7 @@ static bool excuse_services(struct sched *s, struct execution *x)
 
 static void watch_services(struct sched *s, struct execution *x)
 {
-    if (!execution_has_begun(x) || lock_obstacle(s, &x->op.claim))
+    if (!execution_has_begun(x) || lock_holder_against(s, &x->op.claim))
         (void)excuse_services(s, x);
     else
         (void)services_judge(s, x, ROUND_MEANWHILE);
@@ -480,10 +470,11 @@ static bool is_pressed(struct sched *s, const struct execution *x)
 }
 
 /* Two migrations must not overlap, even under different names. */
-bool execution_await_earlier_work(struct sched *s, struct execution *x)
+static bool await_earlier_work(struct sched *s, struct operation *op)
 {
+    struct execution *x = execution_of(op);
     const struct api_release *r = x->release;
-    if (!will_run_batch(r) || release_has_run_batch(r)) return true;
+    if (!will_run_batch(r) || execution_has_begun(x) || execution_is_turned_back(x)) return true;
 
     const struct api_stored_application *app = application_load(s, r->application);
     for (uint32_t i = 0; i < app->n_job_names; i++) {
@@ -494,9 +485,8 @@ bool execution_await_earlier_work(struct sched *s, struct execution *x)
                                              "Its earlier run has not ended ('aurora job kill %s' ends it).",
                                              job_key_text(&key, &s->step.scratch).p));
 
-        /* A migration need only work with the release before it. A service that is down matters more. */
-        bool spares_workers = !execution_has_changed_job(x) && !release_is_repair(r) && !is_pressed(s, x);
-        if (spares_workers && job_has_lingering_task(s, &key))
+        /* A migration need only work with the release before it. */
+        if (!is_pressed(s, x) && job_has_lingering_task(s, &key))
             return execution_wait(s, x, &key,
                                   STR("A task of an earlier release is still completing its work. 'aurora job run "
                                       "--even-if-blocked' does not wait for it."));
@@ -506,17 +496,9 @@ bool execution_await_earlier_work(struct sched *s, struct execution *x)
         if (!was_lost_since(store_job(s->store, &key), r->created_ms)) continue;
         struct str reason = STR("Its earlier run was lost, so the outcome is unknown. It may still be running.");
         execution_fail(x, (struct api_release_failure){ .job = &key, .reason = reason });
-        return false;
+        break;
     }
     return true;
-}
-
-/* A repair waits only when it comes to a job that it does not repair, since the earlier run may need that repair. */
-static bool await_earlier_runs(struct sched *s, struct operation *op)
-{
-    struct execution *x = execution_of(op);
-    if (release_is_repair(x->release) || x->release->jobs[0].state != API_RELEASE_JOB_STATE_WAITING) return true;
-    return execution_await_earlier_work(s, x) || execution_is_turned_back(x);
 }
 
 static bool check_secrets(struct sched *s, struct operation *op)
@@ -567,7 +549,16 @@ static bool confirm_rollback(struct sched *s, struct operation *op)
     struct execution *x = execution_of(op);
     if (!execution_is_turned_back(x)) return true;
     const struct api_release *queued = find_queued(s, x);
-    if (!queued) return await_verdict(s, x);
+    if (!queued) {
+        /* This watch gives way to everything, and goes on afterwards. */
+        lock_drop(s, &op->claim);
+        op->claim.scope = LOCK_JOBS;
+        const struct lock_claim *other = lock_holder_against(s, &op->claim);
+        if (!other || other->scope == LOCK_DUMP) return services_judge(s, x, ROUND_FINAL);
+        (void)operation_wait(op,
+                             arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, other).p).p);
+        return excuse_services(s, x);
+    }
 
     /* A queued release is the cure for whatever the verdict could find. The user of an abort must learn of that. */
     if (x->release->failure->is_abort && !queued->reverts_to) x->release->replaced_by = queued->number;
@@ -585,7 +576,7 @@ static bool finish(struct sched *s, struct operation *op)
 /* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
  * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
-    { .run = await_earlier_runs }, { .run = check_secrets },   { .run = check_images },  { .run = deploy_jobs },
+    { .run = await_earlier_work }, { .run = check_secrets },   { .run = check_images },  { .run = deploy_jobs },
     { .run = confirm_services },   { .run = stop_other_jobs }, { .run = confirm_stops }, { .run = roll_back },
     { .run = confirm_rollback },   { .run = finish },          { .run = NULL },
 };
@@ -607,7 +598,8 @@ static void report(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     publish_migration(x);
-    execution_review_lock(s, x);
+    if (x->release) services_note_state(s, x);
+    execution_report_wait(s, x);
     if (x->is_changed) release_save(s, x->stored);
     x->is_changed = false;
 }
@@ -633,7 +625,7 @@ static void free_execution(struct operation *op)
     free(op);
 }
 
-static const struct operation_kind release_kind = { .check = give_way_to_repair,
+static const struct operation_kind release_kind = { .check = end_for_recovery,
                                                     .report = report,
                                                     .on_end = on_end,
                                                     .on_room = copy_on_task_gone,
@@ -717,6 +709,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
         j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;
     release_save(s, x->stored);
     execution_claim_lock(s, x);
+    services_note_state(s, x);
     log_state(s, r);
 }
 
@@ -817,6 +810,7 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 static void init(struct sched *s)
 {
     s->releases = xcalloc(1, sizeof(*s->releases));
+    s->operations->locks.on_long_wait = report_wait_for_lock;
 }
 
 static void release(struct sched *s)

@@ -284,21 +284,6 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
     return false;
 }
 
-/* An unchanged service before the batch job that is about to run again, such as a database whose volume is being moved;
- * NULL: none. The batch job waits for it, because it has only one attempt. It does not wait for a failing service,
- * which may need this release. */
-static const struct api_job_key *find_awaited_service(const struct sched *s, const struct api_release *r,
-                                                      const struct api_release_job *batch)
-{
-    for (const struct api_release_job *j = r->jobs; j < batch; j++) {
-        const struct job *job = j->action == API_RELEASE_ACTION_NONE ? store_job(s->store, j->key) : NULL;
-        if (!job || !job->record || job->record->kind != API_JOB_KIND_SERVICE || job->n_tasks == job->n_terminal)
-            continue;
-        if (!job->n_in[API_SCHEDULE_STATUS_RUNNING] && job->record->state != API_JOB_STATE_FAILING) return j->key;
-    }
-    return NULL;
-}
-
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     const struct job *job = x->release->reverts_to ? store_job(s->store, j->key) : NULL;
@@ -316,12 +301,6 @@ void forward_interrupt(struct sched *s, const struct execution *x, const struct 
 static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_release *r = x->release;
-    const struct api_job_key *awaited = j->action == API_RELEASE_ACTION_RUN ? find_awaited_service(s, r, j) : NULL;
-    if (awaited) return execution_wait(s, x, awaited, STR("No instance is running yet."));
-
-    /* A repair has skipped this wait at its beginning. */
-    bool may_go_ahead = j->action == API_RELEASE_ACTION_NONE || job_is_repaired(j);
-    if (!may_go_ahead && !execution_await_earlier_work(s, x)) return false;
     if (!execution_take_turn(s, x)) return false;
 
     bool stops = j->action == API_RELEASE_ACTION_STOP;
@@ -345,7 +324,6 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     }
 
     if (!execution_has_lock(s, x)) return false;
-    if (j->action != API_RELEASE_ACTION_NONE && !execution_may_stop(s, x, j)) return false;
 
     const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);

@@ -10,8 +10,7 @@
 #include "core/update/engine.h"
 
 enum {
-    RETURN_MS = 2 * 60 * 1000, /* for which later jobs wait for a job with data that has gone down */
-    START_MS = 30 * 1000,      /* for which a job with data waits for a task of a later job that is on its way */
+    START_MS = 30 * 1000, /* for which a job with data waits for a task of a later job that is on its way */
 };
 
 /* Of a job, in the release's present direction. */
@@ -20,6 +19,7 @@ enum progress { NOT_BEGUN, UNDER_WAY, FINISHED };
 /* Which of the jobs after it a job keeps from beginning. */
 enum hold_back {
     HOLDS_NONE,
+    HOLDS_RUNS, /* it is down, and a batch job has only one attempt */
     HOLDS_SOME, /* its version has passed, so only batch jobs wait, and those that need the room of its extras */
     HOLDS_ALL,
 };
@@ -114,6 +114,14 @@ static struct plan make_plan(struct sched *s, struct execution *x)
 static bool advance(const struct plan *p, struct api_release_job *j)
 {
     if (progress_of(p, j) == FINISHED) return true;
+    if (progress_of(p, j) == UNDER_WAY && job_is_overdue(p->s, p->x, j)) {
+        const char *reason = job_add_cause(p->s, j, "It has made no progress within its deadline.");
+        if (!p->is_rollback) return forward_fail(p->s, p->x, j, reason, (struct str){ 0 });
+        if (j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) {
+            execution_mark(p->s, p->x, j, API_RELEASE_JOB_STATE_FAILED, "was still rolling back at its deadline");
+            return true;
+        }
+    }
     if (p->is_rollback || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK) return backward_advance(p->s, p->x, j);
     return forward_advance(p->s, p->x, j);
 }
@@ -139,18 +147,6 @@ static const struct api_job_configuration *data_job_wanted(const struct plan *p,
 
     const struct api_deploy_request *wanted = request_job(p->request, j->key);
     return wanted && (!job_is_unchanged(s, wanted) || job_gets_other_image(s, j)) ? wanted->description : NULL;
-}
-
-/* Whether an instance of the job has just gone down, as with its agent. The lock covers those that were stopped. */
-static bool is_about_to_return(struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = store_job(s->store, key);
-    if (!j || !j->record || j->record->goal != API_JOB_GOAL_RUNNING || j->record->state == API_JOB_STATE_FAILING)
-        return false;
-
-    const struct task *newest = store_job_previous(j, NULL);
-    if (!newest || job_running_healthy(j) == j->n_tasks - j->n_terminal) return false;
-    return task_age_ms(s, newest) < RETURN_MS;
 }
 
 static bool any_later_job_is(const struct plan *p, uint32_t at, enum progress progress)
@@ -195,7 +191,10 @@ static bool data_job_may_begin(const struct plan *p, uint32_t at, bool *ret_yiel
 static enum hold_back hold_back_of(const struct plan *p, const struct api_release_job *j)
 {
     bool has_data = job_is_data_service(p->s, j->key);
-    if (progress_of(p, j) == FINISHED) return has_data && is_about_to_return(p->s, j->key) ? HOLDS_ALL : HOLDS_NONE;
+    if (progress_of(p, j) == FINISHED) {
+        if ((!has_data && execution_goes_back(p->x)) || !service_is_awaited(p->s, p->x, j)) return HOLDS_NONE;
+        return has_data ? HOLDS_ALL : HOLDS_RUNS;
+    }
     if (has_data) return HOLDS_ALL;
 
     /* On the way back, the version that is being replaced is bad, so the other services go together. */
@@ -207,6 +206,7 @@ static enum hold_back hold_back_of(const struct plan *p, const struct api_releas
 
 static bool may_pass(const struct plan *p, const struct api_release_job *j, enum hold_back held)
 {
+    if (held == HOLDS_RUNS) return j->action != API_RELEASE_ACTION_RUN;
     if (held != HOLDS_SOME) return held == HOLDS_NONE;
     const struct api_deploy_request *wanted = request_job(p->request, j->key);
     return wanted && !job_is_batch(wanted->description) && room_beside_extras(p->s, wanted);
@@ -264,47 +264,26 @@ static void make_room(const struct plan *p)
     }
 }
 
-/* A service that a revert has failed to restore may still need the jobs that its release has added. */
-static bool leavers_are_needed(const struct plan *p)
+/* A service that has not gone back may still call the jobs that its release has added. Those with routes have visitors
+ * instead, who must return to the earlier job. */
+static void keep_needed_leavers(const struct plan *p)
 {
-    for (uint32_t at = 0; at < p->n_deployed && !p->is_rollback; at++) {
-        const struct api_release_job *j = p->deployed[at];
-        if (j->state != API_RELEASE_JOB_STATE_FAILED || j->action == API_RELEASE_ACTION_NONE) continue;
-        if (!job_has_data(p->s, j->key)) return true;
-    }
-    return false;
-}
-
-/* A service that stays on its newer version, and may call this added one: that has a port, and came before it in the
- * file. A job with routes has visitors instead, who must return to the earlier job. NULL: there is none. */
-static const struct api_release_job *find_caller(const struct plan *p, const struct api_release_job *leaver)
-{
-    struct sched *s = p->s;
-    const struct api_application_member *member = member_find(s, leaver->key);
-    const struct api_release_request *file = member ? request_find(s, member->application, member->started_by) : NULL;
-    const struct api_deploy_request *added = request_job(file, leaver->key);
-    const struct api_task_config *task = added ? added->description->task_config : NULL;
-    if (!task || !task->is_service || !task_has_ports(task) || task_has_routes(task)) return NULL;
-
-    for (uint32_t at = 0; at < p->n_deployed; at++) {
+    const struct api_release_job *stayer = NULL;
+    for (uint32_t at = 0; at < p->n_deployed && execution_goes_back(p->x); at++) {
         const struct api_release_job *j = p->deployed[at];
         bool stays = j->state == API_RELEASE_JOB_STATE_KEPT || j->state == API_RELEASE_JOB_STATE_FAILED;
-        if (!stays || j->action == API_RELEASE_ACTION_NONE || !job_is_live(s, j->key)) continue;
-        const struct api_deploy_request *caller = request_job(file, j->key);
-        if (caller && caller > added) return j;
+        if (stays && j->action != API_RELEASE_ACTION_NONE && job_is_live(p->s, j->key) &&
+            !job_is_database(p->s, j->key))
+            stayer = j;
     }
-    return NULL;
-}
 
-static void keep_called_leavers(const struct plan *p)
-{
-    for (uint32_t i = 0; execution_goes_back(p->x) && i < p->leavers.n; i++) {
+    for (uint32_t i = 0; stayer && i < p->leavers.n; i++) {
         struct api_release_job *j = p->leavers.v[i];
-        const struct api_release_job *caller = progress_of(p, j) == FINISHED ? NULL : find_caller(p, j);
-        if (!caller || !job_is_live(p->s, j->key)) continue;
+        if (progress_of(p, j) == FINISHED || !job_is_live(p->s, j->key)) continue;
+        if (!job_has_ports(p->s, j->key) || task_has_routes(job_config(p->s, j->key))) continue;
         struct str remark =
             arena_strf(&p->s->step.scratch, "stays, because job %.*s has not gone back, and may need it",
-                       STR_ARG(caller->key->name));
+                       STR_ARG(stayer->key->name));
         execution_mark(p->s, p->x, j, API_RELEASE_JOB_STATE_KEPT, remark.p);
     }
 }
@@ -344,7 +323,7 @@ enum second_chance order_second_chance(struct sched *s, struct execution *x, con
         if (!job_is_live(s, earlier->key) || store_cron_job(s->store, earlier->key)) continue;
 
         /* One that is blocked may be waiting for this job's room. */
-        bool is_coming = progress_of(&p, earlier) == UNDER_WAY || is_about_to_return(s, earlier->key);
+        bool is_coming = progress_of(&p, earlier) == UNDER_WAY || service_is_awaited(s, x, earlier);
         if (is_coming && !job_is_blocked(s, earlier->key)) {
             struct str why = arena_strf(&s->step.scratch, "It has failed, and is tried again after %.*s.",
                                         STR_ARG(earlier->key->name));
@@ -380,8 +359,8 @@ bool order_advance(struct sched *s, struct execution *x, enum order_scope scope)
     if (!is_deployed || scope == ORDER_DEPLOYMENTS) return is_deployed;
 
     /* The other leavers stop last, since the versions that are being replaced may need them. */
-    keep_called_leavers(&p);
-    if (!leavers_are_needed(&p)) have_stopped &= advance_each(&p, p.leavers);
+    keep_needed_leavers(&p);
+    have_stopped &= advance_each(&p, p.leavers);
     if (!have_stopped) return false;
 
     bool is_complete = true;

@@ -90,6 +90,11 @@ static inline bool release_is_deployed(const struct api_release *r)
     return r->state == API_RELEASE_STATE_SUCCEEDED || (r->failure && r->failure->is_deployed);
 }
 
+static inline bool release_job_is_changing(const struct api_release_job *j)
+{
+    return j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
+}
+
 static inline bool release_has_run_batch(const struct api_release *r)
 {
     for (uint32_t i = 0; i < r->n_jobs; i++)
@@ -138,6 +143,7 @@ struct secret_check {
 struct service_times {
     int64_t since_ms;     /* from when its failures count, on the wall clock */
     int64_t undecided_ms; /* since when it has been waiting for its verdict, on the monotonic clock; 0: it is not */
+    int64_t blocked_ms;   /* the same for job_is_blocked() */
 };
 
 enum round_kind {
@@ -158,7 +164,6 @@ struct waits {
     uint32_t all;
     uint32_t blocked; /* job_is_blocked() */
     uint32_t paused;  /* for a person: canaries, or a job with data whose agent is down or drained */
-    bool to_stop_data;
 };
 
 /* The active release of an application. */
@@ -175,7 +180,8 @@ struct execution {
     bool *was_retried;               /* for each job: order_second_chance(). NULL: none was */
     struct image_check images;
     struct secret_check secrets;
-    struct str delayed_job; /* the subject of its problem PROBLEM_LOCK_WAIT; unset: there is none */
+    uint64_t wait;         /* a hash of what it waits for */
+    int64_t wait_since_ms; /* on the monotonic clock */
     struct waits waits;
     int64_t idle_since_ms; /* since when all waits are blocked or paused, on the monotonic clock; 0: they are not */
 };
@@ -216,9 +222,6 @@ bool release_has_left_changes(struct sched *s, const struct api_release *r);
 bool execution_has_begun(const struct execution *x);
 /* Whether it has changed a service or a cron job. */
 bool execution_has_changed_job(const struct execution *x);
-/* For a job that is about to be changed. Returns false while a batch job or a slow worker of an earlier release is at
- * work, and after a failure. */
-bool execution_await_earlier_work(struct sched *s, struct execution *x);
 /* Returns false while the tasks of a stopped job terminate. */
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
@@ -239,28 +242,13 @@ static inline bool execution_goes_back(const struct execution *x)
 void execution_claim_lock(struct sched *s, struct execution *x);
 /* Takes the lock of the environment, which each change of a job needs. If that fails, it says what it waits for. */
 bool execution_has_lock(struct sched *s, struct execution *x);
-/* For a job that is about to be changed. A service with data waits until the services that may need it have started. */
-bool execution_may_stop(struct sched *s, struct execution *x, const struct api_release_job *j);
-/* Brings the claim and the problem of a long wait up to date, after a run of the steps. */
-void execution_review_lock(struct sched *s, struct execution *x);
 /* Adds a note to the response if the release would have to wait for the lock. */
 void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request);
-
-/* ---------------- repairs.c ---------------- */
-
-/* Notes which services are down or failing, and whether the release will replace those. Returns whether `r` has
- * changed. */
-bool release_note_services(struct sched *s, struct api_release *r, const struct api_release_request *request);
-/* Whether the release replaces a service that was down. */
-bool job_is_repaired(const struct api_release_job *j);
-/* Whether it is a repair in the sense of core/operation/lock.h. */
-bool release_is_repair(const struct api_release *r);
-/* Whether a rollback of the release would take this job back. */
-bool rollback_would_change(struct sched *s, const struct api_release *r, const struct api_release_job *j);
-/* A service that is down, which the queued release would replace and the active one will not; NULL: there is none, or
- * the active release is in the middle of a change. */
-const struct api_release_job *execution_find_delayed_repair(struct sched *s, const struct execution *x,
-                                                            const struct api_release *queued);
+/* Whether the job has waited beyond its deadline for room, or for a task that its grace no longer covers. */
+bool job_is_overdue(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* The problem of a long wait: of any claim for the lock, and of a release for anything else. */
+void report_wait_for_lock(struct sched *s, const struct lock_claim *c, const struct lock_claim *obstacle);
+void execution_report_wait(struct sched *s, struct execution *x);
 
 /* ---------------- images.c ---------------- */
 
@@ -282,6 +270,11 @@ bool secrets_check(struct sched *s, struct execution *x);
 /* Judges the services that the release is not changing, and fails it for one that does not work. Returns whether that
  * has happened, or all have their verdict. */
 bool services_judge(struct sched *s, struct execution *x, enum round_kind kind);
+/* Notes which services are down or failing, until the release has changed anything. */
+void services_note_state(struct sched *s, struct execution *x);
+/* Whether the service is down, and may yet return, so that the jobs which need it should wait. */
+bool service_is_awaited(struct sched *s, struct execution *x, const struct api_release_job *j);
+struct service_times *execution_times(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* The verdict on one job. */
 struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* The job's failures up to now do not count. */

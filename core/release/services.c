@@ -28,18 +28,23 @@ static bool is_judged(struct sched *s, const struct execution *x, const struct a
     return j->state != API_RELEASE_JOB_STATE_WAITING || is_unchanged(j);
 }
 
-/* Whether the service may be failing only because the release is at another job. */
+/* Whether the service may be failing only because of another job. */
 static bool is_excused(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     for (const struct api_release_job *k = x->release->jobs; k < x->release->jobs + x->release->n_jobs; k++) {
-        if (!release_job_is_changing(k) || k->action == API_RELEASE_ACTION_STOP) continue;
-
         /* A migration may lock what the service reads, and a rollback would do nothing for an unchanged one. */
-        if (k->action == API_RELEASE_ACTION_RUN && is_unchanged(j)) return true;
+        bool is_changing = release_job_is_changing(k) && k->action != API_RELEASE_ACTION_STOP;
+        if (is_changing && k->action == API_RELEASE_ACTION_RUN && is_unchanged(j)) return true;
+
+        const struct job *other = k == j ? NULL : store_job(s->store, k->key);
+        if (!other || !other->record || !job_is_down(other, other->record)) continue;
+
+        /* A database that has gone down by itself gets a verdict of its own. */
+        if (!is_changing && !k->was_down && is_judged(s, x, k) && job_has_data(s, k->key) && !job_has_data(s, j->key))
+            return true;
 
         /* The service may call the jobs before it, and any that has data or a port. */
-        const struct job *other = store_job(s->store, k->key);
-        if (!other || !other->record || !job_is_down(other, other->record)) continue;
+        if (!is_changing) continue;
         if (k < j || job_has_data(s, k->key) || job_has_ports(s, k->key)) return true;
     }
     return false;
@@ -58,7 +63,7 @@ static int64_t last_change_ms(const struct execution *x, const struct api_releas
     return last_ms;
 }
 
-static struct service_times *times_of(struct sched *s, struct execution *x, const struct api_release_job *j)
+struct service_times *execution_times(struct sched *s, struct execution *x, const struct api_release_job *j)
 {
     if (!x->times) x->times = ARENA_ARRAY(&x->op.arena, struct service_times, x->release->n_jobs);
     struct service_times *times = &x->times[j - x->release->jobs];
@@ -68,12 +73,14 @@ static struct service_times *times_of(struct sched *s, struct execution *x, cons
 
 void service_excuse(struct sched *s, struct execution *x, const struct api_release_job *j)
 {
-    *times_of(s, x, j) = (struct service_times){ .since_ms = s->wall_ms };
+    struct service_times *times = execution_times(s, x, j);
+    times->since_ms = s->wall_ms;
+    times->undecided_ms = 0;
 }
 
 struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j)
 {
-    struct service_times *times = times_of(s, x, j);
+    struct service_times *times = execution_times(s, x, j);
     if (!times->undecided_ms) times->undecided_ms = s->mono_ms;
     struct service_question q = { .job = j->key,
                                   .since_ms = times->since_ms,
@@ -82,14 +89,38 @@ struct service_verdict service_verdict_of(struct sched *s, struct execution *x, 
 
     /* The release is not to blame for instances that were failing before, and does not wait long for them. */
     if (is_unchanged(j) && j->was_failing) q.tolerated = INT32_MAX;
-    if (is_unchanged(j) && j->was_down) q.deadline_ms = DOWN_DEADLINE_MS;
+    bool is_in_a_hurry = x->round.kind == ROUND_FINAL || execution_goes_back(x);
+    if (is_unchanged(j) && j->was_down && is_in_a_hurry) q.deadline_ms = DOWN_DEADLINE_MS;
 
     struct service_verdict v = service_judge(s, q);
     if (v.outcome == API_SERVICE_OUTCOME_WORKS) times->undecided_ms = 0;
 
     /* The instance's next start decides, so it need not sit out its penalty. */
-    if (v.throttled) task_restart(s, v.throttled, STR("Started again for the verdict of a release"));
+    if (v.throttled && times->since_ms != s->wall_ms)
+        task_restart(s, v.throttled, STR("Started again for the verdict of a release"));
     return v;
+}
+
+bool service_is_awaited(struct sched *s, struct execution *x, const struct api_release_job *j)
+{
+    const struct job *job = store_job(s->store, j->key);
+    if (!job || !job->record || !job_is_down(job, job->record)) return false;
+    return service_verdict_of(s, x, j).outcome == API_SERVICE_OUTCOME_UNDECIDED;
+}
+
+void services_note_state(struct sched *s, struct execution *x)
+{
+    /* The release is not to blame for what happens before its first change. */
+    if (x->release->failure || execution_has_changed_job(x) || release_has_run_batch(x->release)) return;
+
+    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
+        const struct job *job = store_job(s->store, j->key);
+        bool is_down = job_was_down_lately(s, j->key);
+        bool is_failing = job && job->record && job->record->state == API_JOB_STATE_FAILING;
+        x->is_changed |= is_down != j->was_down || is_failing != j->was_failing;
+        j->was_down = j->has_was_down = is_down;
+        j->was_failing = j->has_was_failing = is_failing;
+    }
 }
 
 /* The release fails at its end without a rollback, which would undo other fixes and repair nothing. */
@@ -131,6 +162,8 @@ static void judge_service(struct sched *s, struct execution *x, struct api_relea
 
     /* A later job may yet repair a service that was down. */
     if (kind == ROUND_MEANWHILE && j->was_down) return;
+
+    /* Such a service may well work, but it cannot fail. */
     if (is_excused(s, x, j)) service_excuse(s, x, j);
 
     struct service_verdict v = service_verdict_of(s, x, j);

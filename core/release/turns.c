@@ -1,130 +1,135 @@
-/* How releases share the lock (core/operation/lock.h). A release has its place in the queue from when it was requested,
- * takes the lock before its first change, and lets it go while it only waits for room or for a person. */
+/* How releases share the lock (core/operation/lock.h), and how long they wait. A release has its place in the queue
+ * from when it was requested, takes the lock before its first change, and lets it go while it only waits for room or
+ * for a person. */
 #include "core/release/release_impl.h"
 
-#include "core/gate/gate.h"
+#include "core/base/hash.h"
 #include "core/record/record.h"
 #include "core/status/problems.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/pulling.h"
 
-enum { LONG_WAIT_MINUTES = 15 };
+/* ---------------- the lock ---------------- */
+
+static bool will_change(struct sched *s, const struct api_release_job *j, const struct api_release_request *request)
+{
+    const struct api_deploy_request *wanted = request_job(request, j->key);
+    if (!wanted || !job_is_unchanged(s, wanted) || job_gets_other_image(s, j)) return true;
+    return request->force && job_is_restarted_by_force(s, wanted->description);
+}
+
+/* The action of a job that waits is only a prediction, which an earlier release may have outdated. */
+static enum lock_scope scope_of(struct sched *s, const struct api_release *r, const struct api_release_request *request)
+{
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        const struct job *job = store_job(s->store, j->key);
+        if (!job || j->action == API_RELEASE_ACTION_RUN || j->action == API_RELEASE_ACTION_CREATE) continue;
+        if (!job_has_data(s, j->key)) continue;
+        if (j->state == API_RELEASE_JOB_STATE_WAITING ? job_is_live(s, j->key) && will_change(s, j, request)
+                                                      : j->action != API_RELEASE_ACTION_NONE && j->started_ms)
+            return LOCK_DATA;
+    }
+    return LOCK_JOBS;
+}
 
 void execution_claim_lock(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
     struct str application = job_key_text(r->application, &s->step.scratch);
-    x->op.claim = (struct lock_claim){ .side = LOCK_RELEASE,
+    x->op.claim = (struct lock_claim){ .rank = r->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
                                        .key = x->op.record.application,
                                        .noun = arena_strf(&x->op.arena, "release %d", r->number).p,
                                        .remedy = arena_strf(&x->op.arena, "app abort %s", application.p).p,
-                                       .since_ms = r->created_ms,
-                                       .release = r };
-    execution_review_lock(s, x);
+                                       .since_ms = r->created_ms };
 
-    /* A new leader must assume that a release which has begun holds the lock. */
-    if (execution_has_begun(x))
-        lock_seize(s, &x->op.claim);
-    else
-        (void)lock_queue(s, &x->op.claim);
+    /* Under a new leader, a release that has begun goes before all that wait. */
+    if (execution_has_begun(x)) x->op.claim.since_ms = INT64_MIN;
+    (void)lock_queue(s, &x->op.claim);
 }
 
 bool execution_has_lock(struct sched *s, struct execution *x)
 {
     struct lock_claim *claim = &x->op.claim;
-    claim->is_repair = release_is_repair(x->release);
+    if (claim->state == LOCK_HELD) return true;
 
     /* A new leader learns of the restarts in progress from the records of their jobs. */
-    bool is_known = claim->state == LOCK_HELD || records_are_checked(s);
-    const struct lock_claim *obstacle = is_known ? lock_take(s, claim) : NULL;
-    if (is_known && !obstacle) return true;
-
     x->waits.all++;
-    if (!obstacle) return operation_wait(&x->op, "The scheduler has just taken over.");
-    return operation_wait(&x->op,
-                          arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, obstacle).p).p);
-}
+    if (!records_are_checked(s)) return operation_wait(&x->op, "The scheduler has just taken over.");
 
-bool execution_may_stop(struct sched *s, struct execution *x, const struct api_release_job *j)
-{
-    const struct job *own = store_job(s->store, j->key);
-    if (!own || !job_is_data_service(s, j->key) || !job_running_healthy(own)) return true;
-
-    for (const struct api_release_job *other = x->release->jobs; other < x->release->jobs + x->release->n_jobs;
-         other++) {
-        const struct job *job = other == j ? NULL : store_job(s->store, other->key);
-        if (!job || job_is_repaired(other) || !gate_is_in_outage(s, job)) continue;
-        x->waits.to_stop_data = true;
-        return execution_wait(s, x, other->key,
-                              STR("An instance is returning from a restart or a drain. 'aurora job restart --abort' "
-                                  "or 'aurora agent activate' ends the wait."));
-    }
+    claim->scope = scope_of(s, x->release, execution_request(s, x));
+    const struct lock_claim *obstacle = lock_take(s, claim);
+    if (obstacle)
+        return operation_wait(
+            &x->op, arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, obstacle).p).p);
+    x->waits.all--;
     return true;
 }
 
 void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request)
 {
-    struct api_release *r = thrift_clone(&api_release_desc, draft, c->a);
-    (void)release_note_services(c->s, r, request);
-    struct lock_claim claim = { .side = LOCK_RELEASE,
-                                .key = r->application,
-                                .since_ms = INT64_MAX,
-                                .release = r,
-                                .is_repair = release_is_repair(r) };
+    struct lock_claim claim = { .rank = draft->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
+                                .scope = scope_of(c->s, draft, request),
+                                .key = draft->application,
+                                .since_ms = INT64_MAX };
     const struct lock_claim *obstacle = lock_obstacle(c->s, &claim);
-    if (!obstacle) return;
-    const char *noun = r->reverts_to ? "revert" : "release";
-    command_note(c, arena_strf(c->a, "The %s waits for the end of %s.", noun, lock_explain(c->s, obstacle).p).p);
+    if (!obstacle || job_key_eq(obstacle->key, draft->application)) return;
+
+    const char *verb = draft->reverts_to ? "The revert waits for the end of" : "The release waits for the end of";
+    if (obstacle->rank < claim.rank) verb = draft->reverts_to ? "The revert ends" : "The release ends";
+    command_note(c, arena_strf(c->a, "%s %s.", verb, lock_explain(c->s, obstacle).p).p);
 }
 
 /* ---------------- long waits ---------------- */
 
-static bool has_waited_long(const struct sched *s, const struct lock_claim *c)
+static bool has_overdue_task(struct sched *s, const struct api_release_job *j, int64_t deadline_ms)
 {
-    return c->waiting_ms && s->mono_ms - c->waiting_ms >= LONG_WAIT_MINUTES * INT64_C(60000);
-}
+    enum { EXAMINED_TASKS = 16 };
+    const struct job *job = store_job(s->store, j->key);
+    if (!job || !job->n_in[API_SCHEDULE_STATUS_STARTING] || job_since_pull_ms(s, job) < deadline_ms) return false;
 
-/* The work on data that has been waiting for the release for long, or the release for it; NULL: none. */
-static const struct lock_claim *find_long_wait(struct sched *s, const struct lock_claim *release)
-{
-    if (release->state == LOCK_ABSENT) return NULL;
-    if (has_waited_long(s, release)) return lock_obstacle(s, release);
-
-    for (enum lock_side side = LOCK_DATA; side <= LOCK_DUMP; side++)
-        for (const struct lock_claim *c = lock_claims(s, side, release->key); c; c = c->next)
-            if (has_waited_long(s, c) && lock_obstacle(s, c) == release) return c;
-    return NULL;
-}
-
-static void report_long_wait(struct sched *s, struct execution *x)
-{
-    const struct lock_claim *own = &x->op.claim, *other = operation_is_active(&x->op) ? find_long_wait(s, own) : NULL;
-    struct str job = other ? job_key_text(other->key, &s->step.scratch) : (struct str){ 0 };
-    if (x->delayed_job.p && !str_eq(job, x->delayed_job)) problem_end(s, PROBLEM_LOCK_WAIT, x->delayed_job);
-    if (!str_eq(job, x->delayed_job)) x->delayed_job = arena_str(&x->op.arena, job);
-    if (!other) return;
-
-    const struct lock_claim *waiting = has_waited_long(s, own) ? own : other, *first = waiting == own ? other : own;
-    problem_set(s, PROBLEM_LOCK_WAIT, job, s->wall_ms - (s->mono_ms - waiting->waiting_ms),
-                arena_strf(&s->step.scratch, "For more than %d minutes, %s has been waiting for the end of %s.",
-                           LONG_WAIT_MINUTES, lock_describe(s, waiting).p, lock_explain(s, first).p));
-}
-
-void execution_review_lock(struct sched *s, struct execution *x)
-{
-    if (!x->release || !x->op.claim.key) return;
-    struct lock_claim *claim = &x->op.claim;
-
-    /* The release is not to blame for what happens before its first change. */
-    const struct api_release_request *request = request_find(s, claim->key, x->release->number);
-    if (request && !x->release->failure && !execution_has_changed_job(x) && !release_has_run_batch(x->release))
-        x->is_changed |= release_note_services(s, x->release, request);
-    claim->is_repair = release_is_repair(x->release);
-
-    claim->stops_data = x->waits.to_stop_data;
-    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        if (!release_job_is_changing(j) || !job_is_data_service(s, j->key)) continue;
-        claim->stops_data = true;
+    const struct task *t = NULL;
+    for (int i = 0; i < EXAMINED_TASKS && (t = store_job_previous(job, t)); i++) {
+        if (t->status != API_SCHEDULE_STATUS_STARTING || task_last_event_ms(t) < j->started_ms) continue;
+        if (task_age_ms(s, t) > config_grace_ms(t->config) + deadline_ms) return true;
     }
+    return false;
+}
 
-    report_long_wait(s, x);
+bool job_is_overdue(struct sched *s, struct execution *x, const struct api_release_job *j)
+{
+    int64_t *blocked_ms = &execution_times(s, x, j)->blocked_ms, deadline_ms = job_deadline_ms(s, j->key);
+    if (!job_is_blocked(s, j->key)) {
+        *blocked_ms = 0;
+        return has_overdue_task(s, j, deadline_ms);
+    }
+    if (!*blocked_ms) *blocked_ms = s->mono_ms;
+    return s->mono_ms - *blocked_ms > deadline_ms;
+}
+
+void report_wait_for_lock(struct sched *s, const struct lock_claim *c, const struct lock_claim *obstacle)
+{
+    struct str text = { 0 };
+    if (obstacle)
+        text = arena_strf(&s->step.scratch, "For more than %d minutes, %s has been waiting for the end of %s.",
+                          LONG_WAIT_MS / 60000, lock_describe(s, c).p, lock_explain(s, obstacle).p);
+    problem_set(s, PROBLEM_LOCK_WAIT, job_key_text(c->key, &s->step.scratch), s->wall_ms - LONG_WAIT_MS, text);
+}
+
+void execution_report_wait(struct sched *s, struct execution *x)
+{
+    const struct lock_claim *claim = &x->op.claim;
+    if (!claim->key || claim->waiting_ms) return;
+
+    /* The message changes with each progress. */
+    uint64_t wait = operation_is_active(&x->op) ? hash_bytes(x->op.message.data, x->op.message.len, 0) : 0;
+    bool was_long = x->wait_since_ms && s->mono_ms - x->wait_since_ms >= LONG_WAIT_MS;
+    if (wait != x->wait || !x->wait_since_ms) x->wait_since_ms = s->mono_ms;
+    x->wait = wait;
+    if (!was_long) return;
+
+    struct str text = { 0 };
+    if (x->wait_since_ms != s->mono_ms)
+        text = arena_strf(&s->step.scratch, "For more than %d minutes, %s has been waiting. %s", LONG_WAIT_MS / 60000,
+                          lock_explain(s, claim).p, buf_cstr(&x->op.message));
+    problem_set(s, PROBLEM_LOCK_WAIT, job_key_text(claim->key, &s->step.scratch), s->wall_ms - LONG_WAIT_MS, text);
 }

@@ -570,8 +570,14 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     for (struct map_link *l = s->restarts->pacers.first; l; l = l->next) pacer_look_within(s, (struct pacer *)l, 1);
 }
 
+static void end_for_recovery(struct sched *s, const struct api_job_key *job)
+{
+    (void)restart_abort(s, job, STR("for a revert or a restore"));
+}
+
 static void init(struct sched *s)
 {
+    gate_set_restart_ender(s, end_for_recovery);
     s->restarts = xcalloc(1, sizeof(*s->restarts));
 }
 

@@ -3,6 +3,7 @@
 #include "core/gate/gate.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/fit/filter.h"
+#include "core/tasks/availability.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
@@ -33,7 +34,7 @@ static bool has_turn(struct admission *q)
 {
     const struct api_volume_transfer *api = &q->order->api;
     const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
-    if (other && !api->rehearsal && !q->order->is_part_of_upgrade && !transfer_displaces(q->s, api, other))
+    if (other && !api->rehearsal && !q->order->is_part_of_upgrade && !transfer_displaces(api, other))
         return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",
                         transfer_noun(&other->api), api->shared ? "directory" : "instance's volume");
 
@@ -94,7 +95,11 @@ static bool may_stop(struct admission *q)
 
     /* The stop would disturb an update's watch, unless the update cannot go on without it. */
     if (api->kind == API_TRANSFER_KIND_MOVE && update_needs_move(q->s, writer)) return true;
-    if (!api->source_id.p && transfer_instance_is_down(q->s, api)) return true;
+
+    /* A restore ends the release of an update. Any other update may be waiting for the restore. */
+    const struct api_job_record *record = store_job_of(writer)->record;
+    bool is_released = record && record->release_watch != API_RELEASE_WATCH_NO_RELEASE;
+    if (transfer_replaces_data(api) && (is_released || !task_is_available(q->s, writer))) return true;
     if (!creation_of(q->s, api->job) && !store_job_of(writer)->active_update) return true;
     return refuse(q, REFUSED_UPDATING, STR("The job is being updated."));
 }
@@ -330,7 +335,8 @@ bool transfer_admit(struct sched *s, const struct transfer_request *r, struct tr
                                     .may_stop = r->access == ACCESS_STOP,
                                     .is_part_of_upgrade = r->access == ACCESS_UPGRADE,
                                     .follows_job = !r->task,
-                                    .insists_since_ms = r->insists_since_ms,
+                                    .gives_way = r->gives_way,
+                                    .queued_ms = r->queued_ms,
                                     .on_end = r->on_end };
     THRIFT_SET(&ret->api, instance, r->instance);
     THRIFT_SET(&ret->api, kind, r->kind);

@@ -113,8 +113,7 @@ bool directory_stop_users(struct sched *s, struct operation *op)
 {
     struct transfer *t = transfer_of(op);
     if (t->spares_instance) return true;
-    if (!transfer_may_stop(s, t)) return false;
-    transfer_hold_lock(s, t);
+    if (!transfer_await_lock(s, &t->listed.op)) return false;
     t->listed.blocks_launch = true;
     return visit_users(s, op, stop_user) && !t->directory.n_users;
 }

@@ -131,7 +131,6 @@ static const char *find_obstacle_to_dump(const struct sched *s, const struct tra
         return "the copy is a dump, which only a deployed job with \"data.backup.dump\" can load";
     if (!api->dump) return NULL;
     if (t->is_part_of_upgrade && !upgrade_awaiting_dump(s, api->job, api->instance)) return "its restore has ended";
-    if (t->listed.op.claim.must_give_way) return "it has given way to a release or a deployment, and will be repeated";
 
     /* The files of a running database must never count as its dump. */
     if (t->content == CONTENT_FILES) return "the aurora-volume of the volume's agent has sent files instead of a dump";
@@ -147,7 +146,7 @@ static const char *find_obstacle_to_rehearsal(struct sched *s, struct transfer *
 
     struct str other = transfer_rehearsal_obstacle(s, api->job);
     if (!other.p) other = rehearsal_room_wanted_by(s, t);
-    if (!other.p && !t->listed.op.claim.must_give_way) return NULL;
+    if (!other.p && !t->listed.op.claim.must_end) return NULL;
     t->has_given_way = true;
     return arena_strf(&s->step.scratch, "it has given way to %s", other.p ? other.p : "a deployment").p;
 }
@@ -158,6 +157,9 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
     struct transfer *t = transfer_of(op);
     const struct api_volume_transfer *api = &t->listed.api;
     struct arena *a = &s->step.scratch;
+    if (op->claim.must_end && op->claim.rank != LOCK_BACKGROUND) return "a revert or a restore has ended it";
+    if (op->claim.must_end && !api->rehearsal) return "it has given way to other work, and will be repeated";
+
     for (enum transfer_side side = 0; side < TRANSFER_SIDES; side++)
         if (t->sides[side].state != SIDE_ABSENT && side_is_needed(t, side) &&
             s->mono_ms - t->sides[side].heard_ms > SILENCE_MS)
@@ -334,14 +336,13 @@ static bool await_size(struct sched *s, struct operation *op)
 static void review_stop(struct sched *s, struct replacement *r)
 {
     struct operation *op = r->wish.arg;
-    r->wish.turn = find_obstacle(s, op) || !transfer_may_stop(s, transfer_of(op)) ? WISH_DELAYED : WISH_NOW;
+    r->wish.turn = find_obstacle(s, op) || !transfer_await_lock(s, op) ? WISH_DELAYED : WISH_NOW;
 }
 
 static void note_stop(struct sched *s, struct replacement *r)
 {
     struct operation *op = r->wish.arg;
     op->record.transfer->has_stopped = true;
-    transfer_hold_lock(s, transfer_of(op));
     op->progress_ms = s->mono_ms + kill_grace_ms(s, r->wish.task);
     operation_save(s, op);
 }
@@ -355,15 +356,14 @@ static bool stop_instance(struct sched *s, struct operation *op)
     if (t->spares_instance) return true;
     const struct task *writer = transfer_writer(s, api->job, api->instance);
 
-    /* A revert has gone ahead, or a release while this stop was waiting for the job's limits. */
-    if (!transfer_may_stop(s, t)) {
+    /* Other work has gone ahead while this stop was waiting for the job's limits. */
+    if (!transfer_await_lock(s, op)) {
         gate_withdraw(s, gate_waiting(s, writer, PARTY_TRANSFER));
         t->listed.blocks_launch = false;
         return false;
     }
 
     t->listed.blocks_launch = true;
-    if (!writer || status_in(writer->status, TASKS_STOPPING)) transfer_hold_lock(s, t);
     if (!writer) return true;
     if (status_in(writer->status, TASKS_STOPPING)) return operation_wait(op, "the instance is stopping");
 
@@ -741,7 +741,7 @@ static void on_end(struct sched *s, struct operation *op)
     const struct api_volume_transfer *api = &t->listed.api;
     gate_withdraw(s, gate_waiting(s, transfer_writer(s, api->job, api->instance), PARTY_TRANSFER));
     if (t->load.loader) (void)download_of_secrets_take(s, t->load.loader->id);
-    t->has_given_way |= op->claim.must_give_way && op->record.state == API_OPERATION_STATE_FAILED;
+    t->has_given_way |= op->claim.must_end && op->record.state == API_OPERATION_STATE_FAILED;
     if (api->rehearsal) dump_dismiss_loader(s, op);
     dump_release(&t->load);
     config_unref(t->wish.config);
@@ -892,7 +892,7 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
 {
     struct listed_transfer *other = transfer_of_instance(s, order->api.job, order->api.instance);
     if (other && !order->api.rehearsal && !order->is_part_of_upgrade) {
-        assert(transfer_displaces(s, &order->api, other));
+        assert(transfer_displaces(&order->api, other));
         transfer_of(&other->op)->has_given_way = true;
         (void)operation_fail(s, &other->op, "it has given way to another transfer, and will be repeated");
     }

@@ -22,7 +22,8 @@ struct transfer_order {
     bool may_stop;
     bool is_expendable;
     bool follows_job; /* wish.config is the job's own, and not one from the request */
-    int64_t insists_since_ms;
+    bool gives_way;
+    int64_t queued_ms;
     bool can_load; /* wish.config may run, and has data.backup.dump */
     const struct api_job_configuration *new_job;
     transfer_deployer *deploy;
@@ -127,14 +128,8 @@ void transfer_claim_lock(struct sched *s, struct transfer *t, const struct trans
 struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key *job);
 /* The step in which it waits for the releases that came first. */
 bool transfer_await_lock(struct sched *s, struct operation *op);
-/* Whether it may stop its tasks now. If not, the operation's message says why. */
-bool transfer_may_stop(struct sched *s, struct transfer *t);
-/* It has stopped a task, or keeps one from starting. */
-void transfer_hold_lock(struct sched *s, struct transfer *t);
-/* lock_instance_is_down(). A shared directory never is. */
-bool transfer_instance_is_down(struct sched *s, const struct api_volume_transfer *api);
 /* Whether a new transfer ends the one that its instance has. */
-bool transfer_displaces(struct sched *s, const struct api_volume_transfer *api, const struct listed_transfer *other);
+bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other);
 /* To be called before the switch to the target, which may have older data: migrations_undo_since(). */
 void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct api_persistent_volume *target);
 
@@ -209,5 +204,11 @@ const struct task *transfer_writer(const struct sched *s, const struct api_job_k
 const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
 /* Why the files of a move's source are known not to fit a volume of this size; NULL: they may fit, or it is no move. */
 const char *transfer_size_obstacle(struct sched *s, const struct api_volume_transfer *api, int64_t size_mb);
+
+/* Whether it is a restore, in the sense of core/operation/lock.h. */
+static inline bool transfer_replaces_data(const struct api_volume_transfer *api)
+{
+    return !api->rehearsal && (api->kind == API_TRANSFER_KIND_IMPORT || api->kind == API_TRANSFER_KIND_USE);
+}
 
 #endif

@@ -1,5 +1,5 @@
-/* How transfers share the lock (core/operation/lock.h). A dump holds it throughout. A transfer that stops tasks has a
- * place in the queue from its beginning, so that no later release overtakes it, and holds the lock from the stop on. */
+/* How transfers share the lock (core/operation/lock.h). A transfer has a place in the queue from its beginning, and
+ * holds the lock from when it could begin to copy. */
 #include "core/transfer/transfer_impl.h"
 
 #include "core/operation/migrations.h"
@@ -29,34 +29,36 @@ static bool needs_lock(struct sched *s, const struct transfer_order *order)
     return api->kind != API_TRANSFER_KIND_EXPORT || transfer_writer(s, api->job, api->instance);
 }
 
-bool transfer_instance_is_down(struct sched *s, const struct api_volume_transfer *api)
+static enum lock_rank rank_of(const struct transfer_order *order)
 {
-    if (api->shared) return false;
-    const struct job *j = store_job(s->store, api->job);
-    return lock_instance_is_down(s, j ? store_job_instance(j, api->instance) : NULL);
+    const struct api_volume_transfer *api = &order->api;
+    if (api->rehearsal) return LOCK_BACKGROUND;
+    if (transfer_replaces_data(api)) return LOCK_RECOVERY;
+
+    /* A backup that has stopped its instance would gain nothing by giving way. */
+    return order->gives_way && api->dump ? LOCK_BACKGROUND : LOCK_PLANNED;
 }
 
-bool transfer_displaces(struct sched *s, const struct api_volume_transfer *api, const struct listed_transfer *other)
+static enum lock_scope scope_of(const struct api_volume_transfer *api)
+{
+    return api->rehearsal || (api->dump && api->kind == API_TRANSFER_KIND_EXPORT) ? LOCK_DUMP : LOCK_DATA;
+}
+
+bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other)
 {
     if (((const struct transfer *)other)->is_expendable) return true;
-
-    /* The dump of an instance that is down may hang for as long as the instance does. */
-    bool replaces_data = api->kind == API_TRANSFER_KIND_IMPORT || api->kind == API_TRANSFER_KIND_USE;
-    bool is_dump = other->api.kind == API_TRANSFER_KIND_EXPORT && other->api.dump;
-    return replaces_data && is_dump && transfer_instance_is_down(s, api);
-}
-
-/* Whether a new transfer waits for no release. Without a task on the volume, it keeps the instance from starting. */
-static bool seizes_lock(struct sched *s, const struct api_volume_transfer *api)
-{
-    if (api->shared || api->dump || api->rehearsal) return false;
-    return !transfer_writer(s, api->job, api->instance) || transfer_instance_is_down(s, api);
+    return transfer_replaces_data(api) && !transfer_replaces_data(&other->api);
 }
 
 struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order)
 {
-    if (!needs_lock(s, order) || seizes_lock(s, &order->api)) return (struct str){ 0 };
-    return lock_forecast(s, LOCK_DATA, order->api.job);
+    if (!needs_lock(s, order)) return (struct str){ 0 };
+    struct lock_claim claim = {
+        .rank = rank_of(order), .scope = scope_of(&order->api), .key = order->api.job, .since_ms = INT64_MAX
+    };
+    const struct lock_claim *obstacle = lock_obstacle(s, &claim);
+    if (!obstacle || obstacle->rank == LOCK_BACKGROUND || obstacle->scope == LOCK_DEPLOYMENT) return (struct str){ 0 };
+    return lock_explain(s, obstacle);
 }
 
 /* A rehearsal has none, since it gives way by itself. */
@@ -75,44 +77,22 @@ void transfer_claim_lock(struct sched *s, struct transfer *t, const struct trans
 
     const struct api_volume_transfer *api = &t->listed.api;
     struct operation *op = &t->listed.op;
-    bool gives_way = api->dump || api->rehearsal;
     op->claim = (struct lock_claim){
-        .side = gives_way ? LOCK_DUMP : LOCK_DATA,
+        .rank = rank_of(order),
+        .scope = scope_of(api),
         .key = api->job,
         .noun = api->dump ? "the dump" : arena_strf(&op->arena, "the %s", transfer_noun(api)).p,
         .remedy = remedy_of(api, &op->arena),
-        .is_on_service = !api->shared && record_load(s, api->job, &s->step.scratch)->kind == API_JOB_KIND_SERVICE,
-        .since_ms = order->insists_since_ms ? order->insists_since_ms : s->wall_ms,
-        .insists = order->insists_since_ms != 0,
+        .since_ms = order->queued_ms ? order->queued_ms : s->wall_ms,
     };
-    if (seizes_lock(s, api))
-        lock_seize(s, &op->claim);
-    else
-        (void)lock_queue(s, &op->claim);
+    (void)lock_queue(s, &op->claim);
 }
 
 struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key *job)
 {
-    struct lock_claim claim = { .side = LOCK_DUMP, .key = job, .awaits_deployments = true };
-    const struct lock_claim *other = lock_obstacle(s, &claim);
-
-    /* Unlike a dump, it takes room that a restore, a move or a drain may need. */
-    if (!other) other = lock_claims(s, LOCK_DATA, job);
+    const struct lock_claim *other = lock_claims(s, job);
+    while (other && other->rank == LOCK_BACKGROUND) other = other->next;
     return other ? lock_describe(s, other) : (struct str){ 0 };
-}
-
-/* Returns whether the transfer goes on in spite of the obstacle: its instance has gone down since it began to wait. The
- * wait does not count toward the step's limit. */
-static bool passes(struct sched *s, struct operation *op, const struct lock_claim *obstacle)
-{
-    if (op->claim.side == LOCK_DATA && transfer_instance_is_down(s, op->record.transfer)) {
-        lock_seize(s, &op->claim);
-        return true;
-    }
-
-    op->progress_ms = s->mono_ms;
-    return operation_wait(op,
-                          arena_strf(&s->step.scratch, "it waits for the end of %s", lock_explain(s, obstacle).p).p);
 }
 
 /* The release for which the transfer has waited may have changed the job. */
@@ -136,24 +116,19 @@ bool transfer_await_lock(struct sched *s, struct operation *op)
     if (!t->needs_lock || op->claim.state == LOCK_HELD) return true;
 
     bool has_waited = op->claim.waiting_ms != 0;
-    const struct lock_claim *obstacle =
-        op->claim.side == LOCK_DUMP ? lock_take(s, &op->claim) : lock_queue(s, &op->claim);
-    if (obstacle && !passes(s, op, obstacle)) return false;
+    const struct lock_claim *obstacle = lock_take(s, &op->claim);
+    if (!obstacle) {
+        if (has_waited && !t->listed.api.target_id.p) follow_job(s, t);
+        return true;
+    }
 
-    if (has_waited) follow_job(s, t);
-    return true;
-}
+    /* The work that goes first may need the instance, which a move stops in any case. */
+    if (t->listed.api.kind == API_TRANSFER_KIND_MOVE) t->listed.blocks_launch = false;
 
-bool transfer_may_stop(struct sched *s, struct transfer *t)
-{
-    struct operation *op = &t->listed.op;
-    if (!t->needs_lock || op->claim.state == LOCK_HELD || !lock_obstacle(s, &op->claim)) return true;
-    return passes(s, op, lock_queue(s, &op->claim));
-}
-
-void transfer_hold_lock(struct sched *s, struct transfer *t)
-{
-    if (t->needs_lock) lock_seize(s, &t->listed.op.claim);
+    /* The wait does not count toward the step's limit. */
+    op->progress_ms = s->mono_ms;
+    return operation_wait(op,
+                          arena_strf(&s->step.scratch, "it waits for the end of %s", lock_explain(s, obstacle).p).p);
 }
 
 /* ---------------- migrations that a transfer undoes ---------------- */

@@ -46,33 +46,25 @@ static void await_success(struct shop *shop, int number)
     assert_int_equal(shop_release(shop, "prod", number)->state, API_RELEASE_STATE_SUCCEEDED);
 }
 
-static void frequent_releases_do_not_end_the_backups(void **state)
+static void a_release_waits_in_order_behind_a_requested_dump(void **state)
 {
     struct shop *shop = *state;
-    request_dump(shop);
-    int releases = 0;
-    for (; shop->n_dumps == 1; releases++) {
-        assert_true(releases < 6);
-        pass(shop, 10 * SECOND);
-        await_success(shop, shop_send(shop, 3 + releases % 2, 1, false));
-    }
-    assert_true(releases > 1);
+    shop_begin_long_dump(shop);
+    await_success(shop, shop_send(shop, 3, 1, false));
+    assert_int_equal(shop->n_dumps, 2);
 }
 
 static void a_long_wait_is_a_problem_and_uses_up_no_time_limit(void **state)
 {
     struct shop *shop = *state;
     shop->dump_mb = 12000;
-    request_dump(shop);
+    shop_begin_long_dump(shop);
 
-    int number = 0;
-    for (int releases = 0; !problems_count(shop->m->rig.s, PROBLEM_LOCK_WAIT); releases++) {
-        assert_true(releases < 6);
-        pass(shop, 10 * SECOND);
-        number = shop_send(shop, 3 + releases % 2, 1, false);
-        for (int i = 0; i < 16 * 12 && shop_release(shop, "prod", number)->state < API_RELEASE_STATE_SUCCEEDED; i++)
-            pass(shop, 5 * SECOND);
-    }
+    int number = shop_send(shop, 3, 1, false);
+    pass(shop, 14 * MINUTE);
+    assert_int_equal(problems_count(shop->m->rig.s, PROBLEM_LOCK_WAIT), 0);
+    pass(shop, 2 * MINUTE);
+    assert_int_equal(problems_count(shop->m->rig.s, PROBLEM_LOCK_WAIT), 1);
     assert_string_equal(
         shop_release(shop, "prod", number)->waiting_for.p,
         "It waits for the end of the dump of web/prod/j1 ('aurora volume abort web/prod/j1/0' ends it).");
@@ -231,7 +223,7 @@ static void the_claim_of_a_restart_ends_with_its_abort(void **state)
     }
 }
 
-static void a_fix_of_the_database_passes_a_migration_that_waits_for_it(void **state)
+static void a_fix_waits_behind_a_stuck_release_until_that_is_aborted(void **state)
 {
     struct shop *shop = *state;
     shop->migration_waits = true;
@@ -239,13 +231,14 @@ static void a_fix_of_the_database_passes_a_migration_that_waits_for_it(void **st
     pass(shop, MINUTE);
     int stuck = shop_send(shop, 3, 1, false);
     pass(shop, 10 * SECOND);
-    const struct model_process *first = model_process(shop->m, STR("web/prod/j2/0"));
 
     int fix = shop_send(shop, 4, 4, false);
+    pass(shop, 2 * MINUTE);
+    assert_int_equal(shop_release(shop, "prod", fix)->state, API_RELEASE_STATE_QUEUED);
+    assert_non_null(strstr(shop_release(shop, "prod", fix)->waiting_for.p, "'aurora app abort web/prod/store'"));
+
+    assert_true(model_call(shop->m, "abortRelease", "{" SHOP_APPLICATION ",'number':%d}", stuck));
     await_success(shop, fix);
-    assert_int_equal(shop_release(shop, "prod", stuck)->replaced_by, fix);
-    assert_int_equal(first->state, RIG_FINISHED);
-    assert_true(shop_release(shop, "prod", fix)->jobs[1].started_ms >= first->exited_ms);
 }
 
 static void a_job_of_a_release_may_not_wait_for_that_release(void **state)
@@ -273,10 +266,10 @@ static void a_job_of_a_release_may_not_wait_for_that_release(void **state)
 }
 
 /* The shop's own rule fails the test if the migration queues behind the dump. */
-static void a_migration_outside_a_release_waits_for_an_overdue_dump(void **state)
+static void a_migration_outside_a_release_waits_for_a_requested_dump(void **state)
 {
     struct shop *shop = *state;
-    shop_begin_overdue_dump(shop);
+    shop_begin_long_dump(shop);
     shop_run_batch(shop, SHOP_MIGRATE);
     pass(shop, 5 * SECOND);
     assert_true(model_call(shop->m, "getPendingReason", "{'query':{'jobName':'j2'}}"));
@@ -296,7 +289,7 @@ int main(int argc, char **argv)
     seeds_init(argv[0]);
     model_trace_scheduler();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(frequent_releases_do_not_end_the_backups, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_release_waits_in_order_behind_a_requested_dump, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_wait_is_a_problem_and_uses_up_no_time_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(workers_overlap_only_if_their_file_has_surge, set_up, tear_down),
         cmocka_unit_test_setup_teardown(with_surge_a_slow_worker_gets_its_successor_at_its_stop_signal, set_up,
@@ -306,9 +299,9 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_copy_of_another_job_may_lack_any_migration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_import_into_a_new_job_delays_no_release, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_claim_of_a_restart_ends_with_its_abort, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_fix_of_the_database_passes_a_migration_that_waits_for_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_fix_waits_behind_a_stuck_release_until_that_is_aborted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_job_of_a_release_may_not_wait_for_that_release, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_migration_outside_a_release_waits_for_an_overdue_dump, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_migration_outside_a_release_waits_for_a_requested_dump, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

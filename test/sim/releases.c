@@ -978,7 +978,7 @@ static void any_two_operations_may_meet(void **state)
     seeds_run_list(pairs_run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
-static void no_repair_waits(void **state)
+static void no_recovery_waits(void **state)
 {
     (void)state;
     struct repairs_totals t = { 0 };
@@ -998,7 +998,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_move_waits_for_the_migration),
         cmocka_unit_test(an_application_is_released_as_one),
         cmocka_unit_test(any_two_operations_may_meet),
-        cmocka_unit_test(no_repair_waits),
+        cmocka_unit_test(no_recovery_waits),
     };
     if (getenv("PAIR")) cmocka_set_test_filter("any_two_operations_may_meet");
     if (argc > 1) cmocka_set_test_filter(argv[1]);

@@ -315,6 +315,10 @@ static bool may_fail(struct pair *p, const struct action *a)
     if (other->outcome == NOT_BEGUN || other->outcome == REJECTED) return false;
     if (others & STOPS_ALL) return true;
 
+    /* A revert or a restore ends any other kind of work. */
+    bool is_ended = says(a, "has ended it") || says(a, "for a revert or a restore");
+    if (is_ended) return (is(other, revert) || is(other, restore)) && !is(a, revert) && !is(a, restore);
+
     /* A revert overtakes a release, and a queued release replaces another. */
     if (own & DEPLOYS) return is(other, revert) || (others & DEPLOYS && says(a, "replaced"));
 
@@ -442,7 +446,7 @@ static void judge_release(struct pair *p, const struct action *a)
 static void judge_rollback(struct pair *p, const struct action *a)
 {
     const struct action *other = other_than(p, a);
-    if (other->row->effects & DEPLOYS || is(a, revert) || a->number == 1) return;
+    if (other->row->effects & DEPLOYS || is(a, revert) || a->number == 1 || says(a, "has ended it")) return;
     if (!(other->row->effects & STOPS_ALL))
         RULE(p, "waits", !says(a, " Job j3 ") && !says(a, " Job j4 "), "%s", a->why.p);
     if (says(a, " Job j3 ") || says(a, " Job j4 ")) return;

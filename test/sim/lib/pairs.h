@@ -5,8 +5,8 @@
  *   waits    queries, requests and operations fail or wait only where the manual says so
  *   success  status 0 is true a minute later: the named version runs and works
  *   ends     everything ends, or a problem names what it waits for
- *   repairs  when the application is down, the operation that would repair it begins within ten seconds, whatever
- *            else runs or waits (pairs_repairs.c)
+ *   repairs  when the application is down, a revert or a restore begins within ten seconds, whatever other kind of
+ *            work runs or waits (pairs_repairs.c)
  *
  * With PAIR=first,second a seed skips its other pairs. */
 #ifndef AURORA_SIM_PAIRS_H

@@ -1,6 +1,5 @@
-/* The rule `repairs` of pairs.h. The ten seconds pause only while another repair is at work, or while the database
- * cannot run where it is: wait_is_excused(). */
-#include "core/placement/agents/agent_roster.h"
+/* The rule `repairs` of pairs.h. The ten seconds pause only while another revert or restore is at work, or while the
+ * database cannot run where it is: wait_is_excused(). */
 #include "core/record/record.h"
 #include "test/sim/lib/pairs_impl.h"
 
@@ -38,9 +37,9 @@ static const struct job *job_of(const struct pair *p, enum shop_job job)
 
 /* ---------------- long work that repairs nothing ---------------- */
 
-static enum outcome overdue_dump(struct pair *p, struct action *a)
+static enum outcome long_dump(struct pair *p, struct action *a)
 {
-    if (a->outcome == NOT_BEGUN) shop_begin_overdue_dump(p->shop);
+    if (a->outcome == NOT_BEGUN) shop_begin_long_dump(p->shop);
     const struct api_offsite_item *item = shop_backup(p->shop);
     return item && item->pending ? IN_PROGRESS : SUCCEEDED;
 }
@@ -55,10 +54,10 @@ static enum outcome move_of_archive(struct pair *p, struct action *a)
     return model_transfer(p->m, a->id)->ended_ms == NOT_YET ? IN_PROGRESS : SUCCEEDED;
 }
 
-/* An overdue dump needs a quiet shop, so it can only come first. */
+/* A long dump needs a quiet shop, so it can only come first. */
 static const struct operation_row *draw_operation(struct rng *rng, bool is_first)
 {
-    static const struct operation_row dump = { "overdue_dump", overdue_dump, 60, 0 },
+    static const struct operation_row dump = { "long_dump", long_dump, 60, 0 },
                                       move = { "move_of_archive", move_of_archive, 60, 0 };
     static const char *const names[] = { "release", "release", "forced_release", "revert",  "rollback",
                                          "dump",    "restore", "rehearsal",      "move",    "drain",
@@ -120,65 +119,14 @@ static bool break_application(struct incident *x)
 
 /* ---------------- the repairs ---------------- */
 
-static enum outcome fix_of_db(struct pair *p, struct action *a)
-{
-    a->version = p->db_version = ++p->n_files;
-    a->number = shop_send(p->shop, a->version, a->version, false);
-    return a->number ? IN_PROGRESS : REJECTED;
-}
-
-static enum outcome fix_of_web(struct pair *p, struct action *a)
-{
-    a->version = ++p->n_files;
-    a->number = shop_send(p->shop, a->version, p->db_version, false);
-    return a->number ? IN_PROGRESS : REJECTED;
-}
-
-static enum outcome restart_of_db(struct pair *p, struct action *a)
-{
-    (void)a;
-    (void)model_call(p->m, "abortJobRestart", "{" SHOP_JOB "}", SHOP_DB);
-    return model_call(p->m, "restartJob", "{" SHOP_JOB "}", SHOP_DB) ? IN_PROGRESS : REJECTED;
-}
-
-static const struct operation_row *draw_repair(struct model *m, enum fault fault)
-{
-    static const struct operation_row db = { "fix_of_db", fix_of_db, 0, DEPLOYS },
-                                      web = { "fix_of_web", fix_of_web, 0, DEPLOYS },
-                                      restart = { "restart_of_db", restart_of_db, 0, 0 };
-    if (fault == WEB_CRASHES) return model_draw(m, 0, 1) ? &web : pair_row("revert");
-    int n = model_draw(m, 0, 2);
-    if (n == 2) return pair_row("restore");
-    return n ? &db : &restart;
-}
-
-/* Whether the job has got a process of this version, or the database has been told to stop for the repair. */
-static bool was_touched(const struct incident *x, enum shop_job job, int version)
-{
-    EACH_PROCESS(x->pair.m, process)
-    {
-        const struct shop_process *own = shop_process(x->pair.shop, process);
-        if (process->job != (int)job || own->is_neighbor) continue;
-        if (version && own->version == version) return true;
-        if (job != SHOP_DB) continue;
-        if (process->killed_ms != NOT_YET && process->killed_ms >= x->repair.began_ms) return true;
-
-        /* The restart of an instance without a process is its launch. */
-        if (!version && process->launched_ms >= x->repair.began_ms) return true;
-    }
-    return false;
-}
-
 static bool repair_has_begun(struct incident *x)
 {
     struct pair *p = &x->pair;
     const struct action *a = &x->repair;
     if (a->outcome != IN_PROGRESS) return false;
     if (a->row == pair_row("restore")) return model_transfer(p->m, a->id)->target != NULL;
-    if (x->fault != WEB_CRASHES) return was_touched(x, SHOP_DB, a->version);
 
-    /* A release begins with its migration. A revert may find that the site has the version of its target. */
-    if (a->row != pair_row("revert")) return was_touched(x, SHOP_MIGRATE, a->version);
+    /* A revert may find that the site has the version of its target. */
     const struct api_release *r = shop_release(p->shop, "prod", a->number);
     for (uint32_t i = 0; i < r->n_jobs; i++)
         if (str_eq(r->jobs[i].key->name, STR("j3")) && r->jobs[i].started_ms) return true;
@@ -187,44 +135,17 @@ static bool repair_has_begun(struct incident *x)
 
 /* ---------------- the judge ---------------- */
 
-static bool database_is_in_transfer(const struct pair *p)
-{
-    for (const struct model_transfer *t = p->m->transfers; t < p->m->transfers + p->m->n_transfers; t++)
-        if (t->ended_ms == NOT_YET && t->target && !t->is_rehearsal && str_eq(t->instance, STR("web/prod/j1/0")))
-            return true;
-    return false;
-}
-
-static bool release_is_changing_jobs(const struct pair *p)
-{
-    for (enum shop_job job = SHOP_DB; job <= SHOP_SMOKE; job++) {
-        const struct job *j = job_of(p, job);
-        bool is_released = j->record->release_watch != API_RELEASE_WATCH_NO_RELEASE;
-        if ((j->active_update && is_released) || (job != SHOP_DB && restart_running(j))) return true;
-    }
-    return false;
-}
-
 static bool wait_is_excused(struct incident *x)
 {
     struct pair *p = &x->pair;
-    const struct job *db = job_of(p, SHOP_DB);
-    if (db->active_update || database_is_in_transfer(p)) return true;
+    for (const struct action *a = p->actions; a < p->actions + 2; a++)
+        if (a->outcome == IN_PROGRESS && (a->row == pair_row("revert") || a->row == pair_row("restore"))) return true;
 
     /* A database without a process, as on a drained host, can be neither stopped nor used. */
-    const struct model_process *process = model_process(p->m, STR("web/prod/j1/0"));
-    if (!process) return true;
+    if (!model_process(p->m, STR("web/prod/j1/0"))) return true;
 
-    /* No task starts on a draining host, so a restart would repair nothing there. */
-    const struct api_host_attributes *host = store_host(p->m->rig.mirror, p->m->agents[process->agent].host);
-    if (x->repair.row->advance == restart_of_db && !host_is_in_service(host)) return true;
-
-    /* The site can start only after its database. */
-    if (x->fault == WEB_CRASHES && !shop_working(p->shop, SHOP_DB, false)) return true;
-
-    /* A revert, a restore and a restart wait for no release. */
-    if (x->repair.row->advance != fix_of_db && x->repair.row->advance != fix_of_web) return false;
-    return release_is_changing_jobs(p) || (x->fault == WEB_CRASHES && model_alive(p->m, SHOP_MIGRATE));
+    /* The site can start only after its database, which a revert never leaves halfway. */
+    return x->fault == WEB_CRASHES && (job_of(p, SHOP_DB)->active_update || !shop_working(p->shop, SHOP_DB, false));
 }
 
 /* The user asks again each second for as long as the repair is rejected. Returns whether it has begun. */
@@ -255,11 +176,11 @@ void repairs_run_seed(uint64_t seed, char why[256], void *totals)
     struct incident x = { .pair = pair_open(seed, first, second, why), .fault = seed % FAULTS };
     struct pair *p = &x.pair;
     p->shop->migration_waits = model_draw(p->m, 0, 3);
-    if (first->advance == overdue_dump) p->shop->dump_mb = 4000;
+    if (first->advance == long_dump) p->shop->dump_mb = 4000;
     if (first->advance == move_of_archive || second->advance == move_of_archive) shop_add_archive(p->shop);
 
     /* The fault comes before, between or after the beginnings of the two operations. */
-    int moment = model_draw(p->m, first->advance == overdue_dump, 2);
+    int moment = model_draw(p->m, first->advance == long_dump, 2);
     bool is_broken = false;
     for (int i = 0; i <= 2 && !*why; i++) {
         for (int64_t end_ms = now_ms(p) + MINUTE; i == moment && !is_broken && now_ms(p) < end_ms; tick(p))
@@ -272,7 +193,7 @@ void repairs_run_seed(uint64_t seed, char why[256], void *totals)
     if (is_broken && !*why) {
         t->played++;
         t->contested += p->actions[0].outcome == IN_PROGRESS || p->actions[1].outcome == IN_PROGRESS;
-        x.repair.row = draw_repair(p->m, x.fault);
+        x.repair.row = pair_row(x.fault == WEB_CRASHES ? "revert" : "restore");
         t->begun += judge_repair(&x);
     }
     shop_close(p->shop);

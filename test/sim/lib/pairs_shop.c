@@ -291,19 +291,12 @@ void shop_add_archive(struct shop *shop)
     SHOP_RULE(shop, "waits", shop_working(shop, SHOP_ARCHIVE, false), "alone, the archive has not started");
 }
 
-void shop_begin_overdue_dump(struct shop *shop)
+void shop_begin_long_dump(struct shop *shop)
 {
-    enum { ABORTS = 3 };
     struct model *m = shop->m;
     (void)model_call(m, "backupVolume", "{" SHOP_JOB ",'instance':0}", SHOP_DB);
-    for (int aborts = 0; aborts <= ABORTS; aborts++) {
-        for (int i = 0; i < 2 * MINUTE / m->tick_ms && !dump_is_running(shop); i++) shop_tick(shop);
-        SHOP_RULE(shop, "ends", dump_is_running(shop), "after %d aborts, the dump has not begun", aborts);
-        if (aborts == ABORTS) return;
-
-        shop_run_batch(shop, SHOP_SMOKE);
-        for (int i = 0; i < MINUTE / m->tick_ms && dump_is_running(shop); i++) shop_tick(shop);
-    }
+    for (int i = 0; i < 2 * MINUTE / m->tick_ms && !dump_is_running(shop); i++) shop_tick(shop);
+    SHOP_RULE(shop, "ends", dump_is_running(shop), "%s", "the dump has not begun");
 }
 
 void shop_run_batch(struct shop *shop, enum shop_job job)

@@ -65,7 +65,7 @@ void shop_tick(struct shop *shop);
 /* Starts SHOP_ARCHIVE, in an application of its own. */
 void shop_add_archive(struct shop *shop);
 /* Lets batch jobs abort a dump until it no longer gives way, and returns when it runs again. */
-void shop_begin_overdue_dump(struct shop *shop);
+void shop_begin_long_dump(struct shop *shop);
 /* Runs a batch job of the file outside a release. */
 void shop_run_batch(struct shop *shop, enum shop_job job);
 

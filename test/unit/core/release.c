@@ -319,7 +319,7 @@ CASE(a_migration_waits_for_its_drained_database)
     small_run(m, 10 * SECOND);
     start("db=1 migrate=2");
     small_run(m, MINUTE);
-    EXPECT_IN(release(2)->waiting_for.p, "db: No instance");
+    EXPECT_IN(release(2)->waiting_for.p, "db: It is not available yet.");
     assert_null(job_named("migrate"));
     small_activate(m, "'host-a1'");
     assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
@@ -841,23 +841,6 @@ CASE(an_unchanged_file_names_each_service_that_is_down)
     assert_int_equal(start("web=1 api=1")->n_down_jobs, 1);
 }
 
-CASE(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs)
-{
-    run("web=1 api=1");
-    start("web=2 api=1");
-    run_until("web=2");
-    with.broken = "api";
-    small_run(m, 8 * SECOND);
-    EXPECT_STATE(2, DEPLOYING);
-
-    start("web=2 api=2");
-    with.broken = NULL;
-    small_run(m, 2 * SECOND);
-    assert_int_equal(release(2)->replaced_by, 3);
-    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
-    assert_string_equal(running(), "api=2 web=2");
-}
-
 CASE(the_first_line_of_a_failure_has_its_cause)
 {
     start("migrate=1? web=1");
@@ -999,6 +982,38 @@ CASE(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file)
     assert_int_equal(run("other=1x78 migrate=3 web=3")->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(release(2)->replaced_by, 3);
     assert_null(problem());
+}
+
+CASE(a_release_fails_after_ten_minutes_without_room)
+{
+    run("web=1x80");
+    const struct api_release *r = run("web=1x80 added=2");
+    EXPECT_IN(r->summary.p, "at job added. It has made no progress within its deadline. It lacks room");
+    assert_in_range(r->finished_ms - r->created_ms, 10 * MINUTE, 11 * MINUTE);
+}
+
+CASE(a_wait_of_15_minutes_is_a_problem_that_names_its_remedy)
+{
+    start("migrate=1?");
+    small_run(m, 14 * MINUTE);
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_LOCK_WAIT), 0);
+    small_run(m, 2 * MINUTE);
+    EXPECT_IN(problem_of(m->rig.s, PROBLEM_LOCK_WAIT, STR("role/prod/store"))->reason.p,
+              "release 1 of role/prod/store ('aurora app abort role/prod/store' ends it) has been waiting. migrate: ");
+    call("abortRelease", "");
+    finish();
+    assert_int_equal(problems_count(m->rig.s, PROBLEM_LOCK_WAIT), 0);
+}
+
+CASE(canaries_that_wait_for_a_person_hold_up_no_later_release)
+{
+    run("web=1x2");
+    with.options = "{'key':'aurora.canary','value':'1'}";
+    start("web=2x2");
+    small_run(m, MINUTE);
+    with.options = "";
+    assert_int_equal(run("web=3x2")->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(release(2)->replaced_by, 3);
 }
 
 CASE(a_drain_waits_for_a_migration_and_says_so)
@@ -1319,7 +1334,9 @@ int main(void)
         TEST(every_revert_keeps_the_size_that_a_user_has_chosen),
         TEST(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix),
         TEST(an_unchanged_file_names_each_service_that_is_down),
-        TEST(a_fix_does_not_wait_for_the_last_check_of_what_it_repairs),
+        TEST(a_release_fails_after_ten_minutes_without_room),
+        TEST(a_wait_of_15_minutes_is_a_problem_that_names_its_remedy),
+        TEST(canaries_that_wait_for_a_person_hold_up_no_later_release),
         TEST(the_first_line_of_a_failure_has_its_cause),
         TEST(an_abort_rolls_back_and_is_no_problem),
         TEST(a_migration_waits_for_one_that_is_being_stopped),
