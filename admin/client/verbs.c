@@ -17,6 +17,7 @@ const struct noun nouns[] = {
         &from_aurora, &job_create, &job_diff, &job_add, &job_kill, &job_killall } },
     { "Deploy", "app", "Applications and their releases", {
         HEADING("Look"), &app_list, &app_status, &app_logs, &app_history,
+        HEADING("Operate"), &app_restart,
         HEADING("Undo"), &app_revert, &app_abort, &app_destroy } },
     { "Deploy", "update", "Rolling updates", {
         HEADING("Look"), &update_info, &update_list, &update_wait,

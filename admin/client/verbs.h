@@ -26,7 +26,7 @@ extern const struct noun nouns[];
 /* The verb that is its own noun, or NULL. */
 const struct verb *noun_verb(const struct noun *n);
 /* `aurora_admin COMMAND`. Ends with NULL. */
-extern const struct verb app_list, app_logs, app_status, app_history, app_revert, app_abort, app_destroy;
+extern const struct verb app_list, app_logs, app_status, app_history, app_restart, app_revert, app_abort, app_destroy;
 extern const struct verb *const admin_commands[];
 /* `aurora_admin NOUN VERB`. Ends with a noun without a name. */
 extern const struct noun admin_nouns[];

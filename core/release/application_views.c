@@ -63,8 +63,10 @@ static struct api_application *describe_application(struct sched *s, const struc
     THRIFT_SET(&out, job_names, app->job_names);
     out.n_job_names = app->n_job_names;
 
-    int32_t target = application_revert_target(s, app);
+    const char *why_none;
+    int32_t target = application_revert_target(s, app, &why_none);
     if (target) THRIFT_SET(&out, reverts_to, target);
+    if (app->is_mixed) THRIFT_SET(&out, is_mixed, true);
     if (app->active) THRIFT_SET(&out, active_release, app->active);
     if (app->queued) THRIFT_SET(&out, queued_release, app->queued);
 

@@ -31,6 +31,16 @@ void cmd_abort_release(struct command *c)
         release_respond(c, r->info);
         return;
     }
+
+    /* The release that a revert is leaving is known to be bad. */
+    const struct api_stored_release *queued = args->number ? NULL : release_find(c->s, app->key, app->queued);
+    const struct api_release *revert = queued && queued->info->reverts_to ? queued->info : r->info;
+    if (revert->reverts_to) {
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                     "Release %d is a revert, which cannot be aborted. 'aurora app revert --to NUMBER' replaces it.",
+                     revert->number);
+        return;
+    }
     if (command_is_dry(c, "abort release %d.", number)) return;
 
     if (!args->number || number == app->queued) {
@@ -48,17 +58,31 @@ void cmd_abort_release(struct command *c)
     release_respond(c, release_of_call(c, app, number)->info);
 }
 
+static void refuse_to_guess(struct command *c, const struct api_stored_application *app, const char *why)
+{
+    const char *key = job_key_text(app->key, c->a).p, *numbers = "";
+    int32_t present = application_present(c->s, app);
+    for (uint32_t i = app->n_releases; i-- > 0;) {
+        const struct api_stored_release *r = release_find(c->s, app->key, app->releases[i]);
+        if (!r || !release_is_deployed(r->info)) continue;
+        const char *remark = r->info->number == present ? " (the present one)" : "";
+        numbers = arena_strf(c->a, "%s%s%d%s", numbers, *numbers ? ", " : "", r->info->number, remark).p;
+    }
+
+    if (!*numbers || (app->n_releases == 1 && !app->active))
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Application %s has no earlier release to revert to.%s", key,
+                     app->active ? " Abort the one in progress instead." : "");
+    else
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                     "Nothing was changed, because %s. Run 'aurora app revert --to NUMBER %s' with one of: %s.%s", why,
+                     key, numbers, app->active ? " 'aurora app abort' rolls a release back." : "");
+}
+
 /* The release that a revert may restore under this number. Returns NULL, with an error in the response, if there is
  * none. */
 static const struct api_stored_release *choose_target(struct command *c, const struct api_stored_application *app,
                                                       int32_t number)
 {
-    if (!number) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Application %s has no earlier release to revert to.%s",
-                     job_key_text(app->key, c->a).p, app->active ? " Abort the one in progress instead." : "");
-        return NULL;
-    }
-
     const struct api_stored_release *target = release_of_call(c, app, number);
     if (!target) return NULL;
     if (release_is_deployed(target->info) && request_find(c->s, app->key, number)) return target;
@@ -202,9 +226,6 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
     r->reverts_to = target->info->number;
     THRIFT_SET(draft, deploys_whole_role, c->deploys_whole_role);
 
-    /* Inherit the target's predecessor, so that a second revert goes further back instead of undoing this one. */
-    draft->predecessor = target->predecessor;
-
     for (uint32_t i = 0; i < request->n_jobs; i++) {
         const struct api_job_configuration *job = request->jobs[i].description;
         if (job_is_batch(job)) continue;
@@ -232,7 +253,7 @@ static const struct api_release *find_same_revert(struct command *c, const struc
     /* With evenIfBlocked, the call replaces a revert that may be blocked. */
     const struct api_revert_application_args *args = c->args;
     const struct api_stored_release *last = release_find(c->s, app->key, app->queued ? app->queued : app->active);
-    if (!last || !target || args->even_if_blocked) return NULL;
+    if (!last || args->even_if_blocked) return NULL;
 
     /* A release that is queued behind a revert does not hide it. */
     if (!last->info->reverts_to) last = release_find(c->s, app->key, app->active);
@@ -241,24 +262,6 @@ static const struct api_release *find_same_revert(struct command *c, const struc
 
     /* Follow it even after the failure of a job, since it is still restoring the others. */
     return r->state == API_RELEASE_STATE_ROLLING_BACK ? NULL : r;
-}
-
-/* The user may want to leave the release that runs, and not know of the one in progress. The target stays all the same,
- * since a pipeline reverts its own release after a timeout. */
-static void note_mere_abort(struct command *c, const struct api_stored_application *app,
-                            const struct api_stored_release *target)
-{
-    const struct execution *x = execution_find(c->s, app->key);
-    if (!x || x->release->reverts_to || execution_has_changed_job(x) || application_is_mixed(c->s, app)) return;
-
-    int32_t number = target->info->number;
-    struct str text =
-        arena_strf(c->a, "Release %d has changed no service, so this only aborts it. Release %d still runs.",
-                   x->release->number, number);
-    if (release_find(c->s, app->key, target->predecessor))
-        text = arena_strf(c->a, "%s To leave release %d, run 'aurora app revert --to %d %s'.", text.p, number,
-                          target->predecessor, job_key_text(app->key, c->a).p);
-    command_note(c, text.p);
 }
 
 /* For a dry run. The execution finds that out for each job at its turn. */
@@ -276,7 +279,13 @@ void cmd_revert_application(struct command *c)
     const struct api_stored_application *app = application_of_call(c, args->application);
     if (!app || !audit_message_ok(c, args->message) || !application_is_settled(c, app->key)) return;
 
-    int32_t wanted = args->number ? args->number : application_revert_target(c->s, app);
+    const char *why_none = NULL;
+    int32_t wanted = args->number ? args->number : application_revert_target(c->s, app, &why_none);
+    if (!wanted) {
+        refuse_to_guess(c, app, why_none);
+        return;
+    }
+
     const struct api_release *same = find_same_revert(c, app, wanted);
     if (same) {
         release_respond_as(c, same, API_RELEASE_ORIGIN_UNDER_WAY);
@@ -296,7 +305,6 @@ void cmd_revert_application(struct command *c)
         if (j->state != API_RELEASE_JOB_STATE_KEPT && !kept_paths_admit(c, restored, PATHS_REVERT)) return;
     }
     release_note_lock(c, draft->info, &request);
-    if (!args->number) note_mere_abort(c, app, target);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
         mark_unchanged_jobs(c->s, draft->info, &request);
         release_add_stops(c->s, draft->info, &request, c->a);

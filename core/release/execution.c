@@ -195,7 +195,8 @@ static void log_state(struct sched *s, const struct api_release *r)
             job_key_text(r->application, &s->step.scratch).p, r->number, tenum_name(&api_release_state_enum, r->state));
 }
 
-bool release_has_left_changes(struct sched *s, const struct api_release *r)
+/* Whether a service or a cron job is left on a release that has not succeeded. */
+static bool has_left_changes(struct sched *s, const struct api_release *r)
 {
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
@@ -228,26 +229,6 @@ static void mark_versions(struct sched *s, const struct api_release *r)
     }
 }
 
-/* Whether the release has the jobs and the images of that one, like a retry, or a forced release of the same file. */
-static bool repeats(struct sched *s, const struct api_release *r, const struct api_release *earlier)
-{
-    const struct api_release_request *own = request_find(s, r->application, r->number);
-    const struct api_release_request *other = request_find(s, r->application, earlier->number);
-    if (!own || !other || own->n_jobs != other->n_jobs) return false;
-
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        const struct api_release_job *same = release_job(earlier, j->key);
-        const struct api_deploy_request *a = request_job(own, j->key), *b = request_job(other, j->key);
-        if (!a || !b || (same && !str_eq(same->image_id, j->image_id))) return false;
-
-        /* With --keep-instances, the size is not that of the file. */
-        struct api_job_configuration job = *a->description;
-        if (own->keep_instances || other->keep_instances) job.instance_count = b->description->instance_count;
-        if (thrift_compare(&api_job_configuration_desc, &job, b->description) != 0) return false;
-    }
-    return true;
-}
-
 static void conclude(struct sched *s, struct execution *x)
 {
     struct api_release *r = x->release;
@@ -267,14 +248,7 @@ static void conclude(struct sched *s, struct execution *x)
         app->failed = r->number;
     }
 
-    /* Mark the application as mixed, so that a revert restores the current release. A failed revert must not do that:
-     * its current release is the bad one. */
-    if (r->failure && !r->reverts_to && release_has_left_changes(s, r)) app->is_mixed = true;
-
-    /* A repetition is no step for a revert to undo. */
-    const struct api_stored_release *before = release_find(s, app->key, x->stored->predecessor);
-    if (before && !r->reverts_to && release_is_deployed(r) && repeats(s, r, before->info))
-        x->stored->predecessor = before->predecessor;
+    if (r->failure && has_left_changes(s, r)) app->is_mixed = !release_is_deployed(r);
 
     mark_versions(s, r);
     x->is_changed = false;
@@ -703,7 +677,7 @@ void execution_begin_next(struct sched *s, const struct api_job_key *application
     struct api_release *r = x->release;
     r->state = API_RELEASE_STATE_DEPLOYING;
     r->replaces = application_present(s, app);
-    if (!r->reverts_to) x->stored->predecessor = r->replaces;
+    x->stored->predecessor = app->is_mixed ? 0 : r->replaces;
     release_add_stops(s, r, request, &x->op.arena);
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
         j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;

@@ -176,7 +176,7 @@ int32_t application_newest(const struct api_stored_application *app)
     return app->n_releases ? app->releases[app->n_releases - 1] : 0;
 }
 
-int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app)
+int32_t application_present(struct sched *s, const struct api_stored_application *app)
 {
     for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > app->current;) {
         const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
@@ -185,57 +185,20 @@ int32_t application_last_deployed(struct sched *s, const struct api_stored_appli
     return app->current;
 }
 
-/* The target of the latest revert that has restored a job and failed, if no release was deployed since; 0: none. */
-static int32_t unfinished_revert_target(struct sched *s, const struct api_stored_application *app)
+int32_t application_revert_target(struct sched *s, const struct api_stored_application *app, const char **ret_why)
 {
-    int32_t deployed = application_last_deployed(s, app);
-    for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > deployed;) {
-        const struct api_stored_release *stored = release_find(s, app->key, app->releases[i]);
-        const struct api_release *r = stored ? stored->info : NULL;
-        if (!r || !r->finished_ms || !release_find(s, app->key, r->reverts_to)) continue;
-        for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-            if (j->state == API_RELEASE_JOB_STATE_DONE && j->action != API_RELEASE_ACTION_NONE) return r->reverts_to;
-    }
+    const struct api_stored_release *newest = release_find(s, app->key, application_newest(app));
+    if (app->active || app->queued)
+        *ret_why = "a release is in progress";
+    else if (!newest || newest->info->state != API_RELEASE_STATE_SUCCEEDED)
+        *ret_why = "the newest release has not succeeded";
+    else if (newest->info->reverts_to)
+        *ret_why = "the newest release is a revert";
+    else if (!release_find(s, app->key, newest->predecessor))
+        *ret_why = "no single release ran before the newest";
+    else
+        return newest->predecessor;
     return 0;
-}
-
-int32_t application_present(struct sched *s, const struct api_stored_application *app)
-{
-    int32_t target = unfinished_revert_target(s, app);
-    return target ? target : application_last_deployed(s, app);
-}
-
-bool application_is_mixed(struct sched *s, const struct api_stored_application *app)
-{
-    /* The stored flag compares with the current release. */
-    int32_t present = application_last_deployed(s, app);
-    if (!app->is_mixed || present == app->current) return app->is_mixed;
-
-    for (uint32_t i = app->n_releases; i-- > 0 && app->releases[i] > present;) {
-        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
-        if (r && r->info->failure && !r->info->reverts_to && release_has_left_changes(s, r->info)) return true;
-    }
-    return false;
-}
-
-int32_t application_revert_target(struct sched *s, const struct api_stored_application *app)
-{
-    /* During a revert, return its target, so that a repeated command does not go further back. */
-    const struct api_stored_release *queued = release_find(s, app->key, app->queued);
-    if (queued && queued->info->reverts_to) return queued->info->reverts_to;
-    const struct api_stored_release *active = release_find(s, app->key, app->active);
-    if (active && active->info->reverts_to) return active->info->reverts_to;
-
-    /* Never return to a release that a revert has begun to leave. */
-    int32_t unfinished = unfinished_revert_target(s, app);
-    if (unfinished) return unfinished;
-
-    /* Return to the release that runs if a later one is active, or has left changes behind. */
-    int32_t present = application_last_deployed(s, app);
-    const struct api_stored_release *r = release_find(s, app->key, present);
-    if (active || application_is_mixed(s, app)) return present;
-
-    return r && release_find(s, app->key, r->predecessor) ? r->predecessor : 0;
 }
 
 struct api_job_key application_job(const struct api_stored_application *app, uint32_t i)

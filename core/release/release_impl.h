@@ -39,13 +39,9 @@ struct operation *application_destroyer(const struct sched *s, const struct api_
 bool application_is_settled(struct command *c, const struct api_job_key *key);
 int32_t application_newest(const struct api_stored_application *app);
 /* The current release, or a later one that has failed only because a service was down already; 0: none. */
-int32_t application_last_deployed(struct sched *s, const struct api_stored_application *app);
-/* The same, unless a revert has since restored a job and then failed: then its target. */
 int32_t application_present(struct sched *s, const struct api_stored_application *app);
-/* Whether a release after that one has left changes behind. */
-bool application_is_mixed(struct sched *s, const struct api_stored_application *app);
-/* What a revert restores by default; 0: nothing. */
-int32_t application_revert_target(struct sched *s, const struct api_stored_application *app);
+/* What a revert without a number restores. 0: that would be a guess, and *ret_why says why. */
+int32_t application_revert_target(struct sched *s, const struct api_stored_application *app, const char **ret_why);
 struct api_job_key application_job(const struct api_stored_application *app, uint32_t i);
 
 /* A QUEUED release without jobs, which has the next number. It points into its arguments. */
@@ -216,8 +212,6 @@ void execution_mark(struct sched *s, struct execution *x, struct api_release_job
                     const char *remark);
 /* Says what the job waits for. Returns false. */
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
-/* Whether a service or a cron job is left on a release that has not succeeded. */
-bool release_has_left_changes(struct sched *s, const struct api_release *r);
 /* Whether it has come to any job. */
 bool execution_has_begun(const struct execution *x);
 /* Whether it has changed a service or a cron job. */

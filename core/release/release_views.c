@@ -87,10 +87,9 @@ static void add_progress(struct sched *s, struct api_release *r, struct arena *a
 
     if (r->state == API_RELEASE_STATE_QUEUED) {
         const struct api_release *active = x->release;
-        r->waiting_for = arena_strf(a, "Release %d%s%.*s has not ended.%s%s 'aurora app abort %s' ends both releases.",
+        r->waiting_for = arena_strf(a, "Release %d%s%.*s has not ended.%s%s 'aurora %s' ends both releases.",
                                     active->number, active->user.n ? " by " : "", STR_ARG(active->user),
-                                    x->op.message.len ? " " : "", buf_cstr(&x->op.message),
-                                    job_key_text(r->application, &s->step.scratch).p);
+                                    x->op.message.len ? " " : "", buf_cstr(&x->op.message), x->op.claim.remedy);
         return;
     }
 

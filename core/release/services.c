@@ -148,7 +148,7 @@ static void note_failure(struct sched *s, struct execution *x, struct api_releas
         struct str fate = j->state == API_RELEASE_JOB_STATE_ROLLED_BACK ? STR("has its earlier version") : j->remark;
         struct str remark = arena_strf(&s->step.scratch, "%.*s%sdoes not work", STR_ARG(fate), fate.n ? ", and " : "");
         execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, remark.p);
-    } else if (j->was_down && !x->release->reverts_to) {
+    } else if (j->was_down && (!x->release->reverts_to || is_unchanged(j))) {
         note_still_down(s, x, j);
     } else {
         const char *reason = arena_strf(&s->step.scratch, "It does not work. %s", why.p).p;

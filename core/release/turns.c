@@ -41,6 +41,9 @@ void execution_claim_lock(struct sched *s, struct execution *x)
                                        .noun = arena_strf(&x->op.arena, "release %d", r->number).p,
                                        .remedy = arena_strf(&x->op.arena, "app abort %s", application.p).p,
                                        .since_ms = r->created_ms };
+    if (r->reverts_to)
+        x->op.claim.remedy =
+            arena_strf(&x->op.arena, "app revert --even-if-blocked --to %d %s", r->reverts_to, application.p).p;
 
     /* Under a new leader, a release that has begun goes before all that wait. */
     if (execution_has_begun(x)) x->op.claim.since_ms = INT64_MIN;

@@ -4,6 +4,7 @@
 #include "core/gate/surge.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
+#include "core/thrift/task_routes.h"
 #include "core/traffic/traffic.h"
 #include "core/update/updater_impl.h"
 
@@ -46,6 +47,10 @@ void watch_once_review(struct sched *s, struct updater *u, bool with_extras)
     u->watch_ms = u->settings->min_wait_in_instance_running_ms;
     u->has_passed_once = true;
     if (u->watch_ms > SHORT_WATCH_MS) u->watch_ms = SHORT_WATCH_MS;
+
+    /* Visitors get the earlier version of a revert or a rollback as soon as that is available. */
+    if (j->record->release_watch == API_RELEASE_WATCH_NO_TASK && u->version && task_has_routes(u->version->api))
+        u->watch_ms = 0;
 }
 
 bool updater_is_finishing(const struct sched *s, const struct updater *u)

@@ -121,14 +121,15 @@ class AppTest(unittest.TestCase):
         self.assertRegex(self.aurora("status"), r"(?s)www/prod/store\n  release_failed, .*no 42")
         self.assertRegex(self.aurora(f"app status {APP}"), r"(?s)no 42.*www/prod/web +2 +running")
 
-        self.assertIn("Release 4 of", self.aurora(f"app revert {APP}"))
+        self.assertIn("with one of: 2 (the present one), 1.", self.aurora(f"app revert {APP}", status=10))
+        self.assertIn("Release 4 of", self.aurora(f"app revert --to 1 {APP}"))
         self.assertEqual(self.variables(), {"BUILD": "1", "TEXT": "{{build}} {{.State}}"})
         self.assertEqual(len(self.c.tasks(jobName="migrate")), 3)
         self.assertRegex(self.aurora("app list"), r"www/prod/store +4 ")
         history = self.aurora(f"app history {APP}")
         self.assertRegex(history, r"(?s)a revert to release 1.*succeeded: the second\n  Values: build=2.*\+ env.BUILD")
         self.assertNotIn("hush", history)
-        for verb in ("status", "history", "revert", "abort"):
+        for verb in ("status", "history", "revert", "abort", "restart"):
             self.aurora(f"app {verb} www/prod/none", status=6)
 
     @extended

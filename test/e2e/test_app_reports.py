@@ -10,7 +10,7 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from tiers import extended
+from tiers import extended, in_ci
 
 APP = "www/prod/store"
 JAVA = "echo 'Exception: no such table' >&2; for i in $(seq 40); do printf '\\tat Frame%s\\n' $i >&2; done; exit 1"
@@ -101,6 +101,34 @@ class AppReportsTest(unittest.TestCase):
         self.release([job("db", 3, data={"size": 8}), job("web", 3)])
         self.aurora(f"app revert {APP}")
         self.assertEqual(self.aurora("job export www/prod/db"), kept)
+
+    @in_ci
+    def test_a_restart_keeps_the_order_and_spares_the_database(self):
+        log, flag = Path(self.c.dir, "starts"), Path(self.c.dir, "broken")
+        log.touch()
+        log.chmod(0o666)
+
+        def service(name, **fields):
+            return job(name, 1, command=f"test -e {flag} && exit 1; echo {name} >>{log}; exec sleep 999",
+                       update={"watch": "1s"}, **fields)
+
+        def restarted(options, status=0):
+            log.write_text("")
+            self.aurora(f"app restart {options} {APP}", status)
+            return log.read_text().split()
+
+        self.aurora("secret set www/key", input="old")
+        self.release([service("db", data={"size": 8}), job("migrate", 1, service=False, command=f"echo up >>{log}"),
+                      service("worker"), service("api", secrets={"KEY": "key"})])
+        self.assertEqual(restarted(""), ["worker", "api"])
+        self.assertEqual(restarted("--all"), ["db", "worker", "api"])
+        self.aurora("secret set www/key", input="new")
+        self.assertEqual(restarted("--if-outdated"), ["api"])
+
+        api = self.running("api")
+        flag.touch()
+        self.assertEqual(restarted("", status=4), [])
+        self.assertEqual(self.running("api"), api)
 
     @extended
     def test_an_unchanged_file(self):

@@ -6,6 +6,8 @@
  *
  *   success   after a release that has succeeded, visitors get only its edition, at once and two minutes later
  *   failure   a broken edition fails its release, and visitors then get only the one before
+ *   revert    without a number, it undoes only a release that has just succeeded. Visitors of a single instance
+ *             without data get only the earlier edition within five seconds
  *   ends      every release ends, and a good one succeeds
  *   stays     a site without data always has an instance of a good edition, which an edge that is current knows */
 #include "core/jobspec/jobspec.h"
@@ -212,6 +214,21 @@ static void expect_edition(struct world *w, const char *rule, int edition)
     assert_true(n_edges);
 }
 
+/* `earlier` is the edition that a revert without a number must restore; 0: it must be refused. */
+static void play_revert(struct world *w, int earlier)
+{
+    bool is_accepted = model_call(w->m, "revertApplication", "{" APPLICATION "}");
+    RULE(w, "revert", is_accepted == (earlier > 0), "%s", rig_answer(&w->m->rig, w->m->rig.reply));
+    if (!is_accepted) return;
+
+    int64_t failover_ms = w->m->failover_ms;
+    pass(w, 5 * SECOND);
+    if (!w->has_data && w->n_instances == 1 && w->m->failover_ms == failover_ms) expect_edition(w, "revert", earlier);
+
+    RULE(w, "ends", await_release(w), "the revert to edition %d has failed", earlier);
+    expect_edition(w, "success", w->good = earlier);
+}
+
 static void play_release(struct world *w)
 {
     struct model *m = w->m;
@@ -229,6 +246,7 @@ static void play_release(struct world *w)
     w->n_outcomes[flaw]++;
     RULE(w, "failure", !has_succeeded || flaw == NO_FLAW, "edition %d has succeeded with flaw %d", edition, flaw);
     RULE(w, "ends", has_succeeded || flaw != NO_FLAW, "edition %d has failed", edition);
+    int earlier = has_succeeded ? w->good : 0;
     if (has_succeeded) w->good = edition;
 
     expect_edition(w, has_succeeded ? "success" : "failure", w->good);
@@ -236,6 +254,7 @@ static void play_release(struct world *w)
     expect_edition(w, has_succeeded ? "success" : "failure", w->good);
     while (is_silent(w, w->edges) && !*m->why) pass(w, SECOND);
     pass(w, SECOND);
+    if (!*m->why && model_draw(m, 0, 1)) play_revert(w, earlier);
 }
 
 static void run_seed(uint64_t seed, char why[256], void *n_outcomes)

@@ -10,7 +10,7 @@
  *   migration  a drain stops neither a running migration nor its database
  *   ends       every release ends; a good one that nothing disturbs succeeds, and a broken one never does
  *   together   then all services and the cron job have the last release that has succeeded
- *   data       neither a rollback nor a revert undoes the update of the database by a failed release
+ *   data       no rollback undoes the update of the database
  *   queue      a repeated file follows its release, or makes none; a release is replaced only before it has begun
  *   unknown    a release whose migration was lost says so
  *
@@ -68,11 +68,10 @@ struct run {
     struct file files[MAX_RELEASES];
     int newest, judged, current; /* numbers of releases */
     int versions[MODEL_PROCESSES];
-    bool is_disturbed;       /* in this round */
-    int kept_db;             /* the version that it must keep until the next file; 0: none */
-    bool has_aborted_revert; /* since the last success */
-    bool web_crashes;        /* in each new task, as with a wrong secret */
-    bool has_lost_web;       /* with its agent, in this round */
+    bool is_disturbed; /* in this round */
+    int kept_db;       /* the version that it must keep until the next file; 0: none */
+    bool web_crashes;  /* in each new task, as with a wrong secret */
+    bool has_lost_web; /* with its agent, in this round */
 };
 
 static int version_of_config(const struct api_task_config *task)
@@ -221,6 +220,7 @@ static void revert(struct run *r, int number)
     if (made->number <= r->newest) return;
 
     const struct file *target = &r->files[made->reverts_to];
+    r->kept_db = 0;
     r->files[++r->newest] =
         (struct file){ .version = target->version, .db_version = target->db_version, .is_revert = true };
     r->totals->reverts++;
@@ -272,9 +272,9 @@ static void disturb(struct run *r)
     if (choice == 0)
         lose_migration(r);
     else if (choice == 1)
-        assert_true(model_call(r->m, "abortRelease", "{" APPLICATION "}"));
+        (void)model_call(r->m, "abortRelease", "{" APPLICATION "}");
     else if (choice == 2)
-        revert(r, 0);
+        revert(r, r->current);
     else if (choice == 3)
         drain(r);
     else
@@ -301,9 +301,8 @@ static void judge_release(struct run *r, int number)
     const char *summary = info->summary.p;
     model_trace(r->m, "%s", summary);
     r->totals->ended[info->state]++;
-    if (f->is_revert) r->has_aborted_revert = info->state == API_RELEASE_STATE_ABORTED;
+    RULE(r, "ends", !f->is_revert || info->state != API_RELEASE_STATE_ABORTED || number < r->newest, "%s", summary);
     if (info->state == API_RELEASE_STATE_SUCCEEDED) {
-        r->has_aborted_revert = false;
         RULE(r, "ends", !f->broken_job && !f->was_lost, "%s", summary);
         r->current = number;
     }
@@ -355,20 +354,13 @@ static void play_round(struct run *r)
     r->m->crash_percent = r->current && !model_draw(r->m, 0, 4) ? 10 : 0;
     r->is_disturbed = r->m->crash_percent > 0;
     r->has_lost_web = false;
-    if (r->current > 1 && !model_draw(r->m, 0, 4))
-        revert(r, 0);
-    else
-        start_release(r);
+    int before = r->newest;
+    if (r->current > 1 && !model_draw(r->m, 0, 4)) revert(r, 0);
+    if (r->newest == before) start_release(r);
 
     for (int n = r->current ? model_draw(r->m, 0, 3) : 0; n > 0 && !*r->m->why; n--) disturb(r);
     while (r->judged < r->newest && !*r->m->why) judge_release(r, ++r->judged);
     r->m->crash_percent = 0;
-
-    /* An aborted revert restores what it has found, which may be a part of the release that it has overtaken. */
-    if (r->has_aborted_revert && !*r->m->why) {
-        revert(r, r->current);
-        judge_release(r, ++r->judged);
-    }
     if (!*r->m->why) judge_jobs(r);
     if (!*r->m->why && !model_draw(r->m, 0, 9)) replace_web_in_vain(r);
 }
@@ -548,10 +540,13 @@ static void send_layout(struct team *t, const struct layout *f)
                      t->newest);
 }
 
-/* Returns whether a revert is under way. */
+/* Returns whether a revert is under way. Where the scheduler does not guess, the user names the present release. */
 static bool team_reverts(struct team *t)
 {
-    if (!model_call(t->m, "revertApplication", "{" APPLICATION "}")) return false;
+    assert_true(model_call(t->m, "getApplication", "{" APPLICATION "}"));
+    const struct api_application *app = t->m->rig.reply->result->application;
+    int number = app->reverts_to ? 0 : app->release;
+    if (!model_call(t->m, "revertApplication", "{" APPLICATION ",'number':%d}", number)) return false;
     const struct api_release *made = t->m->rig.reply->result->release_result->release;
     if (made->number > t->newest) t->files[++t->newest] = t->files[made->reverts_to];
     t->totals->full_reverts++;
@@ -896,7 +891,7 @@ static void a_revert_leaves_the_database_running_and_backed_up(void **state)
     assert_int_equal(version_of_config(database_config(&shop)), 17);
 
     int n_processes = m->n_processes;
-    assert_true(model_call(m, "revertApplication", "{" APPLICATION ",'keepDataJobs':true}"));
+    assert_true(model_call(m, "revertApplication", "{" APPLICATION ",'number':1,'keepDataJobs':true}"));
     (void)time_of_success_ms(&shop);
     assert_int_equal(m->n_processes, n_processes);
 

@@ -44,12 +44,14 @@ static enum status ask(struct cluster *c, enum api_method method, const void *ar
     return STATUS_UNKNOWN;
 }
 
-static enum status fetch_application(struct cluster **ret_cluster, const struct api_application **ret)
+enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
+                              const struct api_application **ret)
 {
     struct api_result *result;
-    enum status st = cluster_find(o.key.cluster, ret_cluster);
+    struct api_job_key application = key->job;
+    enum status st = cluster_find(key->cluster, ret_cluster);
     if (!st)
-        st = ask(*ret_cluster, API_METHOD_GET_APPLICATION, &(struct api_get_application_args){ &o.key.job }, &result);
+        st = ask(*ret_cluster, API_METHOD_GET_APPLICATION, &(struct api_get_application_args){ &application }, &result);
     if (!st) *ret = result->application;
     return st;
 }
@@ -155,7 +157,7 @@ static enum status show_status(void)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = fetch_application(&c, &app);
+    enum status st = application_fetch(&o.key, &c, &app);
     if (st) return st;
     if (client.json) {
         print_json(&api_application_desc, app);
@@ -210,7 +212,7 @@ static enum status history(void)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = fetch_application(&c, &app);
+    enum status st = application_fetch(&o.key, &c, &app);
     for (uint32_t i = 0; !st && i < app->n_releases; i++) st = complete_release(c, &app->releases[i]);
     if (st) return st;
 
@@ -240,7 +242,8 @@ static const struct option abort_options[] = {
 
 static const struct option revert_options[] = {
     GROUP(abort_options),
-    VALUE("to", 0, "RELEASE", parse_count, &o.revert.number, "default: the last good one before the present one"),
+    VALUE("to", 0, "RELEASE", parse_count, &o.revert.number,
+          "default: the one before the newest, if that has succeeded"),
     FLAG("keep-data-jobs", 0, &o.revert.keep_data_jobs, "leave jobs with \"data\" on their present version"),
     FLAG("yes", 'y', &o.revert.yes, "do not ask before a job with \"data\" gets an earlier image"),
     FLAG("dry-run", 0, &o.revert.dry_run, "only list what would change"),
@@ -269,10 +272,9 @@ static enum status revert(void)
 const struct verb app_revert = {
     .name = "revert",
     .summary = "Return all services and cron jobs to an earlier release",
-    .description = "It needs no file, and runs no batch job. A job with \"data\" returns before the jobs after it in "
-                   "the file, and "
-                   "the other services return concurrently. A release in progress is aborted, and is what the revert "
-                   "undoes by default.",
+    .description =
+        "It needs no file, and runs no batch job. Without --to, it undoes the newest release, and only if that "
+        "has succeeded, is no revert, and none is in progress. Otherwise it lists the numbers, and exits with 10.",
     .options = revert_options,
     .run = revert,
 };
@@ -291,7 +293,7 @@ static enum status abort_release(void)
 const struct verb app_abort = {
     .name = "abort",
     .summary = "Roll the release in progress back, and drop the one that waits",
-    .description = "A batch job that is running is stopped.",
+    .description = "A batch job that is running is stopped. A revert cannot be aborted.",
     .options = abort_options,
     .run = abort_release,
 };

@@ -1,5 +1,6 @@
 /* aurora job restart. The scheduler paces the restart, unless it is Java Aurora. */
 #include "admin/client/job/each_job.h"
+#include "admin/client/job/job_restart.h"
 #include "admin/client/job/rolling_restart.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
@@ -502,6 +503,12 @@ static enum status run(void)
     struct key_list keys;
     enum status st = services_of_pattern(&o.pattern, &keys);
     return st ? st : for_each_key(keys, &o.key, how);
+}
+
+enum status jobs_restart(struct key_list keys, bool if_outdated)
+{
+    o.if_outdated = if_outdated;
+    return for_each_key(keys, &o.key, (struct each_job){ .act = restart_job });
 }
 
 const struct verb job_restart = {

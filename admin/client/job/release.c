@@ -153,12 +153,15 @@ static void show_wait(struct follower *f, const struct api_release *r, struct ar
     diagnosis_add_line(&out, "", arena_strf(a, "Release %d is waiting. %s", r->number, buf_cstr(&f->wait)));
     add_obstacles(&out, f->cluster, r, a);
 
-    /* A rollback cannot be aborted, but a revert takes its place. The abort of a revert would be no remedy. */
-    bool is_reverting = r->reverts_to && r->state == API_RELEASE_STATE_DEPLOYING;
-    if (!f->has_shown_remedy && r->state != API_RELEASE_STATE_QUEUED && !is_reverting)
-        buf_addf(&out, "'aurora app %s %s' ends the release.\n",
-                 r->state == API_RELEASE_STATE_ROLLING_BACK ? "revert" : "abort",
-                 job_text(f->cluster->name, r->application));
+    /* Neither a rollback nor a revert can be aborted, but a revert takes their place. */
+    const char *key = job_text(f->cluster->name, r->application);
+    if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_DEPLOYING && !r->reverts_to)
+        buf_addf(&out, "'aurora app abort %s' ends the release.\n", key);
+    else if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_DEPLOYING)
+        buf_addf(&out, "'aurora app revert --even-if-blocked --to %d %s' does not wait for room or an edge.\n",
+                 r->reverts_to, key);
+    else if (!f->has_shown_remedy && r->state == API_RELEASE_STATE_ROLLING_BACK && r->replaces)
+        buf_addf(&out, "'aurora app revert --to %d %s' ends the release.\n", r->replaces, key);
     f->has_shown_remedy = true;
     say_lines(&out);
 }

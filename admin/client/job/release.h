@@ -31,4 +31,8 @@ const char *addresses_text(const struct str *addresses, uint32_t n);
 /* "rolling back" for ROLLING_BACK. */
 const char *enum_words(const struct tenum *e, int32_t value);
 
+/* app.c. Returns STATUS_PARAMETER if there is no such application. */
+enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
+                              const struct api_application **ret);
+
 #endif

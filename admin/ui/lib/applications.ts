@@ -40,6 +40,7 @@ export interface Application {
     key: JobKey;
     state: "RUNNING" | "RELEASING" | "RELEASE_FAILED" | "DEGRADED" | "STOPPED";
     isDown?: boolean;
+    isMixed?: boolean;
     summary: string;
     release?: number;
     activeRelease?: number;
@@ -83,13 +84,13 @@ export function servicesDown(app: Application, status: Status) {
     return app.jobNames.filter((name) => down?.includes(jobName({ ...app.key, name })));
 }
 
-/** A revert goes to the current release itself while a later one has left changes behind. */
-const isMixed = (app: Application) => app.revertsTo === app.release;
+/** The number that the main button offers: the current release itself while a later one may have changed jobs. */
+export const revertOffer = (app: Application) => (app.isMixed || app.activeRelease ? app.release : app.revertsTo);
 
 /** What runs after a failed release. */
 export function runningSentence(app: Application & Partial<ApplicationDetails>, status: Status) {
     if (!app.release) return "No release has succeeded yet.";
-    if (isMixed(app)) return `Some jobs have not returned to release ${app.release}.`;
+    if (app.isMixed) return `Some jobs have not returned to release ${app.release}.`;
 
     const isIdle = app.jobs?.every((job) => job.state !== "RUNNING");
     if (isIdle || servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
@@ -99,7 +100,7 @@ export function runningSentence(app: Application & Partial<ApplicationDetails>, 
 /** Whether a failed release has been undone, and the current one is healthy. A revert would then leave that. */
 export const hasRecovered = (app: ApplicationDetails, status: Status) =>
     app.state === "RELEASE_FAILED" &&
-    !isMixed(app) &&
+    !app.isMixed &&
     !servicesDown(app, status).length &&
     app.jobs.every((job) => job.state !== "FAILING");
 

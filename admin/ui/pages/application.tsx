@@ -4,6 +4,7 @@ import {
     applicationUrl,
     getRelease,
     hasRecovered,
+    revertOffer,
     runningSentence,
     servicesDown,
     useApplication,
@@ -95,6 +96,11 @@ function ReleaseRow({ app, release, children }: { app: ApplicationDetails; relea
 
 type Open = (dialog: unknown, props: object) => void;
 
+function abortObstacle({ state, revertsTo }: Release) {
+    if (revertsTo) return "a revert cannot be aborted";
+    return state === "ROLLING_BACK" && "the release is being rolled back";
+}
+
 export function ApplicationPage({ application, query }: { application: JobKey; query: URLSearchParams }) {
     const cluster = useCluster();
     const wanted = Number(query.get("release"));
@@ -123,7 +129,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
 
     const ask = (which: unknown, about?: Release) => () =>
         open(which, { app, release: about, cluster, onDone: read.reloadNow });
-    const [active, target] = [numbered(app.activeRelease), numbered(app.revertsTo)];
+    const [active, target] = [numbered(app.activeRelease), numbered(revertOffer(app))];
     const down = servicesDown(app, status);
     const hasFailed = app.state === "RELEASE_FAILED";
 
@@ -147,13 +153,13 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                             label: "Abort…",
                             method: "abortRelease",
                             className: "warn",
-                            obstacle: active.state === "ROLLING_BACK" && "the release is being rolled back",
+                            obstacle: abortObstacle(active),
                             onClick: ask(AbortRelease, active),
                         },
                         offersRevert && {
                             label: target ? `Revert to ${target.number}…` : "Revert…",
                             method: "revertApplication",
-                            obstacle: !target && "there is no earlier release to return to",
+                            obstacle: !target && "choose an earlier release in the list, if there is one",
                             onClick: ask(RevertApplication, target),
                         },
                         {
@@ -183,7 +189,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                                             Revert to {r.number}…
                                         </button>
                                     )}
-                                    {r.state === "QUEUED" && may("abortRelease") && (
+                                    {r.state === "QUEUED" && !abortObstacle(r) && may("abortRelease") && (
                                         <button className="btn s" onClick={ask(AbortRelease, r)}>
                                             Abort {r.number}…
                                         </button>

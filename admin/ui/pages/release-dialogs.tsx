@@ -45,9 +45,8 @@ export function RevertApplication({ app, release, cluster, onClose }: Props) {
     );
 }
 
-function abortEffect({ state, revertsTo }: Release) {
+function abortEffect({ state }: Release) {
     if (state === "QUEUED") return "It has not begun, so no job changes.";
-    if (revertsTo) return "The revert stops where it is, so the jobs may then run different releases.";
     return "A batch job that it runs is stopped, and the services and cron jobs that it has changed are rolled back.";
 }
 

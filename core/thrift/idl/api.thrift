@@ -1997,11 +1997,11 @@ struct Application {
   1: JobKey key
   2: ApplicationState state
   3: string summary
-  /** The last release whose jobs were all deployed, or the target of a later revert that has restored a job and failed. */
+  /** The last release whose jobs were all deployed. */
   4: optional i32 release
   5: optional i32 activeRelease
   6: optional i32 queuedRelease
-  /** What revertApplication restores by default. */
+  /** What revertApplication restores by default. Unset if it needs a number. */
   7: optional i32 revertsTo
   8: list<string> addresses
   /** The names of its jobs. */
@@ -2016,6 +2016,8 @@ struct Application {
   31: optional string destructionError
   /** Set in the state DEGRADED if a service has no available instance. */
   32: optional bool isDown
+  /** Set while a release that has failed has left some jobs changed. */
+  33: optional bool isMixed
 }
 
 struct ApplicationsResult {
@@ -2861,7 +2863,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response revertJob(1: JobKey job, 2: i32 version, 3: string message, 4: bool evenIfBlocked)
   /** Checks all jobs, and stores a release, which the scheduler executes. In /api/v1 the body may be the job file itself. */
   Response startRelease(1: ReleaseRequest request)
-  /** Rolls the release in progress back, and drops the queued one. With a number, it applies only to that release. */
+  /** Rolls the release in progress back, and drops the queued one. With a number, it applies only to that release. A revert cannot be aborted. */
   Response abortRelease(1: JobKey application, 2: i32 number, 3: string message)
   /** Makes a release that restores the services and cron jobs of an earlier one. It goes ahead of all others. */
   Response revertApplication(1: JobKey application, 2: i32 number, 3: string message, 4: bool evenIfBlocked, 5: bool keepDataJobs, 6: bool fullWatch)

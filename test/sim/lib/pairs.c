@@ -90,7 +90,12 @@ static enum outcome revert(struct pair *p, struct action *a)
 {
     if (a->outcome != NOT_BEGUN) return follow_release(p, a);
     if (a == p->actions && !model_draw(p->m, 0, 2)) p->shop->broken_job[1] = SHOP_WORKER;
-    if (!model_call(p->m, "revertApplication", "{" SHOP_APPLICATION "}")) return reject(p, a);
+
+    /* Beside a release, the scheduler does not guess what the user wants back. */
+    bool is_accepted =
+        model_call(p->m, "revertApplication", "{" SHOP_APPLICATION "}") ||
+        model_call(p->m, "revertApplication", "{" SHOP_APPLICATION ",'number':%d}", model_draw(p->m, 1, 2));
+    if (!is_accepted) return reject(p, a);
 
     const struct api_release *r = p->m->rig.reply->result->release_result->release;
     a->number = r->number;

@@ -155,6 +155,12 @@ static const struct api_release *revert(void)
     return finish();
 }
 
+static const struct api_release *revert_to(int number)
+{
+    result_of(call("revertApplication", TEXT(",'number':%d", number)));
+    return finish();
+}
+
 static int compare_texts(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -409,7 +415,7 @@ CASE(the_deadline_and_the_rollback_setting_of_a_job_apply)
     assert_string_equal(running(), "web=1 worker=3");
     small_run(m, MINUTE);
     EXPECT_IN(send_file("planRelease", "web=1 worker=3!", ""), "worker is failing");
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "web=1 worker=1");
 }
 
@@ -482,19 +488,25 @@ CASE(the_file_of_the_last_pipeline_runs_in_the_end)
     assert_string_equal(running(), RUNNING(1));
 }
 
-CASE(a_revert_that_only_aborts_says_what_still_runs)
+CASE(a_revert_never_guesses_its_target_and_cannot_be_aborted)
 {
     run("migrate=1 web=1");
     run("migrate=2 web=2");
     start("migrate=3? web=3");
     run_until("migrate=3");
-    EXPECT_IN(call("revertApplication", ""),
-              "Release 2 still runs. To leave release 2, run 'aurora app revert --to 1 role/prod/store'.");
-    assert_int_equal(finish()->reverts_to, 2);
+    EXPECT_IN(call("revertApplication", ""), "because a release is in progress. Run 'aurora app revert --to NUMBER "
+                                             "role/prod/store' with one of: 2 (the present one), 1.");
+    assert_string_equal(running(), "migrate=3 web=2");
 
-    start("migrate=5 web=5");
-    run_until("web=5");
-    assert_null(strstr(call("revertApplication", ""), "still runs"));
+    call("abortRelease", "");
+    finish();
+    EXPECT_IN(call("revertApplication", ""), "the newest release has not succeeded");
+
+    result_of(call("revertApplication", ",'number':1"));
+    EXPECT_IN(call("abortRelease", ""), "Release 4 is a revert, which cannot be aborted.");
+    finish();
+    EXPECT_IN(call("revertApplication", ""), "the newest release is a revert");
+    assert_string_equal(running(), "web=1");
 }
 
 CASE(an_abort_rolls_back_and_is_no_problem)
@@ -519,7 +531,7 @@ CASE(a_migration_waits_for_one_that_is_being_stopped)
     for (int i = 0; i < 2; i++) {
         start("migrate=2? web=1");
         small_run(m, 10 * SECOND);
-        call(methods[i], "");
+        call(methods[i], i ? ",'number':1" : "");
         start(TEXT("migrate-new=%d web=1", i));
         rig_run(&m->rig, 20 * SECOND); /* the agents are silent */
         assert_string_equal(running(), "migrate=2 web=1");
@@ -527,14 +539,14 @@ CASE(a_migration_waits_for_one_that_is_being_stopped)
     }
 }
 
-CASE(a_revert_is_concurrent_and_never_returns_to_what_it_undid)
+CASE(a_revert_is_concurrent_and_its_repetition_follows_it)
 {
     run(SHOP(1));
     run(SHOP(2));
     const struct api_release *r = run(SHOP(3));
     int64_t slowest_ms = r->jobs[1].finished_ms - r->jobs[1].started_ms;
     call("revertApplication", "");
-    r = revert();
+    r = revert_to(2);
     assert_int_equal(r->number, 4);
     print_message("the revert: %d ms; its slowest service alone: %d ms\n", (int)(r->finished_ms - r->created_ms),
                   (int)slowest_ms);
@@ -542,9 +554,8 @@ CASE(a_revert_is_concurrent_and_never_returns_to_what_it_undid)
     assert_string_equal(running(), RUNNING(2));
     assert_int_equal(start(SHOP(2))->origin, API_RELEASE_ORIGIN_UNCHANGED);
 
-    revert();
+    revert_to(1);
     assert_string_equal(running(), RUNNING(1));
-    EXPECT_IN(call("revertApplication", ""), "no earlier release");
     call("revertApplication", ",'number':3");
     finish();
     assert_string_equal(running(), RUNNING(3));
@@ -557,7 +568,7 @@ CASE(a_revert_goes_ahead_of_other_releases)
     start("migrate=2 web=2x2 worker=2x3");
     start(SHOP(3));
     run_until("worker=2");
-    assert_int_equal(revert()->reverts_to, 1);
+    assert_int_equal(revert_to(1)->reverts_to, 1);
     EXPECT_STATE(2, ABORTED);
     EXPECT_STATE(3, REPLACED);
     assert_string_equal(running(), RUNNING(1));
@@ -703,47 +714,20 @@ CASE(no_revert_returns_to_a_release_that_a_failed_revert_has_left)
     with.broken = NULL;
     small_run(m, 10 * MINUTE);
 
-    assert_int_equal(run("web=4 api=1")->replaces, 1);
-    assert_int_equal(revert()->reverts_to, 1);
+    assert_int_equal(run("web=4 api=1")->replaces, 3);
+    assert_int_equal(revert()->reverts_to, 3);
     assert_string_equal(running(), "api=1 web=1");
 }
 
-CASE(a_failed_revert_shows_its_target_and_stops_what_the_bad_release_has_added)
+CASE(a_revert_beside_a_service_that_is_down_stops_what_the_bad_release_has_added)
 {
     run("web=1 api=1");
     run("web=2 api=1 purger=2");
     with.broken = "api";
     small_run(m, MINUTE);
     assert_int_equal(revert()->state, API_RELEASE_STATE_FAILED);
-    assert_int_equal(application()->release, 1);
+    assert_int_equal(application()->release, 3);
     assert_string_equal(running(), "api=1 web=1");
-}
-
-CASE(a_forced_release_of_the_same_file_is_no_step_of_a_revert)
-{
-    run("migrate=1 web=1");
-    run("migrate=2 web=2");
-    for (int i = 0; i < 2; i++) {
-        send_file("startRelease", "migrate=2 web=2", TEXT(",'force':true,'callId':'%d'", i));
-        assert_int_equal(finish()->number, 3 + i);
-    }
-    assert_int_equal(revert()->reverts_to, 1);
-    assert_string_equal(running(), "web=1");
-
-    /* A new migration is one. */
-    run("migrate=6 web=6");
-    run("migrate=7 web=6");
-    assert_int_equal(revert()->reverts_to, 6);
-
-    /* Nor is a run of the same file that undoes a scaling, or keeps it. */
-    for (int keeps = 0; keeps < 2; keeps++) {
-        run("migrate=9 web=9");
-        scale("web", 2 + keeps);
-        send_file("startRelease", "migrate=9 web=9", keeps ? ",'force':true,'keepInstances':true" : "");
-        finish();
-        revert();
-        EXPECT_IN(running(), "web=6");
-    }
 }
 
 CASE(an_added_service_stays_for_one_after_it_that_cannot_go_back)
@@ -755,7 +739,7 @@ CASE(an_added_service_stays_for_one_after_it_that_cannot_go_back)
     EXPECT_IN(running(), "cache=2");
 
     /* Once that has gone back, the other goes. */
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "site=1");
 }
 
@@ -792,7 +776,7 @@ CASE(every_revert_keeps_the_size_that_a_user_has_chosen)
     finish();
     for (int version = 2; version >= 1; version--) {
         assert_int_equal(count_running("web"), 3);
-        assert_int_equal(revert()->reverts_to, version);
+        revert_to(version);
     }
     assert_string_equal(running(), "web=1 web=1 web=1");
 }
@@ -817,13 +801,8 @@ CASE(a_service_that_was_down_before_fails_a_release_and_blocks_no_fix)
     }
     assert_int_equal(application()->release, 4);
 
-    /* A revert undoes the last change, however often its pipeline was retried, and so does the retry of the revert. */
-    send_file("startRelease", "web=4 api=1", ",'prune':true");
-    assert_int_equal(finish()->state, API_RELEASE_STATE_FAILED);
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(revert()->reverts_to, 3);
-        assert_string_equal(running(), "api=1 web=3");
-    }
+    revert_to(3);
+    assert_string_equal(running(), "api=1 web=3");
 
     /* The service does not sit out its penalty when a release has cured it. */
     while (!job_named("api")->n_in[API_SCHEDULE_STATUS_THROTTLED]) small_run(m, TICK);
@@ -915,7 +894,7 @@ CASE(a_job_at_zero_stays_there_and_follows_the_releases)
 
     scale("worker", 0);
     run("web=4 worker=4 smoke=4!");
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "web=1");
     scale("worker", 1);
     assert_string_equal(running(), "web=1 worker=1");
@@ -929,7 +908,7 @@ CASE(a_revert_starts_what_ran_beside_its_target)
     finish();
     revert();
     assert_string_equal(running(), "jobs=2 nightly=1 web=2 worker=1");
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "nightly=1 web=1 worker=1");
 }
 
@@ -1147,7 +1126,7 @@ CASE(a_restored_release_does_not_continue)
     EXPECT_STATE(3, ABORTED);
     assert_int_equal(job_named("migrate")->n_tasks, 1);
     EXPECT_IN(application()->jobs[0].note.p, "stayed on release 2");
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "web=1 worker=1");
 }
 
@@ -1159,7 +1138,7 @@ CASE(failures_do_not_displace_the_good_releases)
     assert_string_equal(running(), "web=2");
     assert_int_equal(application()->n_releases, LIMIT_RELEASES);
     assert_int_equal(store_record_count(sched_store(m->rig.s), API_RECORD_KIND_RELEASE_REQUEST), LIMIT_RELEASES);
-    revert();
+    revert_to(1);
     assert_string_equal(running(), "web=1");
 }
 
@@ -1188,7 +1167,7 @@ CASE(the_largest_release_takes_short_steps)
     EXPECT_IN(send_file("startRelease", TEXT("%s more=1", file), ""), "64");
     assert_int_equal(run(file)->state, API_RELEASE_STATE_SUCCEEDED);
     for (int i = 0; i < LIMIT_RELEASES; i++) start(TEXT("web=%d%s", 2 + i, file + strlen("web=1")));
-    assert_int_equal(revert()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(revert_to(1)->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(application()->n_jobs, LIMIT_RELEASE_JOBS);
 
     assert_string_equal(call("destroyApplication", ",'withData':true"), "OK");
@@ -1322,12 +1301,11 @@ int main(void)
         TEST(a_deployment_of_another_command_stays),
         TEST(only_the_newest_release_waits),
         TEST(the_file_of_the_last_pipeline_runs_in_the_end),
-        TEST(a_revert_that_only_aborts_says_what_still_runs),
+        TEST(a_revert_never_guesses_its_target_and_cannot_be_aborted),
         TEST(a_release_that_breaks_an_unchanged_service_is_rolled_back),
         TEST(a_migration_that_breaks_a_service_before_it_fails_the_release),
         TEST(no_revert_returns_to_a_release_that_a_failed_revert_has_left),
-        TEST(a_failed_revert_shows_its_target_and_stops_what_the_bad_release_has_added),
-        TEST(a_forced_release_of_the_same_file_is_no_step_of_a_revert),
+        TEST(a_revert_beside_a_service_that_is_down_stops_what_the_bad_release_has_added),
         TEST(an_added_service_stays_for_one_after_it_that_cannot_go_back),
         TEST(a_service_that_fails_while_a_later_one_is_checked_fails_the_release),
         TEST(a_service_that_needs_a_pruned_job_fails_the_release),
@@ -1340,7 +1318,7 @@ int main(void)
         TEST(the_first_line_of_a_failure_has_its_cause),
         TEST(an_abort_rolls_back_and_is_no_problem),
         TEST(a_migration_waits_for_one_that_is_being_stopped),
-        TEST(a_revert_is_concurrent_and_never_returns_to_what_it_undid),
+        TEST(a_revert_is_concurrent_and_its_repetition_follows_it),
         TEST(a_revert_goes_ahead_of_other_releases),
         TEST(a_scaling_outlasts_a_revert_and_keep_instances),
         TEST(a_revert_judges_an_unchanged_service_by_what_it_does_meanwhile),
