@@ -3,6 +3,7 @@
 #include "core/deploy/deployment.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
+#include "core/record/facts.h"
 #include "core/record/images.h"
 #include "core/thrift/release_marks.h"
 
@@ -22,7 +23,7 @@ void deployment_mark(struct command *c, struct api_task_config *task, struct cha
         return;
     }
 
-    const struct api_task_config *present = record_job(c->s, record_load(c->s, task->job, c->a)).task_config;
+    const struct api_task_config *present = job_config(c->s, task->job);
     struct release_marks marks = task_marks(present);
     if (terms->forced_by) marks.forced_by = arena_strf(c->a, "%d", terms->forced_by);
 

@@ -10,6 +10,7 @@
 #include "core/placement/explain/earlier_plans.h"
 #include "core/quota/idle_volumes.h"
 #include "core/quota/quota.h"
+#include "core/record/facts.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/store/feature_records.h"
@@ -192,7 +193,7 @@ static void warn_of_another_run(const struct deployment *d, struct command *c)
     if (!r->has_goal || r->kind != API_JOB_KIND_BATCH || r->instances != d->job->instance_count) return;
 
     /* The file of an application runs it only along with a change. */
-    if (store_record(c->s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(d->job->key, c->a))) return;
+    if (job_membership(c->s, job_key_text(d->job->key, c->a))) return;
 
     const struct api_task_config *last = record_job(c->s, r).task_config;
     if (last && jobspec_task_equivalent(last, d->config->api))

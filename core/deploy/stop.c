@@ -4,6 +4,7 @@
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
+#include "core/record/facts.h"
 #include "core/record/record.h"
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"
@@ -71,7 +72,7 @@ void job_retire(struct command *c, const struct api_job_key *key, struct str mes
 {
     job_stop(c, key, message);
     if (c->response->response_code != API_RESPONSE_CODE_OK) return;
-    routes_pass_on(c->s, record_job(c->s, record_load(c->s, key, c->a)).task_config);
+    routes_pass_on(c->s, job_config(c->s, key));
 }
 
 void cmd_stop_job(struct command *c)

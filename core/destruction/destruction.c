@@ -17,6 +17,7 @@
 #include "core/secrets/deleted.h"
 #include "core/store/operation_records.h"
 #include "core/transfer/transfer.h"
+#include "core/update/engine.h"
 #include "core/volumes/copies.h"
 
 #include <assert.h>
@@ -76,7 +77,7 @@ static bool stop_some_jobs(struct sched *s, struct operation *op, bool with_data
         struct api_job_key key = application_job(app, i);
         const struct job *j = store_job(s->store, &key);
         if (j && j->active_update) {
-            job_steer_update(s, j->active_update, API_JOB_UPDATE_STATUS_ABORTED, app->destruction->user, STR(REASON));
+            update_steer(s, j->active_update, API_JOB_UPDATE_STATUS_ABORTED, app->destruction->user, STR(REASON));
             return yield(op);
         }
         if (long_command_of(s, &key)) return await_job(s, op, &key, STR("A request is in progress."));

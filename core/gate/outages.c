@@ -6,8 +6,7 @@
 #include "core/gate/surge.h"
 #include "core/operation/operation.h"
 #include "core/placement/agents/agent_roster.h"
-#include "core/record/record.h"
-#include "core/store/feature_records.h"
+#include "core/record/facts.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -21,11 +20,6 @@ enum {
     PLACEMENT_MS = 30 * 1000, /* after which a pending successor is taken to wait for room or for a person */
     EXAMINED_TASKS = 16,      /* of one job; those that changed last */
 };
-
-static bool is_data_service(const struct api_task_config *task)
-{
-    return task->is_service && task_data_mb(task) > 0;
-}
 
 /* ---------------- outages ---------------- */
 
@@ -96,10 +90,8 @@ static bool is_in_outage(struct sched *s, const struct job *j)
 
 static bool has_claims(struct sched *s, const struct task *t)
 {
-    if (is_data_service(t->config->api)) return true;
-    if (!t->config->api->is_service || !store_record_count(s->store, API_RECORD_KIND_APPLICATION_MEMBER)) return false;
-    return store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, job_key_text(task_job(t), &s->step.scratch)) !=
-           NULL;
+    if (task_is_data_service(t->config->api)) return true;
+    return t->config->api->is_service && job_membership(s, job_key_text(task_job(t), &s->step.scratch));
 }
 
 static bool review_claim(struct sched *s, struct job_claim *c)
@@ -138,7 +130,7 @@ static struct lock_claim *claim_of(struct sched *s, const struct task *t, struct
     struct job_claim *c = job_claim_of(s, &outage_kind, task_job(t));
     if (c->claim.state == LOCK_HELD) return &c->claim;
 
-    c->claim.scope = is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS;
+    c->claim.scope = task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS;
     c->claim.noun = drained.p ? "the drain" : "the restart";
     if (drained.p)
         job_claim_set_remedy(c, "agent activate", drained);
@@ -166,11 +158,11 @@ void gate_set_restart_ender(struct sched *s, void (*end_restart)(struct sched *s
 static const struct lock_claim *find_obstacle_to_update(struct sched *s, const struct job *j)
 {
     if (!j->record || j->record->release_watch == API_RELEASE_WATCH_NO_RELEASE) return NULL;
-    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, j->text);
-    if (!r || !r->member || !r->member->application) return NULL;
+    const struct api_application_member *member = job_membership(s, j->text);
+    if (!member) return NULL;
 
     for (struct operation *op = s->operations->active; op; op = op->next)
-        if (op->record.application && job_key_eq(op->record.application, r->member->application) && op->claim.key)
+        if (op->record.application && job_key_eq(op->record.application, member->application) && op->claim.key)
             return lock_holder_against(s, &op->claim);
     return NULL;
 }
@@ -199,7 +191,7 @@ enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str
 struct str gate_lock_forecast(struct sched *s, const struct task *t)
 {
     if (!has_claims(s, t)) return (struct str){ 0 };
-    return lock_forecast(s, is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS, task_job(t));
+    return lock_forecast(s, task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS, task_job(t));
 }
 
 /* ---------------- the feature ---------------- */

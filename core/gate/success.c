@@ -1,6 +1,7 @@
 #include "core/gate/success.h"
 
 #include "core/gate/gate_impl.h"
+#include "core/gate/surge.h"
 #include "core/record/record.h"
 #include "core/routes/reach.h"
 #include "core/tasks/availability.h"
@@ -182,6 +183,16 @@ static enum api_service_outcome outcome_of(const int64_t n[FINDINGS], int64_t to
     return n[FOUND_FAILED] + n[FOUND_UNDECIDED] > tolerated ? API_SERVICE_OUTCOME_UNDECIDED : API_SERVICE_OUTCOME_WORKS;
 }
 
+/* An update that was aborted leaves its extra instances for a moment, and they get requests. */
+static bool has_stray_extra(struct sched *s, const struct job *j, const struct api_stored_job_version *version)
+{
+    struct task_list extras = version && j->n_extra ? surge_extras(s, j) : (struct task_list){ 0 };
+    for (uint32_t i = 0; i < extras.n; i++)
+        if (!status_in(extras.v[i]->status, TASKS_STOPPING) && !version_has_config(version, extras.v[i]->config->api))
+            return true;
+    return false;
+}
+
 struct service_verdict service_judge(struct sched *s, struct service_question q)
 {
     struct service_verdict v = { .outcome = API_SERVICE_OUTCOME_WORKS };
@@ -218,6 +229,11 @@ struct service_verdict service_judge(struct sched *s, struct service_question q)
 
     int64_t tolerated = version && version->settings ? version->settings->max_failed_instances : 0;
     v.outcome = outcome_of(n, tolerated + q.tolerated);
+    if (v.outcome == API_SERVICE_OUTCOME_WORKS && has_stray_extra(s, j, version)) {
+        v.outcome = q.waited_ms > q.deadline_ms ? API_SERVICE_OUTCOME_FAILS : API_SERVICE_OUTCOME_UNDECIDED;
+        v.why = STR("An extra instance has another version.");
+        return v;
+    }
     if (v.outcome == API_SERVICE_OUTCOME_WORKS) return v;
 
     assert(worst.why);

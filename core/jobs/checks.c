@@ -182,12 +182,6 @@ bool job_size_ok(struct command *c, int64_t instances)
                         (long long)max);
 }
 
-bool job_exists(const struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = store_job(s->store, key);
-    return j && (j->n_tasks > j->n_terminal || j->cron || job_follows_agents(j));
-}
-
 bool job_is_new(struct command *c, const struct api_job_key *key)
 {
     struct str text = job_key_text(key, c->a);

@@ -3,6 +3,7 @@
 #define AURORA_CORE_JOBS_CHECKS_H
 
 #include "core/jobs/validate.h"
+#include "core/record/facts.h"
 #include "core/sched/command.h"
 
 /* The caller's name, "UNSECURE" without authentication. */
@@ -29,10 +30,7 @@ bool job_size_ok(struct command *c, int64_t instances);
 
 /* The key is valid, the store is ready, and it has something of the job, if only a version. */
 bool job_is_known(struct command *c, const struct api_job_key *key);
-/* A cron job exists until it is descheduled, a job with one instance per agent until it is stopped or killed, and any
- * other job while one of its tasks is active. */
-bool job_exists(const struct sched *s, const struct api_job_key *key);
-/* The same, with the answer that it exists. */
+/* Returns false, with an error in the response, if job_exists(). */
 bool job_is_new(struct command *c, const struct api_job_key *key);
 /* The active tasks of a job, by instance, in the step's scratch memory; if n > 0, only those with these instance ids.
  */

@@ -4,8 +4,8 @@
 #include "core/base/text.h"
 #include "core/jobs/data_warnings.h"
 #include "core/launch/sandbox.h"
-#include "core/operation/migrations.h"
 #include "core/placement/placement.h"
+#include "core/record/undone_runs.h"
 #include "core/sched/read.h"
 #include "core/store/feature_records.h"
 #include "core/tasks/unreachable.h"
@@ -250,7 +250,7 @@ void cmd_delete_volume(struct command *c)
     if (user) task_give_up(c->s, user, STR("Its volume was deleted."));
 
     /* The instance's next volume has seen no migration. */
-    if (store_instance_volume(c->s->store, v->job, v->instance) == v) (void)migrations_undo_since(c->s, v->job, 0);
+    if (store_instance_volume(c->s->store, v->job, v->instance) == v) (void)runs_undo_since(c->s, v->job, 0);
     placement_delete_volume(c->s, v);
 }
 

@@ -14,11 +14,5 @@ bool migrations_exist(const struct sched *s);
 /* For a call that would wait for a release in the key's environment. If that release is waiting for the caller, which
  * is its batch job, this returns true, with an error in the response. */
 bool migration_awaits_itself(struct command *c, const struct api_job_key *key);
-/* The newest run that has succeeded, or whose outcome is unknown; NULL: none. */
-struct api_stored_run *migration_last_effective_run(const struct api_job_record *r);
-/* The data of this job has returned to that time. Each batch job of the environment's applications that has succeeded
- * since gets an unknown outcome, so that even an unchanged file runs it again. Returns one of them; NULL: there is
- * none. */
-const struct api_job_key *migrations_undo_since(struct sched *s, const struct api_job_key *job, int64_t since_ms);
 
 #endif

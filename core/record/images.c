@@ -2,8 +2,8 @@
 
 #include "core/base/ipv4.h"
 #include "core/launch/plan.h"
+#include "core/record/facts.h"
 #include "core/record/record_impl.h"
-#include "core/store/feature_records.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/release_marks.h"
@@ -77,7 +77,7 @@ static const struct api_stored_job_version *version_of(const struct sched *s, co
 {
     const struct api_task_config *task = config->api;
     const struct job *j = store_job(s->store, task->job);
-    if (!j || !store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, j->text)) return NULL;
+    if (!j || !job_membership(s, j->text)) return NULL;
 
     const struct api_stored_job_version *present = present_version(s, task->job);
     if (!present || version_has_config(present, task)) return present;
@@ -152,6 +152,5 @@ void images_note_status(struct sched *s, const struct status_update *u)
 {
     const struct task *t = *u->image_id ? store_task(s->store, u->task_id) : NULL;
     if (!t || !config_plan(t->config)->in_docker || task_image_id(t).p) return;
-    if (store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text))
-        task_set_image_id(s, t, str_c(u->image_id));
+    if (job_membership(s, store_job_of(t)->text)) task_set_image_id(s, t, str_c(u->image_id));
 }

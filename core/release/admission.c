@@ -2,11 +2,11 @@
 #include "core/release/release_impl.h"
 
 #include "core/base/hash.h"
-#include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
 #include "core/operation/migrations.h"
+#include "core/record/undone_runs.h"
 #include "core/routes/routes.h"
 #include "core/sched/read.h"
 #include "core/status/problems.h"
@@ -173,7 +173,7 @@ static void note_force(struct sched *s, struct admission *m, const struct api_jo
 
 static bool last_outcome_is_unknown(struct sched *s, const struct api_job_key *job)
 {
-    const struct api_stored_run *run = migration_last_effective_run(record_load(s, job, &s->step.scratch));
+    const struct api_stored_run *run = run_last_effective(record_load(s, job, &s->step.scratch));
     return run && run->outcome == API_JOB_REASON_RUN_UNKNOWN;
 }
 
@@ -191,7 +191,7 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     const struct api_job_key *app = m->request->application;
     const struct api_deploy_request *released = request_job(request_find(c->s, app, m->compared), j->key);
     j->action = release_action_of(d->job, d->action, d->settings_version != NULL);
-    if (m->is_plan) release_compare_job(j, released, job, &m->read.arena);
+    if (m->is_plan) requests_compare(j, released, job, &m->read.arena);
     if (!job_is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
 
     if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)

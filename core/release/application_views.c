@@ -2,7 +2,6 @@
 #include "core/release/release_impl.h"
 
 #include "core/jobs/checks.h"
-#include "core/record/record.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
 #include "core/thrift/release_marks.h"

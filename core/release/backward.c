@@ -1,7 +1,6 @@
 /* Returns one job to what it was before the release. */
 #include "core/release/release_impl.h"
 
-#include "core/deploy/deployment.h"
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/record/images.h"
@@ -10,17 +9,9 @@
 #include "core/tasks/update_configs.h"
 #include "core/update/engine.h"
 
-/* Records the job's outcome. Returns true, as backward_advance() does for a job that it has finished. */
-static bool finish(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
-                   const char *remark)
+bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    execution_mark(s, x, j, state, remark);
-    return true;
-}
-
-static bool give_up(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
 }
 
 /* NULL if the job's earlier version has every password of the release's. */
@@ -41,11 +32,11 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
 {
     /* A revert that goes on takes back only a job with data, whose part of the revert has thereby failed. */
     if (!execution_is_turned_back(x))
-        return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED,
-                      "has returned to the version that it had; --keep-data-jobs leaves it there");
+        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED,
+                              "has returned to the version that it had; --keep-data-jobs leaves it there");
 
     const char *remark = job_runs_other_version(s, j->key) ? REMARK_RUN_CONTINUES : remark_on_password(s, j);
-    return finish(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
 }
 
 static struct str rollback_message(struct sched *s, const struct execution *x)
@@ -108,12 +99,10 @@ static bool may_resume(struct sched *s, const struct execution *x, const struct 
 /* For a job that has not become available with its previous version. */
 static bool resume_or_give_up(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (!may_resume(s, x, j)) return give_up(s, x, j);
-    const char *busy = job_why_busy(s, j->key);
-    if (busy) return execution_wait(s, x, j->key, str_c(busy));
-    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
+    if (!may_resume(s, x, j)) return backward_give_up(s, x, j);
+    if (!execution_take_turn(s, x) || !execution_may_change(s, x, j)) return false;
 
-    if (!redeploy(s, x, j, store_job_version(s->store, j->key, j->version), 0)) return give_up(s, x, j);
+    if (!redeploy(s, x, j, store_job_version(s->store, j->key, j->version), 0)) return backward_give_up(s, x, j);
     THRIFT_SET(j, is_resuming, true);
     j->version = record_load(s, j->key, &s->step.scratch)->release;
     return false;
@@ -128,9 +117,13 @@ static bool follow_service(struct sched *s, struct execution *x, struct api_rele
     if (v.outcome == API_SERVICE_OUTCOME_FAILS) return resume_or_give_up(s, x, j);
     if (v.outcome == API_SERVICE_OUTCOME_UNDECIDED) return execution_wait(s, x, j->key, v.why);
 
+    const struct job *job = store_job(s->store, j->key);
+    if (job && job->n_in[API_SCHEDULE_STATUS_PENDING])
+        return execution_wait(s, x, j->key, job_status_of(s, j)->summary);
+
     if (!j->is_resuming) return succeed(s, x, j);
-    return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT,
-                  "stays on this release, because its previous version has not started on its data");
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                          "stays on this release, because its previous version has not started on its data");
 }
 
 /* The state in which the job's update must end: ROLLED_BACK for the release's own update, and ROLLED_FORWARD for one
@@ -142,39 +135,23 @@ static enum api_job_update_status wanted_outcome(const struct sched *s, const st
     return API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
 }
 
-static bool restore(struct sched *s, struct execution *x, struct api_release_job *j);
-
-/* Deploys the previous version a second time. */
-static bool retry(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    const char *busy = job_why_busy(s, j->key);
-    if (busy) return execution_wait(s, x, j->key, str_c(busy));
-    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
-
-    order_note_retry(x, j);
-    return restore(s, x, j);
-}
-
 static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
     enum api_job_update_status status = d ? d->update->summary->state->status : API_JOB_UPDATE_STATUS_ERROR;
 
-    /* The previous config may have failed for lack of an earlier job. */
-    bool has_ended = d && !update_in(status, UPDATES_ACTIVE) && status != API_JOB_UPDATE_STATUS_ABORTED;
-    enum second_chance chance =
-        has_ended && status != wanted_outcome(s, j) ? order_second_chance(s, x, j, d) : CHANCE_NONE;
-    if (chance != CHANCE_NONE) return chance == CHANCE_NOW && retry(s, x, j);
-
     /* An update does not always wait for the instances that it restores, but the jobs after one with data must. */
     if (status == wanted_outcome(s, j))
         return job_is_live(s, j->key) && job_has_data(s, j->key) ? follow_service(s, x, j) : succeed(s, x, j);
+
+    bool has_failed = status == API_JOB_UPDATE_STATUS_FAILED || status == API_JOB_UPDATE_STATUS_ROLLED_BACK;
+    if (has_failed && !job_has_data(s, j->key) && order_postpone(s, x, j)) return false;
     if (status == API_JOB_UPDATE_STATUS_FAILED) return resume_or_give_up(s, x, j);
-    if (!update_in(status, UPDATES_ACTIVE)) return give_up(s, x, j);
+    if (!update_in(status, UPDATES_ACTIVE)) return backward_give_up(s, x, j);
 
     /* Apply the job's deadline here, because the updater has none while it rolls back. */
     if (status == API_JOB_UPDATE_STATUS_ROLLING_BACK && job_status_of(s, j)->overdue.p)
-        return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, "was still rolling back at its deadline");
+        return backward_give_up(s, x, j);
     return execution_wait(s, x, j->key, update_waiting_for(s, d, &s->step.scratch));
 }
 
@@ -196,12 +173,12 @@ static bool stop_run(struct sched *s, struct execution *x, struct api_release_jo
 {
     if (!long_command_of(s, j->key)) {
         if (!job_runs_batch(s, j->key) || (j->version && job_was_redeployed(s, j)))
-            return finish(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
+            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
 
         /* Half a migration is worse than a whole one, so it is not stopped for the failure of a service. */
         const struct api_release_failure *failure = x->release->failure;
         if (!failure->is_abort && !job_key_eq(failure->job, j->key))
-            return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
+            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was left running");
         if (job_size(s, store_job(s->store, j->key))) job_kill(s, j->key, rollback_message(s, x), "release", 0);
     }
     return execution_wait(s, x, j->key, STR("It is stopping."));
@@ -212,7 +189,7 @@ static bool retire(struct sched *s, struct execution *x, struct api_release_job 
 {
     struct command c = release_command(s, x->release->user);
     if (job_is_live(s, j->key)) job_retire(&c, j->key, rollback_message(s, x));
-    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return backward_give_up(s, x, j);
 
     /* Only a job that was at zero has a previous version and no previous instances. */
     if (j->previous_version) record_scaled_to_zero(s, j->key);
@@ -226,7 +203,7 @@ static bool stop_for_other_kind(struct sched *s, struct execution *x, struct api
 {
     struct command c = release_command(s, x->release->user);
     job_retire(&c, j->key, rollback_message(s, x));
-    if (c.response->response_code != API_RESPONSE_CODE_OK) return give_up(s, x, j);
+    if (c.response->response_code != API_RESPONSE_CODE_OK) return backward_give_up(s, x, j);
 
     j->action = API_RELEASE_ACTION_STOP;
     x->is_changed = true;
@@ -239,15 +216,14 @@ static bool restore(struct sched *s, struct execution *x, struct api_release_job
     if (!j->previous_instances && !has_stayed_at_zero) return retire(s, x, j);
 
     const struct api_stored_job_version *previous = store_job_version(s->store, j->key, j->previous_version);
-    if (!previous) return give_up(s, x, j);
+    if (!previous) return backward_give_up(s, x, j);
     if (job_changes_kind(s, previous->job)) return stop_for_other_kind(s, x, j);
 
     /* Keep the job's present size, which a user may have scaled, unless the release itself has changed it. */
     const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
     bool keeps_size = own && own->job->instance_count == j->previous_instances;
-    const struct api_task_config *task = previous->job->task_config;
     if (redeploy(s, x, j, previous, keeps_size ? 0 : j->previous_instances)) return follow(s, x, j);
-    return order_postpone(x, j, task) ? false : give_up(s, x, j);
+    return order_postpone(s, x, j) ? false : backward_give_up(s, x, j);
 }
 
 /* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
@@ -284,27 +260,23 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
     /* Turn an active update back, instead of starting another one, unless its old config would get the new image. */
     const struct api_job_update_details *d = job_update_of(s, j);
     bool needs_image = d && tag_has_moved(s, j);
-    if (needs_image) job_steer_update(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, rollback_message(s, x));
+    if (needs_image) update_steer(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, rollback_message(s, x));
     if (d && !needs_image && !update_turned_back(d))
-        job_steer_update(s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, x->release->user, rollback_message(s, x));
+        update_steer(s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, x->release->user, rollback_message(s, x));
     if (d && !needs_image && update_turned_back(d)) {
         execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLING_BACK, NULL);
         return follow(s, x, j);
     }
 
     const char *remark = why_kept(s, x, j, d);
-    if (remark) return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
-
-    const char *busy = job_why_busy(s, j->key);
-    if (!busy) return execution_has_lock(s, x) && restore(s, x, j);
-    execution_return_turn(s);
-    return execution_wait(s, x, j->key, str_c(busy));
+    if (remark) return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
+    return execution_may_change(s, x, j) && restore(s, x, j);
 }
 
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->action == API_RELEASE_ACTION_NONE)
-        return finish(s, x, j, API_RELEASE_JOB_STATE_KEPT, "has not been changed");
+        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "has not been changed");
     if (j->action == API_RELEASE_ACTION_RUN) return stop_run(s, x, j);
     return j->state == API_RELEASE_JOB_STATE_ROLLING_BACK ? follow(s, x, j) : begin(s, x, j);
 }

@@ -1,14 +1,12 @@
 /* abortRelease and revertApplication. */
 #include "core/release/release_impl.h"
 
-#include "core/deploy/deployment.h"
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/data_warnings.h"
 #include "core/jobs/kept_paths.h"
 #include "core/record/images.h"
-#include "core/record/record.h"
-#include "core/thrift/release_marks.h"
+#include "core/update/engine.h"
 
 static struct str abort_reason(struct command *c)
 {
@@ -33,12 +31,10 @@ void cmd_abort_release(struct command *c)
     }
 
     /* The release that a revert is leaving is known to be bad. */
-    const struct api_stored_release *queued = args->number ? NULL : release_find(c->s, app->key, app->queued);
-    const struct api_release *revert = queued && queued->info->reverts_to ? queued->info : r->info;
-    if (revert->reverts_to) {
+    if (r->info->reverts_to) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                      "Release %d is a revert, which cannot be aborted. 'aurora app revert --to NUMBER' replaces it.",
-                     revert->number);
+                     number);
         return;
     }
     if (command_is_dry(c, "abort release %d.", number)) return;
@@ -92,27 +88,15 @@ static const struct api_stored_release *choose_target(struct command *c, const s
     return NULL;
 }
 
-static struct api_deploy_request request_of_version(const struct api_stored_job_version *v, struct arena *a)
-{
-    struct api_job_configuration *job = ARENA_NEW(a, struct api_job_configuration);
-    *job = job_without_marks(v->job, a);
-    return (struct api_deploy_request){ .description = job,
-                                        .settings = v->settings,
-                                        .has_metadata = true,
-                                        .metadata = v->metadata,
-                                        .n_metadata = v->n_metadata };
-}
-
-/* Appends the jobs, with or without data, that ran beside the target although its file lacked them, and that a later
- * release has stopped. */
-static void add_pruned_jobs(struct command *c, const struct api_stored_application *app, int32_t target, bool with_data,
+/* Appends the jobs that ran beside the target although its file lacked them, and that a later release has stopped. */
+static void add_pruned_jobs(struct command *c, const struct api_stored_application *app, int32_t target,
                             struct api_release_request *request)
 {
     const struct api_release_request *original = request_find(c->s, app->key, target);
-    size_t bytes = tbinary_size(&api_release_request_desc, original) + tbinary_size(&api_release_request_desc, request);
+    size_t bytes = tbinary_size(&api_release_request_desc, original);
     for (uint32_t i = 0; i < app->n_job_names; i++) {
         struct api_job_key key = application_job(app, i);
-        if (request_job(original, &key) || job_is_live(c->s, &key) || job_has_data(c->s, &key) != with_data) continue;
+        if (request_job(original, &key) || job_is_live(c->s, &key)) continue;
         const struct api_stored_job_version *v =
             store_job_version(c->s->store, &key, version_beside_release(c->s, app, target, &key));
         if (!v || job_is_batch(v->job)) continue;
@@ -140,12 +124,8 @@ static struct api_release_request revert_request(struct command *c, const struct
     request.call_id = (struct str){ 0 };
     THRIFT_SET(&request, full_watch, args->full_watch);
     request.jobs = ARENA_ARRAY(c->a, struct api_deploy_request, original->n_jobs + app->n_job_names);
-    request.n_jobs = 0;
-
-    /* A pruned job with data comes first, since the file does not say which of its jobs need it. */
-    add_pruned_jobs(c, app, target, true, &request);
-    for (uint32_t i = 0; i < original->n_jobs; i++) request.jobs[request.n_jobs++] = original->jobs[i];
-    add_pruned_jobs(c, app, target, false, &request);
+    for (uint32_t i = 0; i < original->n_jobs; i++) request.jobs[i] = original->jobs[i];
+    add_pruned_jobs(c, app, target, &request);
 
     for (struct api_deploy_request *job = request.jobs; job < request.jobs + request.n_jobs; job++) {
         struct api_job_configuration *restored = ARENA_NEW(c->a, struct api_job_configuration);
@@ -156,17 +136,6 @@ static struct api_release_request revert_request(struct command *c, const struct
         THRIFT_SET(job, even_if_blocked, args->even_if_blocked);
     }
     return request;
-}
-
-/* The present config of a running job with data that the revert would change; NULL for any other job. */
-static const struct api_task_config *data_job_to_change(struct command *c, const struct api_release_job *j,
-                                                        const struct api_deploy_request *wanted)
-{
-    const struct api_job_key *key = wanted->description->key;
-    if (job_is_batch(wanted->description) || !job_has_data(c->s, key)) return NULL;
-
-    struct api_job_configuration present = record_job(c->s, record_load(c->s, key, c->a));
-    return job_matches_request(c->s, &present, wanted) && !job_gets_other_image(c->s, j) ? NULL : present.task_config;
 }
 
 /* Whether both configs run the same program, whatever their resources are. */
@@ -199,8 +168,8 @@ static void review_data_jobs(struct command *c, struct api_release *r, struct ap
     THRIFT_SET(ret, data_jobs, ARENA_ARRAY(c->a, struct api_job_key, r->n_jobs));
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct api_deploy_request *wanted = request_job(request, j->key);
-        const struct api_task_config *present = data_job_to_change(c, j, wanted);
-        if (!present) continue;
+        const struct api_task_config *present = job_config(c->s, j->key);
+        if (!job_has_data(c->s, j->key) || !job_will_change(c->s, j, request)) continue;
 
         if (args->keep_data_jobs && job_is_live(c->s, j->key)) {
             j->state = API_RELEASE_JOB_STATE_KEPT;
@@ -239,37 +208,22 @@ static struct api_stored_release *draft_revert(struct command *c, const struct a
     return draft;
 }
 
-static bool will_change_data_job(struct sched *s, const struct api_release *r)
-{
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-        if (j->state <= API_RELEASE_JOB_STATE_IN_PROGRESS && job_has_data(s, j->key)) return true;
-    return false;
-}
-
-/* The queued or active revert that the call only repeats; NULL: there is none. */
+/* The active revert that the call only repeats; NULL: there is none. A call with an option replaces that revert. */
 static const struct api_release *find_same_revert(struct command *c, const struct api_stored_application *app,
                                                   int32_t target)
 {
-    /* With evenIfBlocked, the call replaces a revert that may be blocked. */
     const struct api_revert_application_args *args = c->args;
-    const struct api_stored_release *last = release_find(c->s, app->key, app->queued ? app->queued : app->active);
-    if (!last || args->even_if_blocked) return NULL;
-
-    /* A release that is queued behind a revert does not hide it. */
-    if (!last->info->reverts_to) last = release_find(c->s, app->key, app->active);
-    const struct api_release *r = last ? last->info : NULL;
-    if (!r || r->reverts_to != target || (args->keep_data_jobs && will_change_data_job(c->s, r))) return NULL;
-
-    /* Follow it even after the failure of a job, since it is still restoring the others. */
-    return r->state == API_RELEASE_STATE_ROLLING_BACK ? NULL : r;
+    const struct api_stored_release *active = release_find(c->s, app->key, app->active);
+    if (!active || args->even_if_blocked || args->keep_data_jobs) return NULL;
+    return active->info->reverts_to == target ? active->info : NULL;
 }
 
-/* For a dry run. The execution finds that out for each job at its turn. */
-static void mark_unchanged_jobs(struct sched *s, struct api_release *r, const struct api_release_request *request)
+/* The version that an unfinished revert has given a job with data may never start, so nothing should return to that. */
+static void turn_data_jobs_back(struct command *c, const struct api_release *r, struct str reason)
 {
-    for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (!job_gets_other_image(s, j) && job_is_unchanged(s, request_job(request, j->key)))
-            j->action = API_RELEASE_ACTION_NONE;
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        const struct api_job_update_details *d = job_has_data(c->s, j->key) ? job_update_of(c->s, j) : NULL;
+        if (d && !j->is_resuming) update_steer(c->s, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, r->user, reason);
     }
 }
 
@@ -306,7 +260,8 @@ void cmd_revert_application(struct command *c)
     }
     release_note_lock(c, draft->info, &request);
     if (command_is_dry(c, "revert to release %d.", wanted)) {
-        mark_unchanged_jobs(c->s, draft->info, &request);
+        for (struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++)
+            if (!job_will_change(c->s, j, &request)) j->action = API_RELEASE_ACTION_NONE;
         release_add_stops(c->s, draft->info, &request, c->a);
         preview->release = release_show(c->s, draft->info, true, c->a);
         THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);
@@ -318,7 +273,8 @@ void cmd_revert_application(struct command *c)
     release_enqueue(c->s, draft, &request);
     struct execution *x = execution_find(c->s, app->key);
     struct str reason = arena_strf(c->a, "Release %d, a revert, has gone ahead of it.", number);
-    if (x) execution_overtake(c->s, x, reason, args->even_if_blocked);
+    if (x && x->release->reverts_to) turn_data_jobs_back(c, x->release, reason);
+    if (x) execution_abandon(c->s, x, (struct api_release_failure){ .reason = reason, .is_abort = true });
     execution_begin_next(c->s, app->key);
     release_respond_as(c, release_find(c->s, app->key, number)->info, API_RELEASE_ORIGIN_NEW);
 }

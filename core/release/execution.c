@@ -7,7 +7,6 @@
 #include "core/jobs/checks.h"
 #include "core/placement/volumes/transfer_tasks.h"
 #include "core/record/images.h"
-#include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/store/update_status.h"
 #include "core/tasks/update_configs.h"
@@ -60,15 +59,6 @@ bool execution_has_begun(const struct execution *x)
     return false;
 }
 
-bool execution_has_changed_job(const struct execution *x)
-{
-    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        bool is_change = j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
-        if (j->started_ms && is_change) return true;
-    }
-    return false;
-}
-
 static bool only_waits(const struct sched *s, const struct execution *x)
 {
     return x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
@@ -104,24 +94,33 @@ bool execution_has_capacity(struct sched *s, struct execution *x)
     return true;
 }
 
-void execution_return_turn(struct sched *s)
+static void return_turn(struct sched *s)
 {
     s->releases->is_turn_taken = false;
 }
 
-void execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
+bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j)
+{
+    const char *busy = job_why_busy(s, j->key);
+    if (!busy) return execution_has_lock(s, x);
+
+    return_turn(s);
+    return execution_wait(s, x, j->key, str_c(busy));
+}
+
+bool execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
                     const char *remark)
 {
-    bool is_final = state != API_RELEASE_JOB_STATE_IN_PROGRESS && state != API_RELEASE_JOB_STATE_ROLLING_BACK;
     if (!j->started_ms) j->started_ms = s->wall_ms;
-    j->finished_ms = is_final ? s->wall_ms : 0;
     j->state = state;
+    j->finished_ms = release_job_is_changing(j) ? 0 : s->wall_ms;
     j->remark = arena_str(&x->op.arena, str_c(remark));
     x->is_changed = true;
     x->services_are_judged = false;
     service_excuse(s, x, j);
     execution_times(s, x, j)->blocked_ms = 0;
     buf_reset(&x->op.message);
+    return !release_job_is_changing(j);
 }
 
 /* Whether an instance with data waits for an agent that is down or drained, or for a restore. */
@@ -132,28 +131,22 @@ static bool data_is_absent(struct sched *s, const struct job *j)
     return task_age_ms(s, t) >= ABSENCE_MS && job_is_data_service(s, &j->key);
 }
 
-static void count_wait(struct sched *s, struct execution *x, const struct api_job_key *job)
+static bool is_idle(struct sched *s, const struct api_job_key *job)
 {
     const struct job *j = store_job(s->store, job);
     const struct api_job_update_details *d = j ? j->active_update : NULL;
-    x->waits.all++;
-    if (d && update_in(d->update->summary->state->status, UPDATES_PAUSED)) {
-        x->waits.paused++;
-        return;
-    }
+    if (d && update_in(d->update->summary->state->status, UPDATES_PAUSED)) return true;
 
     /* An update may be watching one instance while another lacks room. */
     bool may_be_watching = d && !update_is_stuck(s, j) && !gate_holdup(s, j->text) &&
                            update_idle_ms(s, d) < d->update->instructions->settings->min_wait_in_instance_running_ms;
-    if (!may_be_watching && job_is_blocked(s, job))
-        x->waits.blocked++;
-    else if (data_is_absent(s, j))
-        x->waits.paused++;
+    return (!may_be_watching && job_is_blocked(s, job)) || data_is_absent(s, j);
 }
 
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why)
 {
-    count_wait(s, x, job);
+    x->waits.all++;
+    x->waits.idle += is_idle(s, job);
     if (!why.n) why = STR("Its update is in progress.");
     return operation_wait(&x->op, arena_strf(&s->step.scratch, "%.*s: %.*s", STR_ARG(job->name), STR_ARG(why)).p);
 }
@@ -199,7 +192,7 @@ static void log_state(struct sched *s, const struct api_release *r)
 static bool has_left_changes(struct sched *s, const struct api_release *r)
 {
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
+        if (!release_job_is_change(j)) continue;
         if (j->state == API_RELEASE_JOB_STATE_WAITING || j->state == API_RELEASE_JOB_STATE_ROLLED_BACK) continue;
         if (j->state != API_RELEASE_JOB_STATE_KEPT || !job_is_database(s, j->key)) return true;
     }
@@ -257,10 +250,11 @@ static void conclude(struct sched *s, struct execution *x)
     log_state(s, r);
 }
 
-static void leave_jobs(struct sched *s, struct execution *x)
+static void leave_and_conclude(struct sched *s, struct execution *x, struct api_release_failure failure)
 {
+    execution_fail(x, failure);
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
-        if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) continue;
+        if (!release_job_is_changing(j)) continue;
         if (j->action != API_RELEASE_ACTION_RUN) {
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "was being changed");
         } else {
@@ -268,60 +262,21 @@ static void leave_jobs(struct sched *s, struct execution *x)
             execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, job_remark_on_stopped_run(s, j));
         }
     }
+    conclude(s, x);
 }
 
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure)
 {
-    execution_fail(x, failure);
-    leave_jobs(s, x);
-    conclude(s, x);
+    leave_and_conclude(s, x, failure);
     (void)operation_fail(s, &x->op, failure.reason.p);
 }
 
 /* ---------------- giving way ---------------- */
 
-static bool moves_data(struct sched *s, const struct api_release_job *j)
+static void abort_update(struct sched *s, const struct execution *x, const struct api_release_job *j, struct str reason)
 {
-    if (j->state != API_RELEASE_JOB_STATE_IN_PROGRESS && j->state != API_RELEASE_JOB_STATE_ROLLING_BACK) return false;
-    return j->update_id.p && job_is_data_service(s, j->key);
-}
-
-static bool execution_moves_data(struct sched *s, const struct execution *x)
-{
-    for (uint32_t i = 0; i < x->release->n_jobs; i++)
-        if (moves_data(s, &x->release->jobs[i])) return true;
-    return false;
-}
-
-static void abort_updates(struct sched *s, const struct execution *x, struct str reason)
-{
-    for (uint32_t i = 0; i < x->release->n_jobs; i++) {
-        const struct api_job_update_details *d = job_update_of(s, &x->release->jobs[i]);
-        if (d) job_steer_update(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
-    }
-}
-
-void execution_overtake(struct sched *s, struct execution *x, struct str reason, bool is_urgent)
-{
-    struct api_release_failure failure = { .reason = reason, .is_abort = true };
-    if (is_urgent || !execution_moves_data(s, x)) {
-        execution_abandon(s, x, failure);
-        return;
-    }
-    execution_fail(x, failure);
-    release_save(s, x->stored);
-    operation_wake(s, &x->op);
-}
-
-/* The rollback of a release that a revert has overtaken. It takes back only the jobs with data that were being
- * changed. */
-static bool settle_data_jobs(struct sched *s, struct execution *x)
-{
-    for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
-        if (moves_data(s, j)) (void)backward_advance(s, x, j);
-    if (execution_moves_data(s, x)) return false;
-    leave_jobs(s, x);
-    return true;
+    const struct api_job_update_details *d = job_update_of(s, j);
+    if (d) update_steer(s, d, API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
 }
 
 /* NULL: no release is queued. */
@@ -345,7 +300,7 @@ static void give_way(struct sched *s, struct execution *x, int32_t successor)
         operation_tick_within(&x->op, 1);
         return;
     }
-    abort_updates(s, x, reason);
+    for (uint32_t i = 0; i < x->release->n_jobs; i++) abort_update(s, x, &x->release->jobs[i], reason);
     execution_abandon(s, x, failure);
 }
 
@@ -355,21 +310,24 @@ static const char *end_for_recovery(struct sched *s, struct operation *op)
     struct execution *x = execution_of(op);
     if (!op->claim.must_end) return NULL;
 
+    /* One that has begun only gives way, since its end would leave jobs on the version that has failed. */
+    if (execution_is_turned_back(x)) {
+        lock_drop(s, &op->claim);
+        op->claim.must_end = false;
+        return NULL;
+    }
+
     struct str reason = STR("A restore, or the revert of another application, has ended it. Run the file again.");
     for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
-        if (moves_data(s, j) && job_update_of(s, j))
-            job_steer_update(s, job_update_of(s, j), API_JOB_UPDATE_STATUS_ABORTED, x->release->user, reason);
-    execution_fail(x, (struct api_release_failure){ .reason = reason });
-    leave_jobs(s, x);
-    conclude(s, x);
+        if (job_has_data(s, j->key)) abort_update(s, x, j, reason);
+    leave_and_conclude(s, x, (struct api_release_failure){ .reason = reason });
     return reason.p;
 }
 
 /* Ends a run of a step that is not complete, and returns false. Notes whether the release only waits. */
 static bool review_waits(struct sched *s, struct execution *x)
 {
-    struct waits waits = x->waits;
-    if (!waits.all || waits.blocked + waits.paused < waits.all)
+    if (!x->waits.all || x->waits.idle < x->waits.all)
         x->idle_since_ms = 0;
     else if (!x->idle_since_ms)
         x->idle_since_ms = s->mono_ms;
@@ -401,30 +359,17 @@ static void watch_services(struct sched *s, struct execution *x)
         (void)services_judge(s, x, ROUND_MEANWHILE);
 }
 
-static bool await_verdict(struct sched *s, struct execution *x)
-{
-    return execution_has_lock(s, x) ? services_judge(s, x, ROUND_FINAL) : excuse_services(s, x);
-}
-
 /* Returns whether all jobs of the scope are finished. */
 static bool advance_jobs(struct sched *s, struct execution *x, enum order_scope scope)
 {
-    const struct api_release *queued = execution_is_turned_back(x) ? find_queued(s, x) : NULL;
     bool was_turned_back = execution_is_turned_back(x);
     x->waits = (struct waits){ 0 };
-    bool is_complete = queued && queued->reverts_to ? settle_data_jobs(s, x) : order_advance(s, x, scope);
+    bool is_complete = order_advance(s, x, scope);
     if (!is_complete && !execution_is_turned_back(x)) watch_services(s, x);
     if (!is_complete && execution_is_turned_back(x) == was_turned_back) return review_waits(s, x);
 
     x->idle_since_ms = 0;
     return true;
-}
-
-static bool will_run_batch(const struct api_release *r)
-{
-    for (uint32_t i = 0; i < r->n_jobs; i++)
-        if (r->jobs[i].action == API_RELEASE_ACTION_RUN) return true;
-    return false;
 }
 
 static bool was_lost_since(const struct job *j, int64_t since_ms)
@@ -448,7 +393,9 @@ static bool await_earlier_work(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     const struct api_release *r = x->release;
-    if (!will_run_batch(r) || execution_has_begun(x) || execution_is_turned_back(x)) return true;
+    bool will_run_batch = false;
+    for (uint32_t i = 0; i < r->n_jobs; i++) will_run_batch |= r->jobs[i].action == API_RELEASE_ACTION_RUN;
+    if (!will_run_batch || execution_has_begun(x) || execution_is_turned_back(x)) return true;
 
     const struct api_stored_application *app = application_load(s, r->application);
     for (uint32_t i = 0; i < app->n_job_names; i++) {
@@ -475,41 +422,36 @@ static bool await_earlier_work(struct sched *s, struct operation *op)
     return true;
 }
 
-static bool check_secrets(struct sched *s, struct operation *op)
+/* Nothing is changed before all secrets and images are there. */
+static bool check_needs(struct sched *s, struct operation *op)
 {
-    return secrets_check(s, execution_of(op));
-}
-
-static bool check_images(struct sched *s, struct operation *op)
-{
-    return images_check(s, execution_of(op));
+    struct execution *x = execution_of(op);
+    return execution_is_turned_back(x) || execution_has_begun(x) || (secrets_check(s, x) && images_check(s, x));
 }
 
 static bool deploy_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_DEPLOYMENTS);
+    return execution_goes_back(x) || advance_jobs(s, x, ORDER_DEPLOYMENTS);
 }
 
 static bool confirm_services(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
-    return execution_is_turned_back(x) || await_verdict(s, x);
+    if (execution_is_turned_back(x)) return true;
+    return execution_has_lock(s, x) ? services_judge(s, x, ROUND_FINAL) : excuse_services(s, x);
 }
 
-static bool stop_other_jobs(struct sched *s, struct operation *op)
+/* A release stops jobs only when its services work. A revert goes on in any case. */
+static bool confirm_before_stops(struct sched *s, struct operation *op)
+{
+    return execution_goes_back(execution_of(op)) || confirm_services(s, op);
+}
+
+static bool finish_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
     return execution_is_turned_back(x) || advance_jobs(s, x, ORDER_EVERYTHING);
-}
-
-/* A service may have needed a job that has just stopped. */
-static bool confirm_stops(struct sched *s, struct operation *op)
-{
-    const struct api_release *r = execution_of(op)->release;
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++)
-        if (j->action == API_RELEASE_ACTION_STOP) return confirm_services(s, op);
-    return true;
 }
 
 static bool roll_back(struct sched *s, struct operation *op)
@@ -535,7 +477,7 @@ static bool confirm_rollback(struct sched *s, struct operation *op)
     }
 
     /* A queued release is the cure for whatever the verdict could find. The user of an abort must learn of that. */
-    if (x->release->failure->is_abort && !queued->reverts_to) x->release->replaced_by = queued->number;
+    if (x->release->failure->is_abort) x->release->replaced_by = queued->number;
     return true;
 }
 
@@ -550,9 +492,16 @@ static bool finish(struct sched *s, struct operation *op)
 /* A new leader runs all steps again, since each reads its progress from the stored release. The steps have no time
  * limits, because the jobs have deadlines. */
 static const struct operation_step steps[] = {
-    { .run = await_earlier_work }, { .run = check_secrets },   { .run = check_images },  { .run = deploy_jobs },
-    { .run = confirm_services },   { .run = stop_other_jobs }, { .run = confirm_stops }, { .run = roll_back },
-    { .run = confirm_rollback },   { .run = finish },          { .run = NULL },
+    { .run = await_earlier_work },
+    { .run = check_needs },
+    { .run = deploy_jobs },
+    { .run = confirm_before_stops },
+    { .run = finish_jobs },
+    { .run = confirm_services },
+    { .run = roll_back },
+    { .run = confirm_rollback },
+    { .run = finish },
+    { .run = NULL },
 };
 
 /* ---------------- the operation ---------------- */
@@ -797,5 +746,5 @@ const struct sched_feature release_feature = {
     .release = release,
     .on_event = on_event,
     .on_job_changed = on_job_changed,
-    .on_step_end = execution_return_turn,
+    .on_step_end = return_turn,
 };

@@ -1,7 +1,6 @@
 /* Deploys, runs or stops one job of a release, and judges the outcome. */
 #include "core/release/release_impl.h"
 
-#include "core/deploy/deployment.h"
 #include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/record/images.h"
@@ -25,14 +24,11 @@ static void note_failure(struct sched *s, struct execution *x, const struct api_
     execution_fail(x, failure);
 }
 
-/* succeed() and forward_fail() record the job's outcome. They return true, as forward_advance() does for a job that it
- * has finished. */
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     bool has_bad_run =
         x->release->reverts_to && j->action == API_RELEASE_ACTION_SCHEDULE && job_runs_other_version(s, j->key);
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
-    return true;
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_DONE, has_bad_run ? REMARK_RUN_CONTINUES : NULL);
 }
 
 bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *j, const char *reason,
@@ -82,14 +78,26 @@ static struct str version_message(const struct api_release *r, struct arena *a)
     return arena_str(a, utf8_cut(text, LIMIT_AUDIT_MESSAGE));
 }
 
-/* Whether a revert keeps the job's present size. It does if `job scale` or --keep-instances has chosen that size, and
- * not a file. */
+/* The file of the newest release that has left the job with its version; NULL: there is none. */
+static const struct api_release_request *last_file_of(struct sched *s, const struct api_stored_application *app,
+                                                      const struct api_job_key *job)
+{
+    for (uint32_t i = app->n_releases; i-- > 0;) {
+        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
+        const struct api_release_job *j = r && release_has_ended(r->info) ? release_job(r->info, job) : NULL;
+        if (j && j->started_ms && (j->state == API_RELEASE_JOB_STATE_DONE || j->state == API_RELEASE_JOB_STATE_KEPT))
+            return request_find(s, app->key, app->releases[i]);
+    }
+    return NULL;
+}
+
+/* Whether `job scale` or --keep-instances has chosen the job's present size, and not a file. */
 static bool revert_keeps_size(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
     if (!j->previous_instances) return false;
 
-    const struct api_release_request *replaced = request_find(s, x->release->application, x->release->replaces);
-    if (execution_request(s, x)->keep_instances || (replaced && replaced->keep_instances)) return true;
+    const struct api_release_request *last = last_file_of(s, application_load(s, x->release->application), j->key);
+    if (execution_request(s, x)->keep_instances || (last && last->keep_instances)) return true;
 
     /* Do not mistake the size that a failed update has left for a user's choice. */
     struct job_versions all = store_job_versions(s->store, j->key);
@@ -97,7 +105,7 @@ static bool revert_keeps_size(struct sched *s, const struct execution *x, const 
 
     /* The version that a revert or a rollback makes has the size that it has kept, and not that of a file. */
     const struct api_stored_job_version *present = store_job_version(s->store, j->key, j->previous_version);
-    const struct api_deploy_request *in_file = request_job(replaced, j->key);
+    const struct api_deploy_request *in_file = request_job(last, j->key);
     if (present && present->origin == API_VERSION_ORIGIN_REVERT && in_file)
         return in_file->description->instance_count != j->previous_instances;
     return present && present->job->instance_count != j->previous_instances;
@@ -149,17 +157,6 @@ static void submit_revert(struct command *c, const struct execution *x, const st
     if (c->response->result && may_take_routes(c->s, x, what.job.task_config)) routes_take(c, what.job.task_config);
 }
 
-void request_keep_size(struct sched *s, struct api_deploy_request *request)
-{
-    struct api_job_configuration *job = request->description;
-    if (job_is_batch(job) || task_is_per_agent(job->task_config)) return;
-
-    const struct api_job_record *r = record_load(s, job->key, &s->step.scratch);
-    if (r->kind == API_JOB_KIND_BATCH || r->goal == API_JOB_GOAL_ENDED || r->per_agent || !r->instances) return;
-    job->instance_count = r->instances;
-    if (record_is_at_zero(r)) THRIFT_SET(request, stays_at_zero, true);
-}
-
 static void submit(struct command *c, const struct execution *x, const struct api_release_job *j,
                    const struct api_deploy_request *wanted)
 {
@@ -184,7 +181,9 @@ static void note_previous(struct sched *s, struct execution *x, struct api_relea
     const struct api_job_record *r = record_load(s, j->key, &s->step.scratch);
     j->newest_version = r->newest_release;
     if (record_is_at_zero(r)) j->previous_version = r->release;
-    if (!job_is_live(s, j->key)) return;
+
+    /* A second attempt finds what the first has left. */
+    if (!job_is_live(s, j->key) || j->previous_instances) return;
 
     struct api_resolved_image image = job_present_image(s, j->key, &x->op.arena);
     j->previous_image_id = image.id;
@@ -207,19 +206,6 @@ static void note_version(struct sched *s, struct execution *x, struct api_releas
     x->is_changed = true;
 }
 
-/* Whether the job's last update was aborted since this revert was requested. */
-static bool was_interrupted(struct sched *s, const struct execution *x, const struct api_release_job *j)
-{
-    struct job_versions all = store_job_versions(s->store, j->key);
-    if (!x->release->reverts_to || !all.n || !all.v[0]->info->has_failure || !job_is_live(s, j->key)) return false;
-
-    const struct api_job_update_details *d =
-        job_update_of(s, &(struct api_release_job){ .key = j->key, .update_id = all.v[0]->info->update_id });
-    const struct api_job_update_state *end = d ? d->update->summary->state : NULL;
-    return end && end->status == API_JOB_UPDATE_STATUS_ABORTED &&
-           end->last_modified_timestamp_ms >= x->release->created_ms;
-}
-
 /* Deploys the job, and records that in the release. Both are one transaction, so no leader begins a job twice. */
 static bool deploy(struct sched *s, struct execution *x, struct api_release_job *j)
 {
@@ -228,14 +214,13 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
 
     struct command c = release_command(s, x->release->user);
     c.deploys_whole_role = x->stored->deploys_whole_role;
-    bool was_updating = was_interrupted(s, x, j);
-    if (!order_was_retried(x, j)) note_previous(s, x, j);
+    note_previous(s, x, j);
     if (x->release->reverts_to)
         submit_revert(&c, x, j, wanted);
     else
         submit(&c, x, j, wanted);
     struct str error = deployment_error(c.response, c.a);
-    if (error.p && order_postpone(x, j, wanted->description->task_config)) return false;
+    if (error.p && order_postpone(s, x, j)) return false;
     if (error.p) return fail_for_rejection(s, x, j, "It was rejected.", error);
 
     const struct api_apply_job_result *applied = c.response->result->apply_job_result;
@@ -249,18 +234,8 @@ static bool deploy(struct sched *s, struct execution *x, struct api_release_job 
     j->version = 0;
     if (!c.deferred) note_version(s, x, j);
 
-    /* Follow even an unchanged job if its update was just aborted: an instance that the update has stopped has yet to
-     * return. */
-    if (was_updating && j->action == API_RELEASE_ACTION_NONE) j->action = API_RELEASE_ACTION_UPDATE;
-
-    if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE || was_updating) return false;
+    if (applied->update || applied->action == API_DEPLOY_ACTION_CREATE) return false;
     return succeed(s, x, j);
-}
-
-static bool keep(struct sched *s, struct execution *x, struct api_release_job *j, const char *remark)
-{
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
-    return true;
 }
 
 /* Stops a job that the file lacks, or one that it turns from a service into a cron job or back. */
@@ -275,13 +250,13 @@ static bool stop(struct sched *s, struct execution *x, struct api_release_job *j
 
     /* Do not fail the release if the stop is rejected: a leftover job is no reason to undo a release that works. */
     struct str error = deployment_error(c.response, c.a);
-    if (error.p && j->action == API_RELEASE_ACTION_STOP) return keep(s, x, j, "could not be stopped");
+    if (error.p && j->action == API_RELEASE_ACTION_STOP)
+        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, "could not be stopped");
     if (error.p) return fail_for_rejection(s, x, j, "It could not be stopped.", error);
 
     j->action = API_RELEASE_ACTION_STOP;
     j->version = 0;
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
-    return false;
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_IN_PROGRESS, NULL);
 }
 
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j)
@@ -294,8 +269,8 @@ void forward_interrupt(struct sched *s, const struct execution *x, const struct 
     bool is_urgent = (wanted && wanted->even_if_blocked) || job_is_blocked(s, j->key);
     if (update_turned_back(job->active_update) && job_has_data(s, j->key) && !is_urgent) return;
 
-    job_steer_update(s, job->active_update, API_JOB_UPDATE_STATUS_ABORTED, x->release->user,
-                     version_message(x->release, &s->step.scratch));
+    update_steer(s, job->active_update, API_JOB_UPDATE_STATUS_ABORTED, x->release->user,
+                 version_message(x->release, &s->step.scratch));
 }
 
 static bool begin(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -305,25 +280,21 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
 
     bool stops = j->action == API_RELEASE_ACTION_STOP;
     if (member_of_other(s, r->application, j->key)) {
-        if (r->reverts_to || stops) return keep(s, x, j, "stays as it is, because another application has adopted it");
+        if (r->reverts_to || stops)
+            return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                                  "stays as it is, because another application has adopted it");
         if (!execution_request(s, x)->adopt)
             return forward_fail(s, x, j, "Another application has taken it.", (struct str){ 0 });
     }
 
     /* A release does not overwrite a later deployment, such as one under a leader that knows no releases. */
     if (!r->reverts_to && job_was_redeployed(s, j)) {
-        if (stops) return keep(s, x, j, REMARK_CHANGED);
+        if (stops) return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, REMARK_CHANGED);
         return forward_fail(s, x, j, "Another command has deployed it since the release began.", (struct str){ 0 });
     }
 
     forward_interrupt(s, x, j);
-    const char *busy = job_why_busy(s, j->key);
-    if (busy) {
-        execution_return_turn(s);
-        return execution_wait(s, x, j->key, str_c(busy));
-    }
-
-    if (!execution_has_lock(s, x)) return false;
+    if (!execution_may_change(s, x, j)) return false;
 
     const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
     return stops || (wanted && job_changes_kind(s, wanted->description)) ? stop(s, x, j) : deploy(s, x, j);
@@ -349,18 +320,6 @@ static const char *describe_failed_update(struct sched *s, const struct api_rele
     return job_add_crash(s, j, text);
 }
 
-/* Deploys the job of a revert a second time. */
-static bool retry(struct sched *s, struct execution *x, struct api_release_job *j)
-{
-    if (long_command_of(s, j->key) || !long_commands_have_room(s))
-        return execution_wait(s, x, j->key, STR("Another request is in progress."));
-    if (!execution_take_turn(s, x) || !execution_has_lock(s, x)) return false;
-
-    order_note_retry(x, j);
-    forward_interrupt(s, x, j);
-    return deploy(s, x, j);
-}
-
 static bool follow_update(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     const struct api_job_update_details *d = job_update_of(s, j);
@@ -377,12 +336,11 @@ static bool follow_update(struct sched *s, struct execution *x, struct api_relea
     /* A service that was down before is no reason to undo the others. Its verdict decides. */
     if (j->was_down && !x->release->reverts_to) {
         if (update_in(status, UPDATES_ACTIVE)) return execution_wait(s, x, j->key, STR("Its update is rolling back."));
-        return keep(s, x, j, "was down before the release, and its update has failed");
+        return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT,
+                              "was down before the release, and its update has failed");
     }
 
-    enum second_chance chance = order_second_chance(s, x, j, d);
-    if (chance == CHANCE_LATER) return false;
-    if (chance == CHANCE_NOW) return retry(s, x, j);
+    if (!job_has_data(s, j->key) && order_postpone(s, x, j)) return false;
 
     struct str cause = why_update_failed(d);
     const char *reason = describe_failed_update(s, j, cause);
@@ -413,18 +371,6 @@ static const char *why_run_failed(const struct api_job_run *run, struct arena *a
     return e ? arena_strf(a, "It %s.", exit_words(e, a)).p : "Its run has failed.";
 }
 
-/* A task's own time limit counts only while it runs, so the release applies it to the wait for room as well. */
-static bool has_waited_too_long(struct sched *s, const struct execution *x, const struct api_release_job *j)
-{
-    const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);
-    int64_t limit_ms = wanted ? option_positive(task_option(wanted->description->task_config, OPTION_TIME_LIMIT)) : 0;
-    if (!limit_ms || s->wall_ms - j->started_ms < limit_ms || !job_is_blocked(s, j->key)) return false;
-
-    /* If other instances have run, count from the end of the last one. */
-    const struct task *last = store_job_last_terminal(store_job(s->store, j->key));
-    return !last || task_age_ms(s, last) >= limit_ms;
-}
-
 static bool follow_run(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     /* Find the oldest run with the release's version, since a user may have started a later one. */
@@ -433,16 +379,13 @@ static bool follow_run(struct sched *s, struct execution *x, struct api_release_
     for (uint32_t i = 0; i < status->n_runs; i++)
         if (status->runs[i].version == j->version) run = status->runs[i];
 
-    if (run.state == API_JOB_STATE_RUNNING && has_waited_too_long(s, x, j))
-        return fail_with_cause(s, x, j, "It could not start within its time_limit.", status->summary);
     if (run.state == API_JOB_STATE_RUNNING) return await_instances(s, x, j, status);
     if (run.state == API_JOB_STATE_SUCCEEDED) return succeed(s, x, j);
 
     const char *reason = why_run_failed(&run, &s->step.scratch);
     execution_fail(x,
                    (struct api_release_failure){ .job = j->key, .reason = str_c(reason), .task_exit = run.last_exit });
-    execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, NULL);
-    return true;
+    return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, NULL);
 }
 
 static bool follow_service(struct sched *s, struct execution *x, struct api_release_job *j)
@@ -470,19 +413,12 @@ static bool follow_stop(struct sched *s, struct execution *x, struct api_release
     if (!request_job(execution_request(s, x), j->key)) return succeed(s, x, j);
 
     /* The job was stopped in order to change its kind. */
-    const char *busy = job_why_busy(s, j->key);
-    if (busy) return execution_wait(s, x, j->key, str_c(busy));
-    return execution_take_turn(s, x) && execution_has_lock(s, x) && deploy(s, x, j);
+    return execution_take_turn(s, x) && execution_may_change(s, x, j) && deploy(s, x, j);
 }
 
 static bool follow(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     if (j->action == API_RELEASE_ACTION_STOP) return follow_stop(s, x, j);
-
-    /* Release 0.10 has begun a restart in place of an update. */
-    if (j->restart_id.p && restart_running(store_job(s->store, j->key)))
-        return execution_wait(s, x, j->key, STR("It is being restarted."));
-    if (j->restart_id.p) return follow_service(s, x, j);
     if (j->update_id.p) return follow_update(s, x, j);
 
     if (!j->version) {

@@ -3,8 +3,8 @@
 #include "core/release/release_impl.h"
 
 #include "core/gate/pulls.h"
+#include "core/launch/plan.h"
 #include "core/record/images.h"
-#include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
@@ -268,8 +268,6 @@ static bool resolve_for_revert(struct sched *s, struct execution *x, struct api_
 bool images_check(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
-    if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
-
     for (; x->images.n_checked < r->n_jobs; x->images.n_checked++) {
         struct api_release_job *j = &r->jobs[x->images.n_checked];
         const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);

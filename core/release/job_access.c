@@ -1,54 +1,15 @@
 /* How a release examines a job, and steers its update. */
 #include "core/release/release_impl.h"
 
-#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
-#include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/status/older_secrets.h"
 #include "core/status/status.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/release_marks.h"
 #include "core/thrift/task_data.h"
-#include "core/thrift/task_routes.h"
-#include "core/update/engine.h"
-#include "core/update/fsm.h"
-
-bool job_is_live(struct sched *s, const struct api_job_key *key)
-{
-    if (!job_exists(s, key)) return false;
-    const struct api_job_record *r = record_load(s, key, &s->step.scratch);
-    return r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_RUNNING;
-}
-
-const struct api_task_config *job_config(struct sched *s, const struct api_job_key *key)
-{
-    return record_job(s, record_load(s, key, &s->step.scratch)).task_config;
-}
-
-bool job_has_data(struct sched *s, const struct api_job_key *key)
-{
-    const struct api_task_config *task = job_config(s, key);
-    return task && task_data_mb(task) > 0;
-}
-
-bool job_has_ports(struct sched *s, const struct api_job_key *key)
-{
-    const struct api_task_config *task = job_config(s, key);
-    return task && task_has_ports(task);
-}
-
-bool job_is_database(struct sched *s, const struct api_job_key *key)
-{
-    return job_has_data(s, key) && !task_has_routes(job_config(s, key));
-}
-
-bool job_is_data_service(struct sched *s, const struct api_job_key *key)
-{
-    return job_has_data(s, key) && job_config(s, key)->is_service;
-}
 
 bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
                          const struct api_deploy_request *wanted)
@@ -77,13 +38,6 @@ bool job_changes_kind(struct sched *s, const struct api_job_configuration *wante
 {
     if (job_is_batch(wanted) || !job_is_live(s, wanted->key)) return false;
     return !store_cron_job(s->store, wanted->key) != !wanted->cron_schedule.p;
-}
-
-bool job_runs_other_version(struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = store_job(s->store, key);
-    const struct task *t = j && j->cron ? store_job_previous(j, NULL) : NULL;
-    return t && thrift_compare(&api_task_config_desc, t->config->api, j->cron->task_config) != 0;
 }
 
 const char *job_why_stale(struct sched *s, const struct api_job_configuration *job)
@@ -155,21 +109,6 @@ void job_adopt_update(struct sched *s, struct execution *x, struct api_release_j
     record_update_is_released(s, j->key, choose_watch(s, x, j));
 }
 
-bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)
-{
-    const struct job *j = store_job(s->store, key);
-    if (!j || !j->n_extra || j->active_update) return false;
-    struct task_list extras = surge_extras(s, j);
-    for (uint32_t i = 0; i < extras.n; i++)
-        if (task_has_handed_over(extras.v[i])) return true;
-    return false;
-}
-
-bool job_runs_batch(struct sched *s, const struct api_job_key *key)
-{
-    return job_exists(s, key) && record_load(s, key, &s->step.scratch)->kind == API_JOB_KIND_BATCH;
-}
-
 const char *job_why_busy(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
@@ -187,13 +126,6 @@ const struct api_job_update_details *job_update_of(const struct sched *s, const 
     const struct api_job_update_details *d =
         store_update(s->store, &(struct api_job_update_key){ j->key, j->update_id });
     return d && d->n_update_events ? d : NULL;
-}
-
-void job_steer_update(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status to,
-                      struct str user, struct str message)
-{
-    if (!update_may_become(d->update->summary->state->status, to)) return;
-    update_apply_event(s, d, (struct api_job_update_event){ .status = to, .user = user, .message = message });
 }
 
 struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_key *key, int64_t since_ms)

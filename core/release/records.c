@@ -60,8 +60,7 @@ const struct api_release_request *request_find(struct sched *s, const struct api
 
 const struct api_application_member *member_find(struct sched *s, const struct api_job_key *job)
 {
-    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, key_text(s, job));
-    return r && r->member && is_complete(r->member->application) ? r->member : NULL;
+    return job_membership(s, key_text(s, job));
 }
 
 const struct api_deploy_request *request_job(const struct api_release_request *request, const struct api_job_key *job)

@@ -3,15 +3,16 @@
 #define AURORA_CORE_RELEASE_RELEASE_IMPL_H
 
 #include "core/base/limits.h"
+#include "core/deploy/requests.h"
 #include "core/gate/pulls.h"
 #include "core/gate/success.h"
 #include "core/jobs/ranges.h"
 #include "core/operation/operation.h"
-#include "core/placement/fit/fit.h"
-#include "core/placement/queue/secrets.h"
+#include "core/record/facts.h"
 #include "core/release/release.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
+#include "core/update/blocked.h"
 
 /* ---------------- records.c ---------------- */
 
@@ -91,23 +92,10 @@ static inline bool release_job_is_changing(const struct api_release_job *j)
     return j->state == API_RELEASE_JOB_STATE_IN_PROGRESS || j->state == API_RELEASE_JOB_STATE_ROLLING_BACK;
 }
 
-static inline bool release_has_run_batch(const struct api_release *r)
+/* Whether the release does something to the job that a rollback could undo. */
+static inline bool release_job_is_change(const struct api_release_job *j)
 {
-    for (uint32_t i = 0; i < r->n_jobs; i++)
-        if (r->jobs[i].action == API_RELEASE_ACTION_RUN && r->jobs[i].started_ms) return true;
-    return false;
-}
-
-static inline bool task_has_ports(const struct api_task_config *task)
-{
-    for (uint32_t i = 0; i < task->n_resources; i++)
-        if (task->resources[i].named_port.p) return true;
-    return false;
-}
-
-static inline bool job_is_batch(const struct api_job_configuration *job)
-{
-    return !job->task_config->is_service && !job->cron_schedule.p;
+    return j->action != API_RELEASE_ACTION_NONE && j->action != API_RELEASE_ACTION_RUN;
 }
 
 /* ---------------- execution.c ---------------- */
@@ -158,8 +146,7 @@ struct round {
 /* What the jobs of a release have waited for in one run of its steps. */
 struct waits {
     uint32_t all;
-    uint32_t blocked; /* job_is_blocked() */
-    uint32_t paused;  /* for a person: canaries, or a job with data whose agent is down or drained */
+    uint32_t idle; /* for room, or for a person: canaries, or a job with data whose agent is down or drained */
 };
 
 /* The active release of an application. */
@@ -173,7 +160,6 @@ struct execution {
     struct service_times *times;     /* for each job; may be NULL */
     struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
     bool *is_postponed;              /* for each job: order_postpone(). NULL: none is */
-    bool *was_retried;               /* for each job: order_second_chance(). NULL: none was */
     struct image_check images;
     struct secret_check secrets;
     uint64_t wait;         /* a hash of what it waits for */
@@ -196,9 +182,6 @@ void release_add_stops(struct sched *s, struct api_release *r, const struct api_
 /* Records the failure unless there is an earlier one, and turns the release back. failure.job defaults to the job in
  * progress. */
 void execution_fail(struct execution *x, struct api_release_failure failure);
-/* Ends the release for a revert that is queued. Unless `is_urgent`, a job with data that is being changed returns
- * first. */
-void execution_overtake(struct sched *s, struct execution *x, struct str reason, bool is_urgent);
 /* Ends the release now, without a rollback. Its batch job is stopped. */
 void execution_abandon(struct sched *s, struct execution *x, struct api_release_failure failure);
 /* Claims this scheduler step for one job, to keep steps short. Returns false, and schedules another step, if it is
@@ -206,16 +189,15 @@ void execution_abandon(struct sched *s, struct execution *x, struct api_release_
 bool execution_take_turn(struct sched *s, struct execution *x);
 /* The same for a look at a job, of which a step has room for several. */
 bool execution_has_capacity(struct sched *s, struct execution *x);
-/* Gives the claim back, so that a job that has to wait does not block the others. */
-void execution_return_turn(struct sched *s);
-void execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
+/* Follows that claim: whether the job is free, and the release has the lock. If not, it says what it waits for. */
+bool execution_may_change(struct sched *s, struct execution *x, const struct api_release_job *j);
+/* Returns whether the job is finished now. */
+bool execution_mark(struct sched *s, struct execution *x, struct api_release_job *j, enum api_release_job_state state,
                     const char *remark);
 /* Says what the job waits for. Returns false. */
 bool execution_wait(struct sched *s, struct execution *x, const struct api_job_key *job, struct str why);
 /* Whether it has come to any job. */
 bool execution_has_begun(const struct execution *x);
-/* Whether it has changed a service or a cron job. */
-bool execution_has_changed_job(const struct execution *x);
 /* Returns false while the tasks of a stopped job terminate. */
 bool execution_await_stop(struct sched *s, struct execution *x, const struct api_job_key *job);
 
@@ -232,6 +214,8 @@ static inline bool execution_goes_back(const struct execution *x)
 
 /* ---------------- turns.c ---------------- */
 
+/* For a job that waits: whether the request would replace or stop its tasks. */
+bool job_will_change(struct sched *s, const struct api_release_job *j, const struct api_release_request *request);
 /* Gives a release that has become active, also under a new leader, its claim to the lock. */
 void execution_claim_lock(struct sched *s, struct execution *x);
 /* Takes the lock of the environment, which each change of a job needs. If that fails, it says what it waits for. */
@@ -266,8 +250,6 @@ bool secrets_check(struct sched *s, struct execution *x);
 bool services_judge(struct sched *s, struct execution *x, enum round_kind kind);
 /* Notes which services are down or failing, until the release has changed anything. */
 void services_note_state(struct sched *s, struct execution *x);
-/* Whether the service is down, and may yet return, so that the jobs which need it should wait. */
-bool service_is_awaited(struct sched *s, struct execution *x, const struct api_release_job *j);
 struct service_times *execution_times(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* The verdict on one job. */
 struct service_verdict service_verdict_of(struct sched *s, struct execution *x, const struct api_release_job *j);
@@ -289,33 +271,8 @@ enum order_scope {
 /* Advances every job whose turn it is, in the release's present direction. Returns whether all of the scope are
  * finished. */
 bool order_advance(struct sched *s, struct execution *x, enum order_scope scope);
-/* For a job whose deployment was rejected. Returns true if it gets another attempt, after all other jobs. */
-bool order_postpone(struct execution *x, const struct api_release_job *j, const struct api_task_config *task);
-
-enum second_chance { CHANCE_NONE, CHANCE_LATER, CHANCE_NOW };
-/* For a service whose update `d` has failed on the way back: it is tried once more if an earlier job of the file was
- * unavailable meanwhile, and only when that job is back. */
-enum second_chance order_second_chance(struct sched *s, struct execution *x, const struct api_release_job *j,
-                                       const struct api_job_update_details *d);
-bool order_was_retried(const struct execution *x, const struct api_release_job *j);
-void order_note_retry(struct execution *x, const struct api_release_job *j);
-
-/* ---------------- room.c ---------------- */
-
-/* The jobs that a release has yet to stop. */
-struct leavers {
-    struct api_release_job **v;
-    uint32_t n;
-};
-
-/* Whether the job cannot go on for lack of room, quota or a secret. */
-bool job_is_blocked(struct sched *s, const struct api_job_key *key);
-/* The leaver that must stop so that the blocked job fits; NULL: stopping them would not help. */
-struct api_release_job *room_find_blocker(struct sched *s, const struct api_job_key *key, struct leavers leavers);
-/* Whether the instances of a job with data fit their agents with this config, at the latest without the leavers. */
-enum fit_verdict room_for_data(struct sched *s, const struct api_job_configuration *job, struct leavers leavers);
-/* Whether the job can be deployed as well now as after the extra instances of other jobs have gone. */
-bool room_beside_extras(struct sched *s, const struct api_deploy_request *request);
+/* For a job that cannot go back now. Returns true if it gets another attempt, after the other jobs. */
+bool order_postpone(struct sched *s, struct execution *x, struct api_release_job *j);
 
 /* ---------------- forward.c, backward.c ---------------- */
 
@@ -325,6 +282,8 @@ bool room_beside_extras(struct sched *s, const struct api_deploy_request *reques
 /* Each advances the job as far as it can now, and returns whether the release is finished with it. */
 bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Records that the job cannot return. Returns true. */
+bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */
 void forward_interrupt(struct sched *s, const struct execution *x, const struct api_release_job *j);
 /* Records the job's failure, which turns a release back. Returns true. */
@@ -332,8 +291,6 @@ bool forward_fail(struct sched *s, struct execution *x, struct api_release_job *
                   struct str details);
 enum api_release_action release_action_of(const struct api_job_configuration *job, enum api_deploy_action action,
                                           bool is_in_place);
-/* Gives the request the job's present number of instances, for keepInstances. */
-void request_keep_size(struct sched *s, struct api_deploy_request *request);
 
 /* ---------------- job_access.c ---------------- */
 
@@ -343,16 +300,6 @@ static inline struct command release_command(struct sched *s, struct str user)
     return command_of_feature(s, "startRelease", user);
 }
 
-/* Whether the job is a service or a cron job that should run. */
-bool job_is_live(struct sched *s, const struct api_job_key *key);
-/* That of its present version; NULL: it has none. */
-const struct api_task_config *job_config(struct sched *s, const struct api_job_key *key);
-bool job_has_data(struct sched *s, const struct api_job_key *key);
-bool job_has_ports(struct sched *s, const struct api_job_key *key);
-/* Whether it has data and no routes. */
-bool job_is_database(struct sched *s, const struct api_job_key *key);
-/* Whether it is a service with data, or was one when it was stopped. */
-bool job_is_data_service(struct sched *s, const struct api_job_key *key);
 /* Whether the job has the config of this request, apart from its size and its marks. */
 bool job_matches_request(struct sched *s, const struct api_job_configuration *job,
                          const struct api_deploy_request *wanted);
@@ -362,8 +309,6 @@ bool job_is_unchanged(struct sched *s, const struct api_deploy_request *wanted);
 bool job_is_as_released(const struct api_deploy_request *released, const struct api_job_configuration *job);
 /* Whether the job is a live service and `wanted` a cron job, or the reverse. It must then be stopped first. */
 bool job_changes_kind(struct sched *s, const struct api_job_configuration *wanted);
-/* Whether a cron job has a run in progress with another config than that of its schedule. */
-bool job_runs_other_version(struct sched *s, const struct api_job_key *key);
 /* Why a restart might change the job although its config has not, as a predicate; NULL: there is no such sign. */
 const char *job_why_stale(struct sched *s, const struct api_job_configuration *job);
 /* Whether ReleaseRequest.force replaces the job's tasks, if nothing else does. */
@@ -374,16 +319,10 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
 void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
                       const struct api_response *applied);
 const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task);
-/* Whether a task of the job has handed its instance over (core/update/handover.c), and has not terminated. */
-bool job_has_lingering_task(struct sched *s, const struct api_job_key *key);
-bool job_runs_batch(struct sched *s, const struct api_job_key *key);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);
 /* The update that the release has started for the job; NULL: there is none, or it has been pruned. */
 const struct api_job_update_details *job_update_of(const struct sched *s, const struct api_release_job *j);
-/* Moves an active update to this state, if that transition is allowed. */
-void job_steer_update(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status to,
-                      struct str user, struct str message);
 /* The last task that has failed by its own fault since then; NULL: none. */
 struct api_task_exit *job_failure_since(struct sched *s, const struct api_job_key *key, int64_t since_ms);
 /* The sentence, followed by one on the job's last crash in the release, if any. */
@@ -409,11 +348,6 @@ void release_respond_as(struct command *c, const struct api_release *r, enum api
  * one. */
 const struct api_stored_release *release_of_call(struct command *c, const struct api_stored_application *app,
                                                  int32_t number);
-/* The version that the request would make, without `info`. It points into the request. */
-struct api_stored_job_version version_of_request(const struct api_deploy_request *request);
-/* Sets j->changes. `before` may be NULL. */
-void release_compare_job(struct api_release_job *j, const struct api_deploy_request *before,
-                         const struct api_deploy_request *after, struct arena *a);
 
 /* ---- release_file.c ---- */
 

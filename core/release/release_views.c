@@ -1,8 +1,6 @@
 /* getRelease, and a release in words. */
 #include "core/release/release_impl.h"
 
-#include "core/deploy/deployment.h"
-#include "core/jobspec/jobspec.h"
 #include "core/routes/routes.h"
 #include "core/sched/read.h"
 #include "core/update/canary.h"
@@ -31,7 +29,7 @@ static void add_jobs(struct buf *out, const struct api_release *r, enum api_rele
 {
     uint32_t n = 0;
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        if (j->state != state || j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN) continue;
+        if (j->state != state || !release_job_is_change(j)) continue;
 
         /* A revert does not restore the jobs that it stops. */
         if (r->reverts_to && state == API_RELEASE_JOB_STATE_DONE && j->action == API_RELEASE_ACTION_STOP) continue;
@@ -145,43 +143,6 @@ const struct api_stored_release *release_of_call(struct command *c, const struct
 
 /* ---------------- differences ---------------- */
 
-struct api_stored_job_version version_of_request(const struct api_deploy_request *request)
-{
-    return (struct api_stored_job_version){ .job = request->description,
-                                            .settings = request->settings,
-                                            .n_metadata = request->n_metadata,
-                                            .metadata = request->metadata };
-}
-
-static void add_change(struct api_release_job *j, struct api_field_diff f, struct arena *a)
-{
-    if (!f.field.p || str_eq(f.before, f.after)) return;
-    j->changes[j->n_changes++] = *(struct api_field_diff *)thrift_clone(&api_field_diff_desc, &f, a);
-}
-
-void release_compare_job(struct api_release_job *j, const struct api_deploy_request *before,
-                         const struct api_deploy_request *after, struct arena *a)
-{
-    size_t bytes = tbinary_size(&api_deploy_request_desc, after);
-    if (before) bytes += tbinary_size(&api_deploy_request_desc, before);
-    if (bytes > jobspec_diff_budget(after->description->task_config)) {
-        THRIFT_SET(j, changes, ARENA_NEW(a, struct api_field_diff));
-        if (!before || thrift_compare(&api_job_configuration_desc, before->description, after->description))
-            add_change(j, (struct api_field_diff){ .field = STR("job"), .after = STR("(too large to compare)") }, a);
-        return;
-    }
-
-    struct arena scratch = { 0 };
-    struct api_job_diff diff = jobspec_diff(before ? before->description : NULL, after->description, &scratch);
-    THRIFT_SET(j, changes, ARENA_ARRAY(a, struct api_field_diff, diff.n_fields + 1));
-    for (uint32_t i = 0; i < diff.n_fields; i++) add_change(j, diff.fields[i], a);
-    if (before && after->description->task_config->is_service) {
-        struct api_stored_job_version old = version_of_request(before), new = version_of_request(after);
-        add_change(j, update_settings_diff(&old, &new, &scratch), a);
-    }
-    arena_release(&scratch);
-}
-
 struct comparison {
     struct batched_read read; /* first member */
     struct api_release *release;
@@ -201,14 +162,15 @@ static bool compare_next_job(struct sched *s, struct batched_read *read)
     const struct api_deploy_request *after = request_job(request_find(s, r->application, r->number), j->key);
     j->n_changes = 0;
     if (!after) return true;
-    release_compare_job(j, request_job(before, j->key), after, &read->arena);
+    requests_compare(j, request_job(before, j->key), after, &read->arena);
 
     /* The same name may stand for another image. */
     const struct api_stored_release *replaced = release_find(s, r->application, r->replaces);
     const struct api_release_job *old = replaced ? release_job(replaced->info, j->key) : NULL;
-    if (old && old->image_id.n && j->image_id.n && !j->n_changes)
-        add_change(j, (struct api_field_diff){ .field = STR("image"), .before = old->image_id, .after = j->image_id },
-                   &read->arena);
+    if (!old || !old->image_id.n || !j->image_id.n || j->n_changes || str_eq(old->image_id, j->image_id)) return true;
+
+    struct str id = arena_str(&read->arena, old->image_id);
+    j->changes[j->n_changes++] = (struct api_field_diff){ .field = STR("image"), .before = id, .after = j->image_id };
     return true;
 }
 

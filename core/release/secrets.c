@@ -29,8 +29,6 @@ static struct str find_missing_of_routes(struct sched *s, const struct api_task_
 bool secrets_check(struct sched *s, struct execution *x)
 {
     const struct api_release *r = x->release;
-    if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
-
     for (; x->secrets.n_checked < r->n_jobs; x->secrets.n_checked++) {
         const struct api_release_job *j = &r->jobs[x->secrets.n_checked];
         const struct api_deploy_request *wanted = request_job(execution_request(s, x), j->key);

@@ -101,17 +101,12 @@ struct service_verdict service_verdict_of(struct sched *s, struct execution *x, 
     return v;
 }
 
-bool service_is_awaited(struct sched *s, struct execution *x, const struct api_release_job *j)
-{
-    const struct job *job = store_job(s->store, j->key);
-    if (!job || !job->record || !job_is_down(job, job->record)) return false;
-    return service_verdict_of(s, x, j).outcome == API_SERVICE_OUTCOME_UNDECIDED;
-}
-
 void services_note_state(struct sched *s, struct execution *x)
 {
     /* The release is not to blame for what happens before its first change. */
-    if (x->release->failure || execution_has_changed_job(x) || release_has_run_batch(x->release)) return;
+    if (x->release->failure) return;
+    for (const struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++)
+        if (j->started_ms && !is_unchanged(j)) return;
 
     for (struct api_release_job *j = x->release->jobs; j < x->release->jobs + x->release->n_jobs; j++) {
         const struct job *job = store_job(s->store, j->key);

@@ -4,14 +4,14 @@
 #include "core/release/release_impl.h"
 
 #include "core/base/hash.h"
-#include "core/record/record.h"
 #include "core/status/problems.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/pulling.h"
+#include "core/thrift/job_options.h"
 
 /* ---------------- the lock ---------------- */
 
-static bool will_change(struct sched *s, const struct api_release_job *j, const struct api_release_request *request)
+bool job_will_change(struct sched *s, const struct api_release_job *j, const struct api_release_request *request)
 {
     const struct api_deploy_request *wanted = request_job(request, j->key);
     if (!wanted || !job_is_unchanged(s, wanted) || job_gets_other_image(s, j)) return true;
@@ -25,7 +25,7 @@ static enum lock_scope scope_of(struct sched *s, const struct api_release *r, co
         const struct job *job = store_job(s->store, j->key);
         if (!job || j->action == API_RELEASE_ACTION_RUN || j->action == API_RELEASE_ACTION_CREATE) continue;
         if (!job_has_data(s, j->key)) continue;
-        if (j->state == API_RELEASE_JOB_STATE_WAITING ? job_is_live(s, j->key) && will_change(s, j, request)
+        if (j->state == API_RELEASE_JOB_STATE_WAITING ? job_is_live(s, j->key) && job_will_change(s, j, request)
                                                       : j->action != API_RELEASE_ACTION_NONE && j->started_ms)
             return LOCK_DATA;
     }
@@ -106,6 +106,11 @@ bool job_is_overdue(struct sched *s, struct execution *x, const struct api_relea
         return has_overdue_task(s, j, deadline_ms);
     }
     if (!*blocked_ms) *blocked_ms = s->mono_ms;
+
+    /* A task's own time limit counts only while it runs, so the release applies it to the wait for room as well. */
+    int64_t limit_ms = option_positive(task_option(job_config(s, j->key), OPTION_TIME_LIMIT));
+    const struct task *last = store_job_last_terminal(store_job(s->store, j->key));
+    if (limit_ms && s->wall_ms - j->started_ms >= limit_ms && (!last || task_age_ms(s, last) >= limit_ms)) return true;
     return s->mono_ms - *blocked_ms > deadline_ms;
 }
 

@@ -48,6 +48,13 @@ static inline bool task_is_per_agent(const struct api_task_config *task)
     return str_eq(task_option(task, OPTION_PER_AGENT), STR("true"));
 }
 
+static inline bool task_has_ports(const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].named_port.p) return true;
+    return false;
+}
+
 static inline bool task_is_one_off(const struct api_task_config *task)
 {
     return option_positive(task_option(task, OPTION_ONE_OFF)) > 0;

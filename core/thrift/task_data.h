@@ -3,6 +3,7 @@
 #define AURORA_CORE_THRIFT_TASK_DATA_H
 
 #include "core/thrift/job_options.h"
+#include "core/thrift/task_routes.h"
 
 /* In TaskConfig.metadata: the size of the volume, and where it appears in an image. */
 #define OPTION_DATA_SIZE "aurora.data.size_mb"
@@ -19,6 +20,17 @@ enum { SHARED_DIRECTORY = -1 };
 static inline int32_t task_data_mb(const struct api_task_config *task)
 {
     return task && task->n_metadata ? option_positive(task_option(task, OPTION_DATA_SIZE)) : 0;
+}
+
+static inline bool task_is_data_service(const struct api_task_config *task)
+{
+    return task_data_mb(task) > 0 && task->is_service;
+}
+
+/* The one definition of a *database*. */
+static inline bool task_is_database(const struct api_task_config *task)
+{
+    return task_data_mb(task) > 0 && !task_has_routes(task);
 }
 
 /* How full a volume of a positive size is, rounded down. It may be above 100. */

@@ -8,6 +8,7 @@
 #include "core/placement/fit/fit.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
+#include "core/record/facts.h"
 #include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/tasks/downloads.h"
@@ -58,7 +59,7 @@ const struct api_task_config *transfer_next_config(struct sched *s, const struct
         config = update_config_before(update, instance);
 
     if (!config && t) config = t->config->api;
-    if (!config) config = record_job(s, record_load(s, job, &s->step.scratch)).task_config;
+    if (!config) config = job_config(s, job);
     return task_data_mb(config) ? config : NULL;
 }
 

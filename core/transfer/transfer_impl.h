@@ -130,7 +130,7 @@ struct str transfer_rehearsal_obstacle(struct sched *s, const struct api_job_key
 bool transfer_await_lock(struct sched *s, struct operation *op);
 /* Whether a new transfer ends the one that its instance has. */
 bool transfer_displaces(const struct api_volume_transfer *api, const struct listed_transfer *other);
-/* To be called before the switch to the target, which may have older data: migrations_undo_since(). */
+/* To be called before the switch to the target, which may have older data: runs_undo_since(). */
 void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct api_persistent_volume *target);
 
 /* ---- rehearsal_room.c ---- */

@@ -4,6 +4,7 @@
 
 #include "core/operation/migrations.h"
 #include "core/record/record.h"
+#include "core/record/undone_runs.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/restore.h"
@@ -150,7 +151,7 @@ void transfer_undo_migrations(struct sched *s, struct transfer *t, const struct 
 
     /* A spare has not been written since it became one. The age of an imported file is unknown. */
     int64_t copied_ms = api->kind == API_TRANSFER_KIND_USE ? target->changed_ms : t->copied_ms;
-    const struct api_job_key *migration = migrations_undo_since(s, api->job, copied_ms);
+    const struct api_job_key *migration = runs_undo_since(s, api->job, copied_ms);
     if (!migration) return;
 
     api->warning = arena_strf(&t->listed.op.arena,

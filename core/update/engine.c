@@ -233,6 +233,13 @@ struct str update_waiting_for(const struct sched *s, const struct api_job_update
     return updater_waiting_for(s, active->updater, a);
 }
 
+void update_steer(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status to,
+                  struct str user, struct str message)
+{
+    if (!update_may_become(d->update->summary->state->status, to)) return;
+    update_apply_event(s, d, (struct api_job_update_event){ .status = to, .user = user, .message = message });
+}
+
 bool update_is_stuck(const struct sched *s, const struct job *j)
 {
     const struct active_update *a = j->active_update ? find(s, &j->key) : NULL;

@@ -8,6 +8,10 @@
  * state if it has whenBlocked. */
 void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e);
 
+/* Moves an active update to this state, if that transition is allowed. */
+void update_steer(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status to,
+                  struct str user, struct str message);
+
 /* Whether the update depends on pulses, and the last one is too long ago. */
 bool update_misses_pulse(const struct sched *s, const struct api_job_update_details *d);
 /* Returns false if the update is not active or needs no pulses. */

@@ -150,6 +150,9 @@ class Judge:
         codes = {code for job in STATELESS for code in found.get(job, [])}
         self.require(are_steady(found) and codes == {claimed}, "runs",
                      f"{when}, `app status` names build {claimed}, but these run: {found}")
+        editions = {tuple(visit(self.shop.host("web"), "/cgi-bin/page").text.split()[1:2]) for _ in range(4)}
+        self.require(editions == {(str(claimed),)}, "runs",
+                     f"{when}, `app status` names build {claimed}, but the site says {editions}")
         if wanted:
             self.require(codes == {wanted.code} and self.has_right_wiki(wanted, found.get("wiki", [])), "status",
                          f"{wanted.name} was the last and has succeeded, but these run: {found}")

@@ -677,10 +677,14 @@ static void judge_history(struct team *t)
 static void play_team_round(struct team *t)
 {
     struct model *m = t->m;
-    struct layout before = observe(t);
+    struct api_job_key web_key = { STR("web"), STR("prod"), STR("j3") };
 
     /* An instance that a restart of the last round has just stopped still belongs to the site. */
-    const struct job *web = store_job(m->rig.mirror, &(struct api_job_key){ STR("web"), STR("prod"), STR("j3") });
+    for (int i = 0; i < 60 && restart_running(store_job(m->rig.mirror, &web_key)) && !observe(t).jobs[WEB].instances;
+         i++)
+        team_pass(t, SECOND);
+    struct layout before = observe(t);
+    const struct job *web = store_job(m->rig.mirror, &web_key);
     if (restart_running(web) && before.jobs[WEB].instances) before.jobs[WEB].instances = (int)job_present(web);
 
     t->is_disturbed = false;
@@ -953,8 +957,8 @@ static void an_application_is_released_as_one(void **state)
     assert_true(seeds < 60 || (t.ended[API_RELEASE_STATE_REPLACED] && t.reverts && t.lost && t.kept));
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 
-    /* A restart meets a release. */
-    static const uint64_t once_failed[] = { 920620, 950287, 127000123 };
+    /* A restart, a drain or a failover meets a release. */
+    static const uint64_t once_failed[] = { 920620, 950287, 127000123, 14000063, 14000066, 14000129, 14001684 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
@@ -968,8 +972,8 @@ static void any_two_operations_may_meet(void **state)
         (unsigned)seeds, t.played, pairs_in_table(), t.overlapping, t.succeeded, t.failed);
     assert_true(t.played < pairs_in_table() || (2 * t.overlapping > t.played && t.succeeded > 2 * t.failed));
 
-    /* A scaling begins while a forced release restarts the job. */
-    static const uint64_t once_failed[] = { 127000806, 127001368 };
+    /* A scaling begins while a forced release replaces the tasks; a restore begins during a rollback. */
+    static const uint64_t once_failed[] = { 127000806, 127001368, 14000018 };
     seeds_run_list(pairs_run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 

@@ -6,7 +6,6 @@
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
-#include "core/thrift/task_routes.h"
 
 static struct {
     struct job_key key;
@@ -30,7 +29,7 @@ static enum status consider(struct cluster *c, const struct api_job_key *job, st
     const struct api_task_config *task = !st && active.n ? active.v[0].assigned_task->task : NULL;
     if (!task || !task->is_service) return st;
 
-    if (!o.all && task_data_mb(task) && !task_has_routes(task))
+    if (!o.all && task_is_database(task))
         say("%s is a database, and is not restarted without --all.", key.text);
     else
         keys->v[keys->n++] = key;

@@ -410,8 +410,10 @@ static enum status await_service(void)
     struct str why;
     enum status st = outcome_await(watch.cluster, &o.key.job, &why);
     if (st || !why.p) return st;
-    return fail(STATUS_FAILED, "The data is restored, but the job does not work with it. %s 'aurora volume use' returns to "
-                               "the earlier volume.", one_line(why));
+    return fail(STATUS_FAILED,
+                "The data is restored, but the job does not work with it. %s 'aurora volume use' returns to "
+                "the earlier volume.",
+                one_line(why));
 }
 
 static enum status restore(void)

@@ -16,6 +16,7 @@
 #include "core/placement/fit/fixed_ports.h"
 #include "core/placement/fit/planned.h"
 #include "core/placement/volumes/storage_checks.h"
+#include "core/record/facts.h"
 #include "core/record/images.h"
 #include "core/store/feature_records.h"
 #include "core/tasks/tasks.h"
@@ -353,7 +354,7 @@ static void fetch_next_tasks(const struct sched *s, const struct pending_task *n
 static bool is_released(const struct sched *s, const struct task *t)
 {
     if (!config_plan(t->config)->in_docker) return false;
-    return store_record(s->store, API_RECORD_KIND_APPLICATION_MEMBER, store_job_of(t)->text) != NULL;
+    return job_membership(s, store_job_of(t)->text) != NULL;
 }
 
 /* For launch_task.wall_address. */

@@ -1727,7 +1727,7 @@ struct JobRestart {
   /** It moves instances to better agents. Each is chosen in its turn, so none is ever waiting. */
   22: optional bool isRebalance
   23: optional InstanceMove lastMove
-  /** The id of the image that it has taken, which someone had built or loaded under the job's tag. */
+  /** Never set: a restart keeps the job's image. */
   27: optional string newImageId
 }
 

@@ -49,9 +49,8 @@ struct ResolvedImage {
   1: optional string id
   /** In the registry of the name. Unset if the image did not come from there. */
   2: optional string digest
-  /** The id of the image that was resolved first, and is gone. The other fields then describe its substitute. */
+  /** Only release 0.10 writes and reads these two. */
   3: optional string lostId
-  /** The restart that has taken this image. */
   4: optional string restartId
 }
 

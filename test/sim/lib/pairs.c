@@ -198,7 +198,7 @@ static enum outcome drain(struct pair *p, struct action *a)
     if (!is_hopeless && (!a->until_ms || now_ms(p) < a->until_ms)) return IN_PROGRESS;
 
     scenario_activate(&x, a->agent);
-    return is_hopeless ? fail(p, a, STR("the operator has ended it")) : SUCCEEDED;
+    return is_hopeless ? fail(p, a, STR("the operator has given up")) : SUCCEEDED;
 }
 
 static enum outcome restart_job(struct pair *p, struct action *a, enum shop_job job)

@@ -946,7 +946,7 @@ CASE(a_migration_without_room_ends_at_its_time_limit)
     with.task = ",'metadata':[{'key':'" OPTION_TIME_LIMIT "','value':'30000'}]";
     const struct api_release *r = run("migrate=2");
     EXPECT_IN(r->summary.p,
-              "time_limit. It lacks room, quota or a secret. Job migrate was stopped before it had started.");
+              "deadline. It lacks room, quota or a secret. Job migrate was stopped before it had started.");
     assert_in_range(r->finished_ms - r->created_ms, 30 * SECOND, 35 * SECOND);
 }
 

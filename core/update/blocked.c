@@ -1,11 +1,13 @@
-/* Whether the jobs of a release have room, and which job's stop would give it to them. core/placement decides what
- * fits. */
-#include "core/release/release_impl.h"
+#include "core/update/blocked.h"
 
+#include "core/gate/gate.h"
 #include "core/gate/surge.h"
 #include "core/placement/fit/filter.h"
+#include "core/placement/fit/fit.h"
 #include "core/quota/quota.h"
+#include "core/tasks/availability.h"
 #include "core/tasks/update_configs.h"
+#include "core/thrift/job_key.h"
 #include "core/update/engine.h"
 
 enum {
@@ -63,7 +65,7 @@ static bool departs(const struct task *t, void *departures)
         return update_config_before(d, t->instance_id) || update_config_after(d, t->instance_id);
     }
     for (uint32_t i = 0; i < all->leavers.n; i++)
-        if (job_key_eq(task_job(t), all->leavers.v[i]->key)) return true;
+        if (job_key_eq(task_job(t), all->leavers.v[i])) return true;
     return false;
 }
 
@@ -88,38 +90,24 @@ static enum fit_verdict fit_without(struct sched *s, const struct config *config
     return verdict;
 }
 
-static bool fits_somewhere(struct sched *s, const struct config *config, int32_t instance)
+static const struct api_job_key *find_blocker_of(struct sched *s, const struct config *config, int32_t instance,
+                                                 struct leavers leavers, int *budget)
 {
-    struct fit_question q = fit_question_for(s, config, instance);
-    struct fit_answer answer = { .verdict = FIT_UNKNOWN };
-    (void)fit_search(s, &q, NULL, &answer);
-    return answer.verdict == FIT_YES;
-}
-
-/* A leaver on an agent where the instance fits only without the leavers. One that is enough by itself comes first. */
-static struct api_release_job *find_blocker_of(struct sched *s, const struct config *config, int32_t instance,
-                                               struct leavers leavers, int *budget)
-{
-    if (fits_somewhere(s, config, instance)) return NULL;
-
     struct fit_agent home = { 0 };
     bool has_home = fit_home(s, config, instance, &home);
-    struct api_release_job *found = NULL;
     for (uint32_t k = 0; k < leavers.n; k++) {
-        struct api_release_job *leaver = leavers.v[k];
-        const struct job *j = store_job(s->store, leaver->key);
+        const struct job *j = store_job(s->store, leavers.v[k]);
         const struct task *t = NULL;
         for (int i = 0; j && i < EXAMINED_TASKS && *budget && (t = store_job_previous(j, t)); i++) {
             if (!t->slave_id.p || (has_home && !str_eq(t->slave_id, home.id))) continue;
             (*budget)--;
 
             struct fit_agent agent = fit_agent_of_task(s, t);
-            if (fit_without(s, config, instance, agent, (struct leavers){ 0 }) <= FIT_UNKNOWN) continue;
-            if (fit_without(s, config, instance, agent, (struct leavers){ &leavers.v[k], 1 }) == FIT_YES) return leaver;
-            if (!found && fit_without(s, config, instance, agent, leavers) == FIT_YES) found = leaver;
+            if (fit_without(s, config, instance, agent, (struct leavers){ 0 }) <= FIT_UNKNOWN) return NULL;
+            if (fit_without(s, config, instance, agent, leavers) == FIT_YES) return leavers.v[k];
         }
     }
-    return found;
+    return NULL;
 }
 
 /* The config for which the task's instance may be waiting for room, as a counted reference; NULL: it is not waiting. */
@@ -136,10 +124,10 @@ static struct config *awaited_config(struct sched *s, const struct job *j, const
     return NULL;
 }
 
-struct api_release_job *room_find_blocker(struct sched *s, const struct api_job_key *key, struct leavers leavers)
+const struct api_job_key *job_find_blocker(struct sched *s, const struct api_job_key *key, struct leavers leavers)
 {
     const struct job *j = store_job(s->store, key);
-    struct api_release_job *found = NULL;
+    const struct api_job_key *found = NULL;
     int budget = EXAMINED_PLACES;
 
     /* A job may have many tasks that need nothing, so begin at a random one. */
@@ -154,33 +142,26 @@ struct api_release_job *room_find_blocker(struct sched *s, const struct api_job_
     return found;
 }
 
-enum fit_verdict room_for_data(struct sched *s, const struct api_job_configuration *job, struct leavers leavers)
-{
-    if (!s->connected) return FIT_UNKNOWN;
-
-    struct config *config = store_intern_config(s->store, job->task_config);
-    enum fit_verdict worst = FIT_YES;
-    for (int32_t instance = 0; instance < job->instance_count && instance < EXAMINED_TASKS; instance++) {
-        struct fit_agent home;
-        enum fit_verdict verdict =
-            fit_home(s, config, instance, &home) ? fit_without(s, config, instance, home, leavers) : FIT_YES;
-        if (verdict > worst) worst = verdict;
-    }
-    config_unref(config);
-
-    /* A new leader may not have seen the agent's free resources yet. */
-    return worst != FIT_YES && !fit_offers_are_in(s) ? FIT_UNKNOWN : worst;
-}
-
-bool room_beside_extras(struct sched *s, const struct api_deploy_request *request)
+bool job_has_room_now(struct sched *s, const struct api_deploy_request *request)
 {
     const struct api_job_configuration *job = request->description;
     int32_t surge = surge_option(job->task_config, request->metadata, request->n_metadata).n;
     struct config *config = store_intern_config(s->store, job->task_config);
+    struct fit_question q = fit_question_for(s, config, -1);
+    struct fit_answer answer = { .verdict = FIT_YES };
+    if (surge) (void)fit_search(s, &q, NULL, &answer);
 
-    /* Without quota the deployment would be rejected, and without room a default surge would be dropped. */
-    bool has_room =
-        quota_has_room(s, config, (int64_t)job->instance_count + surge) && (!surge || fits_somewhere(s, config, -1));
+    bool has_room = answer.verdict == FIT_YES && quota_has_room(s, config, (int64_t)job->instance_count + surge);
     config_unref(config);
     return has_room;
+}
+
+bool job_has_lingering_task(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !j->n_extra || j->active_update) return false;
+    struct task_list extras = surge_extras(s, j);
+    for (uint32_t i = 0; i < extras.n; i++)
+        if (task_has_handed_over(extras.v[i])) return true;
+    return false;
 }
