@@ -127,14 +127,14 @@ static bool take_tag(struct sched *s, struct execution *x, struct api_release_jo
     const struct pull_result *tag =
         ask(s, x, task, (struct launch_image){ 0 }, asks_registry ? PULL_ALWAYS : PULL_IF_MISSING);
 
-    /* With `force`, the agent's image must be the newest, unless it was built or loaded there. */
+    /* The agent's image may be an earlier one of the tag, unless it was built or loaded there. */
     bool may_be_stale = tag && tag->state == PULL_DONE && !tag->is_local && !image_name_is_exact(name);
-    if (may_be_stale && !asks_registry && execution_request(s, x)->force) {
-        if (!tag->image.digest.n && !names_registry(name) && !wanted->even_if_blocked)
+    if (may_be_stale && !asks_registry && (tag->image.digest.n || execution_request(s, x)->force)) {
+        if (tag->image.digest.n || names_registry(name))
+            tag = ask(s, x, task, (struct launch_image){ 0 }, PULL_ALWAYS);
+        else if (!wanted->even_if_blocked)
             return fail(s, x, j, "Its agent does not say where its image is from. For Docker Hub, write docker.io/.",
                         "the image that the agent has", STR(""));
-        asks_registry = tag->image.digest.n || names_registry(name);
-        if (asks_registry) tag = ask(s, x, task, (struct launch_image){ 0 }, PULL_ALWAYS);
     }
     if (!tag) return false;
 

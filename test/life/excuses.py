@@ -31,11 +31,11 @@ def is_cut_off(a: Action, run: Run, actions: list[Action]) -> bool:
 
 
 def is_outranked(a: Action, run: Run, actions: list[Action]) -> bool:
-    """A rehearsal gives way to everything. A revert or a restore ends the work of another kind that it finds."""
+    """A rehearsal gives way to everything. A revert, a restore or a destruction ends work of another kind."""
     if a.kind == Kind.REHEARSAL and re.search(GIVES_WAY, run.output):
         return True
     return any(other.kind != a.kind and later.status != REFUSED and run.began < later.began < run.ended
-               for other, later in runs_of(actions, Kind.REVERT, Kind.RESTORE))
+               for other, later in runs_of(actions, Kind.REVERT, Kind.RESTORE, Kind.DESTRUCTION))
 
 
 def shares_a_planted_fault(a: Action, run: Run, actions: list[Action]) -> bool:

@@ -90,7 +90,8 @@ static bool advance_launch(struct launch *l)
                    world.registry_is_down ? "docker pull x: connection refused" : "docker pull x: manifest unknown");
             return true;
         }
-        if (l->is_probe && m->rig.now_ms - l->began_ms < world.pull_ms) return false;
+        bool has_layers = l->pulls_always && world.has[l->agent][image];
+        if (l->is_probe && !has_layers && m->rig.now_ms - l->began_ms < world.pull_ms) return false;
         world.n_late_pulls += !l->is_probe;
         world.has[l->agent][image] = true;
         if (!l->exact) world.tag[l->agent].name = l->name;
@@ -455,6 +456,18 @@ static void test_a_change_takes_the_tag_for_all_jobs_of_its_name(void **state)
     assert_string_equal(images(), "122");
 }
 
+static void test_a_return_to_a_tag_takes_its_newest_image(void **state)
+{
+    (void)state;
+    release("latest", 1, false);
+    release("5", 1, false);
+    for (int agent = 0; agent < AGENTS; agent++) world.tag[agent].name = world.launches[0].name;
+    for (int agent = 0; agent < AGENTS; agent++) world.tag[agent].image = 1;
+    world.pushed = 2;
+    release("latest", 1, false);
+    assert_string_equal(images(), "2");
+}
+
 static void test_no_call_sets_the_image(void **state)
 {
     (void)state;
@@ -505,6 +518,7 @@ int main(void)
         TEST(test_a_task_that_pulls_is_not_given_up),
         TEST(test_an_interrupted_pull_is_no_success),
         TEST(test_a_change_takes_the_tag_for_all_jobs_of_its_name),
+        TEST(test_a_return_to_a_tag_takes_its_newest_image),
         TEST(test_no_call_sets_the_image),
         TEST(test_a_failed_release_never_goes_live),
         TEST(test_a_rollback_takes_the_image_from_jobs_without_tasks),
