@@ -23,7 +23,7 @@ from releases import HIDES_VOLUMES, RELEASES, build_release
 from task_client import DEADLINE_S
 from test_local_server import Case
 from tiers import in_ci
-from transfers import FLAGS, TransferCase, install_on_agents, service
+from transfers import FLAGS, TransferCase, install_on_agents, service, start_meters
 
 TIER = "full"
 
@@ -91,6 +91,7 @@ class AgentTest(TransferCase):
             self.addCleanup(lambda: [ENGINE.run("rm", "--force", "--volumes", left) for left in ENGINE.containers()])
             self.enterContext(container_agents(self.c, ENGINE, []))
             install_on_agents(self.c)
+            start_meters(self, self.c)
         else:
             self.c.master.argv.remove("--no-switch-user")
 

@@ -9,14 +9,14 @@ import unittest
 from pathlib import Path
 
 import test_volumes
-from cluster import Cluster, Process, wait_until
+from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from container_agents import container_agents
 from engines import BUSYBOX, Engine
 from schedules import NOT_DUE
 from test_volumes import KEY, database
 from tiers import extended
-from transfers import install_on_agents
+from transfers import install_on_agents, start_meters
 
 TIER = "ci"
 
@@ -50,11 +50,7 @@ class GrowthCase(test_volumes.VolumeCase):
         for i, agent in enumerate(self.c.master.agents, 1):
             agent.argv = [word for word in agent.argv if not word.startswith("--hostname=")]
             agent.argv += [f"--hostname=host{i}", "--container_disk_watch_interval=1secs"]
-            work = Path(self.c.dir, f"agent{i}/work")
-            meter = Process(f"aurora-output{i}", [f"{self.c.build}/aurora-output", f"--work_dir={work}"], self.c.dir)
-            meter.spawn()
-            self.addCleanup(meter.stop)
-            wait_until((work / "aurora-output.status").exists)
+        start_meters(self, self.c)
 
     def directory(self):
         directory, = Path(self.c.dir).glob(f"**/roles/aurora/{self.volumes()[0]['id']}")

@@ -14,7 +14,7 @@ import unittest
 import urllib.parse
 from pathlib import Path
 
-from cluster import Cluster, wait_until
+from cluster import Cluster, Process, wait_until
 from command_line import client_env, run_aurora
 
 DEADLINE_S = 180
@@ -64,6 +64,16 @@ def install_on_agents(cluster):
         given = next((json.loads(word.removeprefix(flag)) for word in agent.argv if word.startswith(flag)), {})
         agent.argv = [word for word in agent.argv if not word.startswith(flag)]
         agent.argv.append(flag + json.dumps(given | {"PATH": f"{TASK_PATH}:{cluster.build}"}))
+
+
+def start_meters(case: unittest.TestCase, c: Cluster) -> None:
+    """Gives each real agent its aurora-output. mesos-local does that work itself."""
+    for i, _ in enumerate(c.master.agents, 1):
+        work = Path(c.dir, f"agent{i}/work")
+        meter = Process(f"aurora-output{i}", [f"{c.build}/aurora-output", f"--work_dir={work}"], c.dir)
+        meter.spawn()
+        case.addCleanup(meter.stop)
+        wait_until((work / "aurora-output.status").exists)
 
 
 class TaskProxy(http.server.ThreadingHTTPServer):
