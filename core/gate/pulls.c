@@ -24,6 +24,7 @@
 enum {
     PROBE_RAM_MB = 32,
     PLACING_TICK_MS = 20,
+    RETURN_MS = 5 * 60 * 1000, /* for an agent that has interrupted a pull, as by its restart */
     OFFER_MS = 10 * 1000,      /* for an offer that is on its way */
     ATTEMPTS = 3,              /* of a probe that Mesos loses */
     RECONCILE_MS = 60 * 1000,  /* so that a launch that was lost does not take the whole time limit */
@@ -178,9 +179,12 @@ static void place_probe(struct sched *s, struct pull *p)
 {
     bool is_coming = !p->has_secrets || !s->connected;
     const struct offer *o = is_coming ? NULL : probe_find_offer(s, p->config, p->request.agent_id, &is_coming);
+    int64_t waited_ms = s->mono_ms - p->op.progress_ms;
     if (o)
         launch(s, p, o);
-    else if (!is_coming || s->mono_ms - p->op.progress_ms > OFFER_MS)
+    else if (p->n_attempts && waited_ms > RETURN_MS)
+        conclude(p, PULL_FAILED, STR("The pull was interrupted, and no agent has taken it up again."));
+    else if (!p->n_attempts && (!is_coming || waited_ms > OFFER_MS))
         conclude(p, PULL_UNANSWERED, (struct str){ 0 });
     else
         operation_tick_within(&p->op, PLACING_TICK_MS);
