@@ -58,7 +58,9 @@ bool gate_end_outage(struct sched *s, const struct api_job_key *job);
 /* The function is called when a revert or a restore ends the job's running restart. */
 void gate_set_restart_ender(struct sched *s, void (*end_restart)(struct sched *s, const struct api_job_key *job));
 /* The work for which a restart or a drain of the task would wait, in the step's scratch memory; unset: none. */
-struct str gate_lock_forecast(struct sched *s, const struct task *t);
+struct str gate_lock_forecast(struct sched *s, const struct task *t, enum gate_cause cause);
+/* Whether other work holds the lock that the job's running restart needs. */
+bool gate_restart_awaits_lock(struct sched *s, const struct job *j);
 
 /* ---- waits.c ---- */
 

@@ -124,6 +124,13 @@ static bool review_claim(struct sched *s, struct job_claim *c)
 
 static const struct job_claim_kind outage_kind = { CLAIM_OF_OUTAGE, REVIEW_MS, review_claim };
 
+/* For lock_claim.application. */
+static uint64_t application_of(const struct sched *s, const struct task *t)
+{
+    const struct api_application_member *member = job_membership(s, store_job_of(t)->text);
+    return member ? lock_application(member->application) : 0;
+}
+
 /* `drained` is the host of a drain; unset for any other stop. */
 static struct lock_claim *claim_of(struct sched *s, const struct task *t, struct str drained)
 {
@@ -131,6 +138,7 @@ static struct lock_claim *claim_of(struct sched *s, const struct task *t, struct
     if (c->claim.state == LOCK_HELD) return &c->claim;
 
     c->claim.scope = task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS;
+    c->claim.application = restart_running(store_job_of(t)) ? application_of(s, t) : 0;
     c->claim.noun = drained.p ? "the drain" : "the restart";
     if (drained.p)
         job_claim_set_remedy(c, "agent activate", drained);
@@ -188,10 +196,19 @@ enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str
     return GATE_WAITS_FOR_LOCK;
 }
 
-struct str gate_lock_forecast(struct sched *s, const struct task *t)
+struct str gate_lock_forecast(struct sched *s, const struct task *t, enum gate_cause cause)
 {
     if (!has_claims(s, t)) return (struct str){ 0 };
-    return lock_forecast(s, task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS, task_job(t));
+    return lock_forecast(s, (struct lock_claim){ .rank = LOCK_PLANNED,
+                                                 .scope = task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS,
+                                                 .key = task_job(t),
+                                                 .application = cause == GATE_RESTART ? application_of(s, t) : 0 });
+}
+
+bool gate_restart_awaits_lock(struct sched *s, const struct job *j)
+{
+    const struct task *t = store_job_previous(j, NULL);
+    return t && has_claims(s, t) && lock_holder_against(s, claim_of(s, t, (struct str){ 0 }));
 }
 
 /* ---------------- the feature ---------------- */

@@ -141,7 +141,7 @@ static const char *why_release_delays(struct sched *s, const struct task *t)
     if (task_is_migration(s, t))
         return "is the migration of a release. The drain waits for its end, and kills it only at the timeout.";
 
-    struct str release = gate_lock_forecast(s, t);
+    struct str release = gate_lock_forecast(s, t, GATE_DRAIN);
     if (!release.p) return NULL;
     return arena_strf(&s->step.scratch, "stays until the end of %s, or the drain's timeout.", release.p).p;
 }

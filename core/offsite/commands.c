@@ -72,7 +72,8 @@ static bool could_export(struct command *c, const struct item *it, enum api_back
         if (refusal.kind == REFUSED_INVALID) return REJECT(c, "%.*s", STR_ARG(refusal.why));
         command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %.*s", STR_ARG(refusal.why)));
     } else if (request.access == ACCESS_DUMP || request.access == ACCESS_STOP) {
-        struct str release = lock_forecast(c->s, LOCK_DUMP, it->api->job);
+        struct lock_claim dump = { .rank = LOCK_PLANNED, .scope = LOCK_DUMP, .key = it->api->job };
+        struct str release = lock_forecast(c->s, dump);
         if (release.p && migration_awaits_itself(c, it->api->job)) return false;
         if (release.p)
             command_warn(c, arena_strf(c->a, "the backup waits for up to 10 minutes: %s is in progress", release.p));

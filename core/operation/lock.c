@@ -1,5 +1,6 @@
 #include "core/operation/lock.h"
 
+#include "core/base/hash.h"
 #include "core/operation/operation.h"
 #include "core/thrift/job_key.h"
 
@@ -32,12 +33,17 @@ const struct lock_claim *lock_claims(struct sched *s, const struct api_job_key *
 
 /* ---------------- who goes first ---------------- */
 
+uint64_t lock_application(const struct api_job_key *application)
+{
+    return hash_bytes(application->name.p, application->name.n, 0) | 1;
+}
+
 static bool conflict(const struct lock_claim *a, const struct lock_claim *b)
 {
     if (a == b) return false;
     if (a->scope == LOCK_DEPLOYMENT || b->scope == LOCK_DEPLOYMENT)
         return a->scope == LOCK_DUMP || b->scope == LOCK_DUMP;
-    return a->scope != LOCK_JOBS || b->scope != LOCK_JOBS;
+    return a->scope != LOCK_JOBS || b->scope != LOCK_JOBS || (a->application && a->application == b->application);
 }
 
 static bool ends(const struct lock_claim *newcomer, const struct lock_claim *holder)
@@ -150,9 +156,9 @@ struct str lock_explain(struct sched *s, const struct lock_claim *c)
     return c->remedy ? arena_strf(&s->step.scratch, "%s ('aurora %s' ends it)", text.p, c->remedy) : text;
 }
 
-struct str lock_forecast(struct sched *s, enum lock_scope scope, const struct api_job_key *key)
+struct str lock_forecast(struct sched *s, struct lock_claim newcomer)
 {
-    struct lock_claim newcomer = { .rank = LOCK_PLANNED, .scope = scope, .key = key, .since_ms = INT64_MAX };
+    newcomer.since_ms = INT64_MAX;
     const struct lock_claim *obstacle = lock_obstacle(s, &newcomer);
     if (!obstacle || obstacle->rank == LOCK_BACKGROUND || obstacle->scope == LOCK_DEPLOYMENT) return (struct str){ 0 };
     return lock_explain(s, obstacle);

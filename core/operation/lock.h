@@ -1,7 +1,7 @@
 /* The lock of an environment decides which work goes first. The command decides that, and health never does.
  *
- * Two claims *conflict* if one of them changes or dumps a job with data that is in service. Two that conflict never
- * hold the lock together. Of those:
+ * Two claims *conflict* if both change one application, or if one changes or dumps a job with data that is in service.
+ * Two that conflict never hold the lock together. Of those:
  *
  *   - background work gives way to everything;
  *   - a recovery ends any other kind of work, and begins when that has ended;
@@ -9,8 +9,7 @@
  *
  *     ABSENT ──lock_queue()──► QUEUED ──lock_take()──► HELD ──lock_drop()──► ABSENT
  *
- * Work that waits for a person or for room drops its claim. Nobody is woken: those that wait ask again. The releases of
- * one application take their turns in core/release.
+ * Work that waits for a person or for room drops its claim. Nobody is woken: those that wait ask again.
  *
  * The lock is not stored. Each owner stores when its work began, and makes its claim again under a new leader. */
 #ifndef AURORA_CORE_OPERATION_LOCK_H
@@ -42,6 +41,7 @@ struct lock_claim {
     enum lock_rank rank;
     enum lock_scope scope;
     const struct api_job_key *key; /* of the application or the job */
+    uint64_t application;          /* lock_application() of the one that it releases or restarts; 0: none */
     const char *noun;              /* "release 3" or "the move"; a message adds "of" and the key */
     const char *remedy;            /* the arguments with which `aurora` ends the work; NULL: it ends by itself soon */
     int64_t since_ms;              /* its place in the queue, on the wall clock */
@@ -55,6 +55,7 @@ struct lock_claim {
     struct lock_claim *prev, *next;
 };
 
+uint64_t lock_application(const struct api_job_key *application);
 /* The claim that keeps this one from the lock; NULL: none. `c` may be absent, as for a dry run. */
 const struct lock_claim *lock_obstacle(struct sched *s, const struct lock_claim *c);
 /* The same, but only a claim that holds the lock. */
@@ -75,8 +76,8 @@ const struct lock_claim *lock_claims(struct sched *s, const struct api_job_key *
 struct str lock_describe(struct sched *s, const struct lock_claim *c);
 /* The same for a claim that is in the way, with the command that ends it in parentheses. */
 struct str lock_explain(struct sched *s, const struct lock_claim *c);
-/* lock_explain() of the claim for which planned work would wait; unset: it would not. */
-struct str lock_forecast(struct sched *s, enum lock_scope scope, const struct api_job_key *key);
+/* lock_explain() of the claim for which this absent one would wait if it came now; unset: it would not. */
+struct str lock_forecast(struct sched *s, struct lock_claim newcomer);
 
 /* ---- claims that the lock owns, for work without an operation. A job has at most one of each use. ---- */
 

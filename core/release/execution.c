@@ -59,11 +59,6 @@ bool execution_has_begun(const struct execution *x)
     return false;
 }
 
-static bool only_waits(const struct sched *s, const struct execution *x)
-{
-    return x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
-}
-
 uint32_t executions_count(const struct sched *s)
 {
     uint32_t n = 0;
@@ -332,13 +327,13 @@ static bool review_waits(struct sched *s, struct execution *x)
     else if (!x->idle_since_ms)
         x->idle_since_ms = s->mono_ms;
 
-    const struct api_release *queued = only_waits(s, x) ? find_queued(s, x) : NULL;
-    if (only_waits(s, x)) lock_drop(s, &x->op.claim);
+    bool only_waits = x->idle_since_ms && s->mono_ms - x->idle_since_ms >= IDLE_MS;
+    const struct api_release *queued = only_waits ? find_queued(s, x) : NULL;
+    if (only_waits) lock_drop(s, &x->op.claim);
+    if (queued) give_way(s, x, queued->number);
 
     /* A job that was blocked may go on by itself. */
-    if (!only_waits(s, x) && x->op.claim.state == LOCK_ABSENT) (void)execution_has_lock(s, x);
-
-    if (queued) give_way(s, x, queued->number);
+    if (!only_waits && x->op.claim.state == LOCK_ABSENT) (void)execution_has_lock(s, x);
     return false;
 }
 

@@ -38,6 +38,7 @@ void execution_claim_lock(struct sched *s, struct execution *x)
     struct str application = job_key_text(r->application, &s->step.scratch);
     x->op.claim = (struct lock_claim){ .rank = r->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
                                        .key = x->op.record.application,
+                                       .application = lock_application(r->application),
                                        .noun = arena_strf(&x->op.arena, "release %d", r->number).p,
                                        .remedy = arena_strf(&x->op.arena, "app abort %s", application.p).p,
                                        .since_ms = r->created_ms };
@@ -73,6 +74,7 @@ void release_note_lock(struct command *c, const struct api_release *draft, const
     struct lock_claim claim = { .rank = draft->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
                                 .scope = scope_of(c->s, draft, request),
                                 .key = draft->application,
+                                .application = lock_application(draft->application),
                                 .since_ms = INT64_MAX };
     const struct lock_claim *obstacle = lock_obstacle(c->s, &claim);
     if (!obstacle || job_key_eq(obstacle->key, draft->application)) return;

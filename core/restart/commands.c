@@ -142,7 +142,8 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
 
     if (!restart_may_begin(c, args->job, &r)) return;
     assert(ids.n && ids.v);
-    struct str release = gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first));
+    struct str release =
+        gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first), GATE_RESTART);
     if (release.p && migration_awaits_itself(c, args->job)) return;
     if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
 

@@ -539,6 +539,14 @@ static void on_look(struct sched *s, struct sched_timer *timer)
         return;
     }
 
+    /* A restart that has not begun waits for the end of a release, also while that updates the job. */
+    if (j->active_update && !restart_running(j)->turns && gate_restart_awaits_lock(s, j)) {
+        enum { RELEASE_POLL_MS = 500 };
+        p->locked_ms = s->mono_ms;
+        pacer_look_within(s, p, RELEASE_POLL_MS);
+        return;
+    }
+
     struct api_job_restart *r = thrift_clone(&api_job_restart_desc, restart_running(j), &s->step.scratch);
     bool has_ended = give_way(s, j, r, !p->has_looked);
     p->has_looked = true;

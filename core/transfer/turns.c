@@ -54,12 +54,8 @@ bool transfer_displaces(const struct api_volume_transfer *api, const struct list
 struct str transfer_lock_forecast(struct sched *s, const struct transfer_order *order)
 {
     if (!needs_lock(s, order)) return (struct str){ 0 };
-    struct lock_claim claim = {
-        .rank = rank_of(order), .scope = scope_of(&order->api), .key = order->api.job, .since_ms = INT64_MAX
-    };
-    const struct lock_claim *obstacle = lock_obstacle(s, &claim);
-    if (!obstacle || obstacle->rank == LOCK_BACKGROUND || obstacle->scope == LOCK_DEPLOYMENT) return (struct str){ 0 };
-    return lock_explain(s, obstacle);
+    return lock_forecast(
+        s, (struct lock_claim){ .rank = rank_of(order), .scope = scope_of(&order->api), .key = order->api.job });
 }
 
 /* A rehearsal has none, since it gives way by itself. */

@@ -953,11 +953,12 @@ CASE(a_migration_without_room_ends_at_its_time_limit)
 CASE(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file)
 {
     struct api_job_key web = { STR("role"), STR("prod"), STR("web") };
+    struct lock_claim dump = { .rank = LOCK_PLANNED, .scope = LOCK_DUMP, .key = &web };
     run("web=1 other=1x79");
     start("web=2 migrate=2 other=1x79");
-    assert_non_null(lock_forecast(m->rig.s, LOCK_DUMP, &web).p);
+    assert_non_null(lock_forecast(m->rig.s, dump).p);
     small_run(m, MINUTE);
-    assert_null(lock_forecast(m->rig.s, LOCK_DUMP, &web).p);
+    assert_null(lock_forecast(m->rig.s, dump).p);
     assert_int_equal(run("other=1x78 migrate=3 web=3")->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(release(2)->replaced_by, 3);
     assert_null(problem());
@@ -993,6 +994,23 @@ CASE(canaries_that_wait_for_a_person_hold_up_no_later_release)
     with.options = "";
     assert_int_equal(run("web=3x2")->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(release(2)->replaced_by, 3);
+}
+
+CASE(a_restart_and_a_release_of_one_application_wait_in_order)
+{
+    run("migrate=1 web=1x2");
+    start("migrate=2 web=2x2");
+    run_until("migrate=2");
+    EXPECT_IN(small_call_on(m, "restartJob", "web"), "the restart waits for the end of release 2");
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_non_null(restart_running(job_named("web")));
+
+    start("migrate=3 web=3x2");
+    small_run(m, SECOND);
+    EXPECT_IN(release(3)->waiting_for.p, "the restart of role/prod/web");
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    assert_int_equal(job_named("web")->record->restarts[0].state, API_RESTART_STATE_COMPLETED);
+    assert_int_equal(job_named("web")->n_terminal, 6);
 }
 
 CASE(a_drain_waits_for_a_migration_and_says_so)
@@ -1331,6 +1349,7 @@ int main(void)
         TEST(a_service_becomes_a_cron_job_and_returns),
         TEST(a_migration_without_room_ends_at_its_time_limit),
         TEST(a_release_that_only_waits_blocks_neither_a_backup_nor_a_corrected_file),
+        TEST(a_restart_and_a_release_of_one_application_wait_in_order),
         TEST(a_drain_waits_for_a_migration_and_says_so),
         TEST(preemption_waits_ten_minutes_for_a_migration),
         TEST(force_runs_the_batch_jobs_and_restarts_the_services),
