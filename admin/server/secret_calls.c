@@ -24,7 +24,21 @@ static const char *value_of(const struct api_set_secret_args *args, struct str *
     return secret_value_of(arena_str(a, args->value.p ? args->value : args->bytes), ret, a);
 }
 
-static void encrypt_value(const struct secret_keys *keys, struct sched_event *ev, struct arena *a)
+static bool differs_from_stored(const struct secret_keys *keys, const struct store *store,
+                                const struct api_set_secret_args *args, struct str value, struct arena *a)
+{
+    const struct api_stored_secret *stored = store_secret(store, args->role, args->environment, args->name);
+    if (!stored) return false;
+
+    struct str old;
+    if (secret_decrypt(keys, stored, &old, a)) return true;
+
+    /* Compare digests, so that the time of the call says nothing about the stored value. */
+    return !str_eq(secret_digest(&keys->v[0], old, a), secret_digest(&keys->v[0], value, a));
+}
+
+static void encrypt_value(const struct secret_keys *keys, const struct store *store, struct sched_event *ev,
+                          struct arena *a)
 {
     const struct api_set_secret_args *sent = ev->command.args;
     struct api_set_secret_args *args = ARENA_NEW(a, struct api_set_secret_args);
@@ -42,6 +56,7 @@ static void encrypt_value(const struct secret_keys *keys, struct sched_event *ev
         secret_encrypt(&keys->v[0], value, secret, a);
         in->encrypted = secret;
         in->n_encrypted = 1;
+        if (ev->command.options.dry_run) in->differs = differs_from_stored(keys, store, args, value, a);
         hashed.bytes = secret_digest(&keys->v[0], value, a);
     }
     ev->command.secrets = in;
@@ -134,7 +149,7 @@ void secret_calls_prepare(const struct app *a, struct sched_event *ev, struct ar
 {
     const struct secret_keys *keys = &a->settings->secret_keys;
     enum api_method method = method_id(ev->command.method);
-    if (method == API_METHOD_SET_SECRET) encrypt_value(keys, ev, scratch);
+    if (method == API_METHOD_SET_SECRET) encrypt_value(keys, sched_store(a->sched), ev, scratch);
     if (method == API_METHOD_LIST_SECRETS) ev->command.secrets = input_new(keys, scratch);
     if (method == API_METHOD_COPY_SECRETS) encrypt_copies(keys, sched_store(a->sched), ev, scratch);
     if (method == API_METHOD_REENCRYPT_SECRETS) encrypt_next_batch(keys, sched_store(a->sched), ev, scratch);

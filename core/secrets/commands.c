@@ -105,6 +105,14 @@ static void warn_of_hiding_environments(struct command *c, struct str role, stru
     buf_release(&list);
 }
 
+static void respond_with_comparison(struct command *c, const struct secret_input *in)
+{
+    struct api_secrets_result *r = ARENA_NEW(c->a, struct api_secrets_result);
+    r->has_secrets = true;
+    THRIFT_SET(r, replaces_other_value, in->differs);
+    command_result(c)->secrets_result = r;
+}
+
 void cmd_set_secret(struct command *c)
 {
     const struct api_set_secret_args *args = c->args;
@@ -122,6 +130,7 @@ void cmd_set_secret(struct command *c)
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
+    if (c->is_dry) respond_with_comparison(c, in);
     if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) return;
 
     store_value(c, (struct api_stored_secret){ .role = args->role,

@@ -395,26 +395,25 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
     return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
 }
 
-static enum status read_verdict(struct http_exchange *x)
+static enum status read_verdict(struct http_exchange *x, struct api_response *r)
 {
-    struct api_response r = { 0 };
     if (is_forbidden(x)) return forbidden(x);
-    int err = json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, &r, &client.arena, 0, NULL);
+    int err = json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, r, &client.arena, 0, NULL);
     if (!x->status || err) return fail(STATUS_NETWORK, "The scheduler cannot do a dry run at the moment.");
-    return rpc_check(&r);
+    return rpc_check(r);
 }
 
-static enum status read_warnings(struct http_exchange *x)
+static enum status read_warnings(struct http_exchange *x, struct api_response *r)
 {
-    struct api_response r = { 0 };
-    if (!json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, &r, &client.arena, 0, NULL))
-        take_warnings(&r);
+    if (!json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, r, &client.arena, 0, NULL))
+        take_warnings(r);
     return STATUS_OK;
 }
 
 /* Not on /api, where a Java scheduler would ignore ?dryRun and carry the call out. */
 static enum status dry_run(struct cluster *c, enum api_method method, const void *args,
-                           enum status (*read_response)(struct http_exchange *x))
+                           enum status (*read_response)(struct http_exchange *x, struct api_response *r),
+                           struct api_response *ret)
 {
     const struct tmethod *m = &api_methods[method];
     struct buf methods = { 0 }, body = { 0 };
@@ -428,7 +427,7 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
                                .body = { buf_cstr(&body), (uint32_t)body.len },
                                .content_type = "application/json" };
     http_run(&x);
-    st = read_response(&x);
+    st = read_response(&x, ret);
     http_release(&x);
     buf_release(&body);
     return st;
@@ -436,12 +435,18 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
 
 enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
 {
-    return dry_run(c, method, args, read_verdict);
+    return rpc_try_for_result(c, method, args, &(struct api_response){ 0 });
+}
+
+enum status rpc_try_for_result(struct cluster *c, enum api_method method, const void *args, struct api_response *ret)
+{
+    *ret = (struct api_response){ 0 };
+    return dry_run(c, method, args, read_verdict, ret);
 }
 
 void rpc_preview(struct cluster *c, enum api_method method, const void *args)
 {
-    (void)dry_run(c, method, args, read_warnings);
+    (void)dry_run(c, method, args, read_warnings, &(struct api_response){ 0 });
 }
 
 enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg)

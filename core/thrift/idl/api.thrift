@@ -1148,6 +1148,8 @@ struct SecretsResult {
   2: optional string keyId
   /** Those that restoreSecret can bring back. Unset if there are none. */
   3: optional list<SecretSummary> deleted
+  /** Only from a dry run of setSecret: whether it would replace a stored value that differs, or cannot be read. */
+  4: optional bool replacesOtherValue
 }
 
 struct ReencryptSecretsResult {
