@@ -19,7 +19,7 @@ enum {
 
 struct yaml_place {
     uint32_t offset; /* in the JSON */
-    bool is_aliased;
+    bool is_aliased, is_plain;
     uint8_t tag;
     struct text_location where;
 };
@@ -221,7 +221,7 @@ static struct value *read_documents(struct translation *t)
         if (!document) return NULL;
         if (document->is_plain && !document->text.n) continue;
         last = document;
-        n++;
+        t->r->n_documents = ++n;
         for (*tail = document->kind == LIST ? document->first : document; *tail;) tail = &(*tail)->next;
     }
     return NULL;
@@ -245,7 +245,8 @@ static bool spend(struct translation *t, const struct value *v, unsigned depth)
 static void note_place(struct translation *t, const struct value *v)
 {
     ARRAY_GROW(t->places, t->n_places + 1, t->cap_places);
-    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->is_aliased, target_of(v)->tag, v->where };
+    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->is_aliased, target_of(v)->is_plain,
+                                                    target_of(v)->tag, v->where };
 }
 
 static bool write_value(struct translation *t, const struct value *v, unsigned depth);
@@ -451,6 +452,11 @@ struct text_location json_text_locate(const struct json_text *t, struct text_cur
 unsigned json_text_tag(const struct json_text *t, const char *at)
 {
     return t->places ? t->places[place_at(t, at)].tag : 0;
+}
+
+bool json_text_is_plain(const struct json_text *t, const char *at)
+{
+    return t->places && t->places[place_at(t, at)].is_plain;
 }
 
 bool json_text_is_aliased(const struct json_text *t, struct str part)

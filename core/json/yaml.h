@@ -31,6 +31,7 @@ struct yaml_reader {
     /* Optional. */
     struct str (*rewrite)(struct str key_or_value, void *arg);
     void *rewrite_arg;
+    uint32_t n_documents; /* a result: those that are not empty */
     struct text_location error_at;
     struct str error;
 };
@@ -43,6 +44,8 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
 struct text_location json_text_locate(const struct json_text *t, struct text_cursor *cursor, const char *at);
 /* 1 + the index in yaml_reader.tags of the tag of the value at this address, or 0. */
 unsigned json_text_tag(const struct json_text *t, const char *at);
+/* Whether the value at this address was written without quotes, block or !!str. */
+bool json_text_is_plain(const struct json_text *t, const char *at);
 /* Whether an alias refers to this part of t->json, or to a value within it. */
 bool json_text_is_aliased(const struct json_text *t, struct str part);
 
