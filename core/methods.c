@@ -127,7 +127,7 @@ const struct method method_table[] = {
             .run = cmd_delete_data),
     WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live shared copyId", .excludes_java = true,
            .run = cmd_export_data),
-    WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description shared", .excludes_java = true,
+    WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description shared foreignDump preset", .excludes_java = true,
            .run = cmd_import_volume),
     WRITES(MOVE_VOLUME, .job = "job", .optional = "host", .excludes_java = true, .run = cmd_move_volume),
     WRITES(USE_VOLUME, .job = "job", .optional = "stop force shared", .excludes_java = true, .run = cmd_use_volume),

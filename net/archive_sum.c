@@ -174,7 +174,7 @@ enum archive_verdict archive_sum_verdict(const struct archive_sum *s)
 const char *archive_verdict_problem(enum archive_verdict verdict)
 {
     static const char *const problems[] = {
-        [ARCHIVE_SUM_NOT_TAR] = "the input is empty, truncated or no tar archive; decompress a compressed one",
+        [ARCHIVE_SUM_NOT_TAR] = "the input is empty, truncated, or neither tar nor a UTF-8 dump; decompress it first",
         [ARCHIVE_SUM_CONVERTED] = "the dump has CRLF line endings or is UTF-16; save it with LF, and as UTF-8",
         [ARCHIVE_SUM_NO_END] = "the archive is truncated, or its end was overwritten or appended to",
         [ARCHIVE_SUM_DIFFERS] = "the archive is corrupt, or was changed after its export: its checksum differs",

@@ -29,13 +29,19 @@ static void interrupt_each_second(bool on)
     (void)setitimer(ITIMER_REAL, &(struct itimerval){ .it_interval.tv_sec = on, .it_value.tv_sec = on }, NULL);
 }
 
+static ssize_t read_some(const struct relay_end *e, int fd, uint8_t *bytes, size_t n)
+{
+    return e->read ? e->read(e->source, bytes, n) : read(fd, bytes, n);
+}
+
 /* Reads (POLLIN) or writes (POLLOUT) up to n bytes, for about a second at most. Returns how many. */
 static size_t move_bytes(struct relay_end *e, int fd, short direction, uint8_t *bytes, size_t n, bool *ret_eof)
 {
     size_t done = 0;
     interrupt_each_second(true);
     while (done < n && !is_request_due && !e->file_errno && !*ret_eof) {
-        ssize_t moved = direction == POLLIN ? read(fd, bytes + done, n - done) : write(fd, bytes + done, n - done);
+        ssize_t moved =
+            direction == POLLIN ? read_some(e, fd, bytes + done, n - done) : write(fd, bytes + done, n - done);
         if (moved > 0)
             done += (size_t)moved;
         else if (moved == 0)

@@ -5,6 +5,8 @@
 
 #include "core/base/buf.h"
 
+#include <sys/types.h>
+
 #define RELAY_CLIENT_ROUTE "/api/v1/transfer"
 #define RELAY_TASK_ROUTE "/tasktransfer"
 /* A task sends both: what its launch has given it, and a random string. */
@@ -19,6 +21,9 @@ struct relay_end {
     long (*post)(const char *parameters, struct str body, struct buf *response, void *arg);
     void *arg;
     int64_t expected_bytes; /* 0: unknown */
+    /* Optional, for a sender: takes the place of read(2) on its file descriptor. */
+    ssize_t (*read)(void *source, void *bytes, size_t n);
+    void *source;
 
     int64_t bytes;
     uint64_t sum;

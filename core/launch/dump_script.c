@@ -103,6 +103,8 @@ static struct buf begin_loader_script(const struct launch_plan *plan, const stru
 {
     struct buf script = begin_script(plan, dump);
     buf_adds(&script, SCRIPT_DUMP_LOAD);
+    if (dump->kind == API_DUMP_KIND_POSTGRES) buf_adds(&script, SCRIPT_DUMP_FOREIGN_POSTGRES);
+    if (dump->kind == API_DUMP_KIND_MYSQL) buf_adds(&script, SCRIPT_DUMP_FOREIGN_MYSQL);
     if (dump->kind == API_DUMP_KIND_COMMANDS) {
         buf_addf(&script, "aurora_original_kb=%lld\n", (long long)(options.original_bytes >> 10));
         add_shell_word(&script, "aurora_directories=", options.directories.p ? options.directories : STR(""));

@@ -12,6 +12,10 @@
 #define DUMP_NO_SPACE "the agent's disk has too little free space"
 /* Likewise, of a loader with less memory than its job, if the kernel has killed one of its processes. */
 #define DUMP_NO_MEMORY "a process was killed for memory"
+/* A foreign dump is one that another program has written. In the frame of a dump (net/dump_frame.h), it follows one of
+ * these lines. They are no valid SQL, so a loader that does not know them fails. */
+#define DUMP_FOREIGN_SQL "aurora foreign dump: sql\n"
+#define DUMP_FOREIGN_ARCHIVE "aurora foreign dump: pg_restore\n"
 /* On the volume, from a load until its check. */
 #define DUMP_NOTES_FILE ".aurora-loaded"
 /* In a sender's last report, this precedes loader_options.directories. */

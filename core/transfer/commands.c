@@ -1,6 +1,7 @@
 /* The calls that begin or abort a transfer. */
 #include "core/jobs/checks.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_backup.h"
 #include "core/operation/migrations.h"
 #include "core/transfer/transfer_impl.h"
 
@@ -160,9 +161,32 @@ void cmd_export_volume(struct command *c)
     (void)transfer_start_for(c, &r, NULL);
 }
 
+/* Only a preset knows how to load what pg_dump or mysqldump has written. */
+static bool takes_foreign_dump(struct command *c, const struct api_import_volume_args *args)
+{
+    if (args->shared)
+        return REJECT(c, "The input is the dump of a database, and a shared directory needs a tar archive.");
+    if (!instance_ok(c, args->job, transfer_instance_of(args->instance, false))) return false;
+
+    const char *job = job_key_text(args->job, c->a).p;
+    const struct api_task_config *task = transfer_next_config(c->s, args->job, args->instance);
+    if (!task || args->description)
+        return REJECT(c, "A dump is loaded by a deployed job with \"data\". Run %s first, and give no --job-file.",
+                      job);
+
+    const char *wanted = "postgres or mysql";
+    if (args->has_preset) wanted = args->preset == API_DUMP_KIND_POSTGRES ? "postgres" : "mysql";
+    const struct api_dump_method *dump = task_dump_method(task, c->a);
+    if (!dump || dump->kind == API_DUMP_KIND_COMMANDS || (args->has_preset && dump->kind != args->preset))
+        return REJECT(c, "The input is a dump, which %s can load only if its \"data.backup.dump\" is %s.", job, wanted);
+    return true;
+}
+
 void cmd_import_volume(struct command *c)
 {
     const struct api_import_volume_args *args = c->args;
+    if (args->foreign_dump && !takes_foreign_dump(c, args)) return;
+
     struct transfer_request r = { .kind = API_TRANSFER_KIND_IMPORT,
                                   .job = args->job,
                                   .instance = transfer_instance_of(args->instance, args->shared),

@@ -82,15 +82,14 @@ class PlainTest(DumpCase):
             select n from prices for system_time all order by n""")
 
 
-class MysqlTest(DumpCase):
+class MysqlCase(DumpCase):
     """Debian has no MySQL. TEST_MYSQL_BIN names the directory of mysqld, mysql, mysqladmin and mysqldump."""
 
     def mysql(self, statements: str, password: str = PASSWORD) -> str:
         client = f"MYSQL_PWD={password} {MYSQL_BIN}/mysql --no-defaults -h 127.0.0.1 -u root shop"
         return str(self.shell(f"{client} -NBe {shlex.quote(statements)}").stdout)
 
-    @unittest.skipUnless(MYSQL_BIN, "TEST_MYSQL_BIN is not set")
-    def test_settings_stale_grants_and_passwords(self) -> None:
+    def deploy_mysql(self, **variables: str) -> None:
         # The preset prefers the programs of MariaDB, so its PATH must not have those.
         tools = Path(self.c.dir, "tools")
         tools.mkdir()
@@ -98,8 +97,14 @@ class MysqlTest(DumpCase):
             if not program.match("/usr/bin/m[ay][rs][iq]*"):
                 (tools / program.name).symlink_to(program)
         self.c.start()
-        job: Job = numbered_rows.jobs(NOT_DUE)["maria"] | {"command": MYSQL, "env": {"PATH": str(tools)}, "ram": 1000}
-        self.aurora("job run @db", job | {"data": backup("mysql", size=500)})
+        job: Job = numbered_rows.jobs(NOT_DUE)["maria"] | {"command": MYSQL, "ram": 1000}
+        self.aurora("job run @db", job | {"env": {"PATH": str(tools), **variables}, "data": backup("mysql", size=500)})
+
+
+class MysqlTest(MysqlCase):
+    @unittest.skipUnless(MYSQL_BIN, "TEST_MYSQL_BIN is not set")
+    def test_settings_stale_grants_and_passwords(self) -> None:
+        self.deploy_mysql()
         self.mysql("""set persist max_connections = 77, long_query_time = 1.5, time_zone = '+02:00',
                 init_connect = "set @a = 'b';\nset @b = 1", sql_mode = 'NO_BACKSLASH_ESCAPES,ANSI_QUOTES',
                 slow_query_log_file = 'slow.log', event_scheduler = off;

@@ -1,5 +1,6 @@
 """Exports, imports and moves of volumes, from outside."""
 import contextlib
+import bz2
 import gzip
 import json
 import os
@@ -126,7 +127,8 @@ class CopiesTest(TransferCase):
         link = {"type": tarfile.SYMTYPE, "linkname": str(outside)}
 
         for data, message in (
-                (b"", "empty"), (bytes(10240), "empty"), (gzip.compress(good), "decompress"),
+                (b"", "empty"), (bytes(10240), "empty"), (gzip.compress(good)[:-4], "gzip data is truncated"),
+                (gzip.compress(good)[:-8] + bytes(8), "gzip data is damaged"), (bz2.compress(good), "decompress"),
                 *((good[:n], "truncated") for n in (700, 1024, 1100, 2048)),
                 (good[:1024] + bytes(512) + good[1536:], "corrupt"), (good + good, "corrupt"),
                 (archive(("big", bytes(2 << 20))), 'raise "data.size"'),

@@ -163,7 +163,7 @@ def add_postgres(engine: Engine, name: str, extension: Path | None = None) -> No
     """With psql and Perl, as the original has. The tag decides only where the data is, which has changed in 18."""
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
     programs = ("postgres", "initdb", "psql", "pg_ctl", "pg_isready", "pg_dump", "pg_dumpall", "vacuumdb",
-                "pg_basebackup")
+                "pg_basebackup", "pg_restore")
     paths = [home / "bin" / program for program in programs]
     paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
     paths += [home / "lib/utf8_and_iso8859_1.so", Path("/usr/share/zoneinfo/UTC")]

@@ -207,16 +207,31 @@ static long post(const char *parameters, struct str body, struct buf *response, 
     return x.status;
 }
 
-void transfer_watch_relay(struct transfer_watch *w, int fd, const char *file_name, int64_t expected_bytes)
+/* `problem` is that of the file's content, or NULL. */
+static void end_relay(struct relay_end *e, bool is_whole, const char *file_name, const char *problem)
 {
-    struct relay_end e = { .post = post, .arg = w, .expected_bytes = expected_bytes };
-    bool sends = transfer_side_is_client(&w->transfer, SIDE_SENDER);
-    bool ok = (sends ? relay_send(&e, fd) : relay_receive(&e, fd)) && relay_finish(&e, 0, "");
+    bool ok = is_whole && relay_finish(e, 0, "");
 
     struct arena *a = &client.arena;
-    if (e.file_errno)
-        relay_fail(&e, arena_strf(a, "%s: %s", file_name, strerror(e.file_errno)).p);
+    if (e->file_errno)
+        relay_fail(e, arena_strf(a, "%s: %s", file_name, problem ? problem : strerror(e->file_errno)).p);
     else if (!ok)
-        relay_fail(&e, arena_strf(a, "a request of the client has failed (%s)", buf_cstr(&e.response)).p);
-    buf_release(&e.response);
+        relay_fail(e, arena_strf(a, "a request of the client has failed (%s)", buf_cstr(&e->response)).p);
+    buf_release(&e->response);
+}
+
+void transfer_watch_receive(struct transfer_watch *w, int fd, const char *file_name)
+{
+    struct relay_end e = { .post = post, .arg = w };
+    end_relay(&e, relay_receive(&e, fd), file_name, NULL);
+}
+
+void transfer_watch_send(struct transfer_watch *w, struct import_input *in, const char *file_name,
+                         int64_t expected_bytes)
+{
+    struct relay_end e = {
+        .post = post, .arg = w, .expected_bytes = expected_bytes, .read = import_input_read, .source = in
+    };
+    bool is_whole = relay_send(&e, in->fd);
+    end_relay(&e, is_whole, file_name, in->problem);
 }

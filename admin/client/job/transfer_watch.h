@@ -2,6 +2,7 @@
 #ifndef AURORA_ADMIN_CLIENT_JOB_TRANSFER_WATCH_H
 #define AURORA_ADMIN_CLIENT_JOB_TRANSFER_WATCH_H
 
+#include "admin/client/job/import_input.h"
 #include "admin/client/lib/tasks.h"
 
 struct transfer_watch {
@@ -18,8 +19,10 @@ struct transfer_watch {
 
 /* Makes the call that begins it. From then on, SIGINT and SIGTERM abort it. */
 enum status transfer_watch_begin(struct transfer_watch *w, enum api_method method, const void *args);
-/* Moves the archive of an export or an import. transfer_watch_end() reports a failure. */
-void transfer_watch_relay(struct transfer_watch *w, int fd, const char *file_name, int64_t expected_bytes);
+/* These move the archive of an export or an import. transfer_watch_end() reports a failure. */
+void transfer_watch_receive(struct transfer_watch *w, int fd, const char *file_name);
+void transfer_watch_send(struct transfer_watch *w, struct import_input *in, const char *file_name,
+                         int64_t expected_bytes);
 /* Waits until it has ended. Prints why it has failed. */
 enum status transfer_watch_end(struct transfer_watch *w);
 

@@ -84,7 +84,7 @@ static enum status export_volume(void)
 
     st = transfer_watch_begin(&watch, API_METHOD_EXPORT_VOLUME, &args);
     if (!st) {
-        transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard output" : o.file, 0);
+        transfer_watch_receive(&watch, fd, uses_standard_stream() ? "standard output" : o.file);
         st = transfer_watch_end(&watch);
     }
     if (st) {
@@ -128,6 +128,32 @@ const struct verb volume_export = {
 
 /* ---- import ---- */
 
+static void describe_foreign_dump(const struct foreign_format *format, struct api_import_volume_args *args)
+{
+    THRIFT_SET(args, foreign_dump, true);
+    if (format->dialect == DIALECT_POSTGRES) THRIFT_SET(args, preset, API_DUMP_KIND_POSTGRES);
+    if (format->dialect == DIALECT_MYSQL) THRIFT_SET(args, preset, API_DUMP_KIND_MYSQL);
+    if (format->dialect == DIALECT_ANY)
+        warn(
+            "The input is taken for SQL. Neither pg_dump nor mysqldump has marked its end, so check that it is whole.");
+}
+
+static enum status send_input(struct import_input *in, int fd, int64_t file_bytes, struct api_import_volume_args *args)
+{
+    const char *name = uses_standard_stream() ? "standard input" : o.file;
+    if (!import_input_open(in, fd))
+        return fail(STATUS_FAILED, "Cannot read %s: %s.", name, in->problem ? in->problem : strerror(errno));
+    if (in->foreign) describe_foreign_dump(in->foreign, args);
+
+    enum status st = transfer_watch_begin(&watch, API_METHOD_IMPORT_VOLUME, args);
+    if (st) return st;
+
+    /* The size of a compressed file is only a lower bound. */
+    bool has_better_size = o.size_mb && (in->is_gzip || !file_bytes);
+    transfer_watch_send(&watch, in, name, has_better_size ? (int64_t)o.size_mb << 20 : file_bytes);
+    return target_await_switch(&watch);
+}
+
 static enum status import_volume(void)
 {
     enum status st = target_find(&volume_import, &watch);
@@ -150,20 +176,22 @@ static enum status import_volume(void)
     TARGET_SET(&args, &watch);
     THRIFT_SET(&args, stop, o.stop);
     st = target_confirm(&volume_import, &watch, o.yes, "Use the archive in place of the present data of");
-    if (!st) st = transfer_watch_begin(&watch, API_METHOD_IMPORT_VOLUME, &args);
     if (st) return st;
-    int64_t bytes = file.st_size ? file.st_size : (int64_t)o.size_mb << 20;
-    transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard input" : o.file, bytes);
-    return target_await_switch(&watch);
+
+    struct import_input *in = ARENA_NEW(&client.arena, struct import_input);
+    st = send_input(in, fd, file.st_size, &args);
+    import_input_release(in);
+    return st;
 }
 
 static const struct option import_options[] = {
     INSTANCE_ARGUMENT,
-    ARGUMENT("FILE", parse_text, &o.file, "an uncompressed tar archive, or a dump; '-' is standard input"),
+    ARGUMENT("FILE", parse_text, &o.file, "a tar archive or a dump, also with gzip; '-' is standard input"),
     SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
-    VALUE("size", 0, "MB", parse_count, &o.size_mb, "the size of what a pipe brings, so that the volume fits it"),
+    VALUE("size", 0, "MB", parse_count, &o.size_mb,
+          "the size of what a pipe or gzip brings, so that the volume fits it"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
     GROUP(jobfile_options),
     OPTIONS_END,
@@ -173,7 +201,8 @@ const struct verb volume_import = {
     .name = "import",
     .summary = "Give an instance a new volume from a tar archive or a dump",
     .description = "The present volume stays as a spare; if it is in use, --stop is required. A truncated archive "
-                   "changes nothing.",
+                   "changes nothing. A job with a preset of data.backup.dump also loads plain SQL, as from pg_dump or "
+                   "mysqldump, and pg_dump -Fc.",
     .options = import_options,
     .run = import_volume,
 };

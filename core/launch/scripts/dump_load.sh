@@ -40,6 +40,15 @@ aurora_run_load() {
     if read -r aurora_line || [ -n "$aurora_line" ]; then aurora_fail "it has not read the whole dump"; fi
 }
 
+# For a preset: keeps a foreign dump in the server's directory $1, as aurora_spool, since it must be read twice.
+aurora_spool_dump() {
+    aurora_spool=${1%/}/.aurora-dump
+    (umask 077 && cat >"$aurora_spool") || exit
+
+    # A dump may have any encoding, and binary data.
+    export LC_ALL=C
+}
+
 # For a preset, after its load: notes what aurora_list prints, in the server's directory $1.
 aurora_note_tables() {
     aurora_list >"$1/.aurora-loaded"

@@ -283,6 +283,26 @@ aurora_load_settings() {
     done
 }
 
+# Runs the statements of standard input, with these options of the client.
+# shellcheck disable=SC2120 # dump_foreign_mysql.sh passes some
+aurora_execute() {
+    # The client would also print the statement that has failed, with its data.
+    aurora_output=$(aurora_sql "$@" 2>&1) || aurora_fail "$(printf '%s\n' "$aurora_output" | tail -n 1)"
+    printf '%s\n' "$aurora_output" | sed -n "s/^$aurora_warning//p"
+}
+
+# Loads what aurora_save has written. Its first line is in aurora_line.
+aurora_load_saved() {
+    aurora_read_settings
+    aurora_end=
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_end=$(aurora_adapt_accounts)
+    aurora_others=$({ printf '%s\n' "$aurora_next" && cat && printf '%s\n' "$aurora_end"; } | aurora_execute) || exit
+
+    [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
+    [ "$aurora_line" != "$aurora_whole" ] || aurora_notes=$(aurora_adapt_user) || exit
+    [ -z "$aurora_others" ] || aurora_notes="${aurora_notes:+$aurora_notes; }$aurora_others"
+}
+
 # shellcheck disable=SC2031 # it keeps its own login
 aurora_load() {
     aurora_given=${MYSQL_PWD-}
@@ -292,7 +312,6 @@ aurora_load() {
     aurora_database=$(aurora_setting MARIADB_DATABASE MYSQL_DATABASE)
     aurora_has_database "$aurora_database" || aurora_database=
     read -r aurora_line
-    aurora_read_settings
     [ "$aurora_line" != "$aurora_whole" ] || aurora_clear
 
     # The server stops after the load. Until then it takes rows of any size, and runs no event on half of the data.
@@ -302,18 +321,11 @@ aurora_load() {
         aurora_session=', sql_log_bin = 0'
     fi
 
-    aurora_end=
-    [ "$aurora_line" != "$aurora_whole" ] || aurora_end=$(aurora_adapt_accounts)
-
-    # The client would also print the statement that has failed, with its data.
-    aurora_output=$({ printf '%s\n' "$aurora_next" && cat && printf '%s\n' "$aurora_end"; } | aurora_sql 2>&1) ||
-        aurora_fail "$(printf '%s\n' "$aurora_output" | tail -n 1)"
-
-    [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
-    aurora_notes=
-    [ "$aurora_line" != "$aurora_whole" ] || aurora_notes=$(aurora_adapt_user) || exit
-    aurora_others=$(printf '%s\n' "$aurora_output" | sed -n "s/^$aurora_warning//p")
-    [ -z "$aurora_others" ] || aurora_notes="${aurora_notes:+$aurora_notes; }$aurora_others"
+    aurora_notes='' aurora_settings=''
+    case $aurora_line in
+    'aurora foreign dump: '*) aurora_load_foreign ;;
+    *) aurora_load_saved ;;
+    esac
     aurora_omitted=$(aurora_load_settings)
 
     # After the restart, a generated password is unknown. So the list is that of the account which will check it.

@@ -85,10 +85,12 @@ aurora_clear() {
 # Passes the dump on, without the statements that must fail for the role $1, which loads it, and for the first role $2.
 # So every other error can end the load. $1 keeps its present password. $3: the oid of the database postgres.
 aurora_adapt() {
-    aurora_last=
+    aurora_last='' aurora_is_clean=''
     while :; do
         case $aurora_line in
-        "DROP ROLE IF EXISTS "* | "CREATE ROLE $1;" | "CREATE ROLE $2;") ;;
+        "DROP DATABASE template1;" | "DROP DATABASE IF EXISTS template1;")
+            aurora_is_clean=yes && printf '%s\n' "$aurora_line" ;;
+        "DROP DATABASE "* | "DROP ROLE "* | "CREATE ROLE $1;" | "CREATE ROLE $2;") ;;
         "ALTER ROLE $1 WITH "*) aurora_last=$aurora_line ;;
         *) printf '%s\n' "$aurora_line" ;;
         esac
@@ -96,8 +98,8 @@ aurora_adapt() {
         IFS= read -r aurora_line || break
     done
 
-    # psql has left the database postgres, which the dump drops later, if it has one.
-    case $aurora_line in '\connect template1') aurora_close "datname = 'postgres'" ;; esac
+    # psql has left the database postgres, which a dump of --clean drops later, if it has one.
+    case $aurora_is_clean$aurora_line in 'yes\connect template1') aurora_close "datname = 'postgres'" ;; esac
     cat || echo 'the dump is cut off;'
 
     [ -z "$PGPASSWORD" ] || case $aurora_last in *" PASSWORD '"*)
@@ -119,6 +121,7 @@ aurora_read_settings() {
 
 # Prints the names of the settings that it leaves out: those that this version rejects, and those that name files or
 # other servers. The new volume lacks such files, and staging must not write to production's archive.
+# shellcheck disable=SC2030 # its aurora_line is its own
 aurora_load_settings() {
     printf %s "$aurora_settings" | while IFS= read -r aurora_line; do
         case ${aurora_line%% *} in
@@ -165,27 +168,37 @@ aurora_check() {
     aurora_check_tables "${aurora_lock%/*}"
 }
 
-aurora_load() {
-    aurora_connect 600
-    aurora_database=$(aurora_setting POSTGRES_DB POSTGRES_USER)
-    aurora_has_database "$aurora_database" || aurora_database=
+# Replaces all databases and roles by those of pg_dumpall. Its first line is in aurora_line.
+aurora_load_cluster() {
     aurora_own=$(aurora_psql -d template1 -c 'select quote_ident(current_user)' </dev/null) || exit
     aurora_first=$(aurora_psql -d template1 -c 'select 10::regrole' </dev/null) || exit
     aurora_clear || exit
     aurora_oid=$(aurora_psql -d template1 -c "select oid from pg_database where datname = 'postgres'" </dev/null) || exit
-    export PGOPTIONS='-c default_transaction_read_only=off'
-    aurora_read_settings
     aurora_adapt "$aurora_own" "$aurora_first" "$aurora_oid" | aurora_psql -d postgres >/dev/null || exit
     [ -z "$aurora_database" ] || aurora_require_database "$aurora_database"
+
+    aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
+        from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
+    aurora_notes=${aurora_others:+these accounts have the passwords of the copy: $aurora_others}
+}
+
+# shellcheck disable=SC2031 # aurora_read_settings sets aurora_line
+aurora_load() {
+    aurora_connect 600
+    aurora_database=$(aurora_setting POSTGRES_DB POSTGRES_USER)
+    aurora_has_database "$aurora_database" || aurora_database=
+    export PGOPTIONS='-c default_transaction_read_only=off'
+    aurora_read_settings
+    case $aurora_line in
+    'aurora foreign dump: '*) aurora_load_foreign "${aurora_line##* }" ;;
+    *) aurora_load_cluster ;;
+    esac
     aurora_note_tables "${aurora_lock%/*}" </dev/null || exit
 
     # A dump has no statistics, without which the first queries would be slow. Autovacuum makes up for a failure.
     vacuumdb -w --all --analyze-only </dev/null 2>/dev/null || :
 
-    aurora_others=$(aurora_psql -d template1 -c "select left(string_agg(rolname, ', ' order by rolname), 90)
-        from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user" </dev/null 2>/dev/null)
     aurora_omitted=$(aurora_load_settings)
-    aurora_notes=${aurora_others:+these accounts have the passwords of the copy: $aurora_others}
     [ -z "$aurora_omitted" ] || aurora_notes="${aurora_notes:+$aurora_notes; }these settings are left out:$aurora_omitted"
     [ -z "$aurora_notes" ] || printf '%s%.250s\n' "$aurora_warning" "$aurora_notes" >&2
 }

@@ -2900,8 +2900,8 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. With copyId, it sends that off-site copy, and the job need not exist. */
   Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared, 7: string copyId)
-  /** Begins to fill a new volume for the instance from /api/v1/transfer. A job that does not exist yet needs `description`. */
-  Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description, 5: bool shared)
+  /** Begins to fill a new volume for the instance from /api/v1/transfer. A job that does not exist yet needs `description`. With foreignDump, the job must have a preset of data.backup.dump: `preset`, if that is set. */
+  Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description, 5: bool shared, 6: bool foreignDump, 7: DumpKind preset)
   /** Begins to copy the instance's volume to the host, or to any other, and to restart the instance there. */
   Response moveVolume(1: JobKey job, 2: i32 instance, 3: string host)
   /** Begins to give the instance this one of its volumes. An incomplete one needs `force`. */
