@@ -15,13 +15,14 @@ from one_server import SERVER, ServerTest
 from production import Docker, enable_docker, feed
 from task_client import DEADLINE_S, TaskClientTest
 from test_containers import get
+from test_docs import steps
 from tiers import in_ci
 from tree import ROOT
 from trial import Trial
 
 TIER = "full"
 
-GUIDE = Path(ROOT, "docs/compose.md").read_text(encoding="utf-8")
+GUIDE = "docs/compose.md"
 JOBS = ("db", "redis", "app", "web")
 
 
@@ -102,11 +103,21 @@ class Example(TaskClientTest):
 
 
 class Guide(ServerTest):
-    def test_two_projects_share_a_server(self):
+    # The machine has no Compose. This runs a command in the container that stands for the old project's database.
+    COMPOSE = """docker() {
+        case $1/$2 in
+        compose/stop) ;;
+        compose/exec) command docker exec -i "shop-$4" "${@:5}" ;;
+        *) command docker "$@" ;;
+        esac
+    }"""
+
+    def setUp(self):
         self.server = self.enterContext(Machines()).add("server", SERVER)
-        self.server.run("ln -s / /host && useradd -m ops")
+        self.server.run("ln -s / /host && useradd -m -G docker ops")
         install_build(self.server)
         enable_docker(self.server)
+        official_images.add_nginx(Docker(self.server), "nginx:1.27")
         official_images.add_postgres(Docker(self.server), "postgres:17")
         official_images.add_redis(Docker(self.server), "redis:7")
         example = subprocess.check_output(["tar", "-C", f"{ROOT}/docs/examples/compose", "-c", "."])
@@ -116,13 +127,35 @@ class Guide(ServerTest):
         self.server.run("""echo 'LOCAL_FLAGS="--agent-resources=mem:1024;disk:20000;ports:[31000-32000]"' \\
             >>/etc/default/aurora-local && SUDO_USER=ops aurora-setup init""")
 
-        typed = re.search(r"```console\n(.*?)\n```", GUIDE, re.S)[1].replace("$ ", "")
-        for role in "shop", "blog":
-            self.save(".env", f"DB_PASSWORD=sesame-of-{role}")
-            *commands, shown = typed.replace("shop", role).split("\n")
-            self.assertIn(shown, self.type(" && ".join(commands)))
-            page = self.type(f"curl -sSk --connect-to ::{SERVER}: https://{role}.example.com/visit")
-            self.assertEqual(page, "PostgreSQL: 1, Redis: 1\n")
+    def follow(self, block):
+        for command in block:
+            self.assertRegex(self.type(f"{self.COMPOSE}; {command.text}"), f"(?s){command.shape()}")
+
+    def visit(self, host):
+        return self.type(f"curl -sSk --retry 20 --retry-delay 1 --connect-to ::{SERVER}: https://{host}/visit")
+
+    def start_old_project(self):
+        self.server.run("docker run -d --network=none --name=shop-db -e POSTGRES_PASSWORD=old postgres:17")
+        ready = "docker exec shop-db pg_isready -h 127.0.0.1"
+        self.until("the old database", lambda: self.server.run(ready, check=False).returncode == 0)
+        self.server.run("""set -e
+            docker exec shop-db psql -U postgres -c 'create table visits as select now() at from generate_series(1, 6)'
+            docker run --rm --network=none -v shop_uploads:/up postgres:17 touch /up/old""")
+
+    def test_a_project_moves_in_and_another_shares_its_server(self):
+        first, move, environments = (block for _, block in steps(GUIDE))
+        self.save(".env", "DB_PASSWORD=sesame-of-shop")
+        self.follow(first)
+        self.assertEqual(self.visit("shop.example.com"), "PostgreSQL: 1, Redis: 1\n")
+
+        self.start_old_project()
+        self.follow(move)
+        self.assertTrue(self.visit("shop.example.com").endswith("PostgreSQL: 7, Redis: 2\n"))
+        self.assertEqual(self.type("aurora task exec shop/prod/app/0 -- ls /srv/uploads").split(), ["old", "visit-7"])
+
+        self.save(".env", "DB_PASSWORD=sesame-of-blog")
+        self.follow(environments)
+        self.assertEqual(self.visit("test.example.com"), "PostgreSQL: 1, Redis: 1\n")
 
 
 if __name__ == "__main__":

@@ -138,8 +138,8 @@ class Fields(Case):
             **{".env": b"\xef\xbb\xbfBOTH=file\r\nexport FILE='f'\r\nPORT=5434   # a comment\r\n"},
         )
         self.assertEqual(job["env"], {"A": "shell f $FILE a f named", "B": "", "FILE": "f"})
-        self.assertEqual(list(job["ports"].values()), [{"host": 5434, "container": 80}])
-        self.assert_noted("6: variable UNSET is not set")
+        self.assertEqual(list(job["ports"].values()), [{"container": 80}])
+        self.assert_noted("6: variable UNSET is not set", "9: port 5434 of a is no longer published")
 
     def test_passwords_from_outside_become_secrets(self):
         self.shell = {"API_TOKEN": f"{PASSWORD} 'a' $b"}
@@ -198,22 +198,50 @@ class Fields(Case):
         job = self.job(f"environment: {{DB_PASSWORD: {PASSWORD}, A: b}}\nvolumes: [./app.yml:/app.yml]",
                        **{"app.yml": f"password: {PASSWORD}"})
         self.assertEqual((job["env"], self.secret(job["secrets"]["DB_PASSWORD"])), ({"A": "b"}, PASSWORD))
-        self.assertEqual([file.get("text") for file in job["files"].values()], ["%secret:myshop-app-yml%"])
-        self.assertIn("--print-secret myshop-a-db-password --hide-passwords", self.notes)
+        self.assertEqual([file.get("text") for file in job["files"].values()], ["%secret:myshop-a.app-yml%"])
+        self.assertIn("--print-secret myshop-a.db-password --hide-passwords", self.notes)
         self.write({"compose.yaml": "services: {a: {image: a, command: $A_PASSWORD}}"})
         self.assertIn("no secret can stand", self.run_file(status=3).stderr)
 
     def test_env_file(self):
         files = {"a.env": "A=1", "b.env": f"DB_PASSWORD={PASSWORD}", "c.env": "A=${TAG}\nTAG", "raw": "A='$x' #"}
         job = self.job("env_file: [a.env, {path: b.env}, {path: none, required: false}]", **files)
-        self.assertEqual(job["env_file"], ["a.env", {"secret": "myshop-b-env"}])
-        self.assertIn("aurora secret set shop/prod/myshop-b-env --file b.env", self.notes)
+        self.assertEqual((job["env"], job["secrets"]), ({"A": "1"}, {"DB_PASSWORD": "myshop-a.db-password"}))
 
         self.shell = {"TAG": "2"}
         job = self.job("env_file: [a.env, b.env, c.env]\nenvironment: {TAG: 3}")
         self.assertEqual((job.get("env_file"), job["env"]), (None, {"A": "2", "TAG": "3"}))
         self.assertEqual(self.secret(job["secrets"]["DB_PASSWORD"]), PASSWORD)
         self.assertEqual(self.job("env_file: [{path: raw, format: raw}]")["env"], {"A": "'$x' #"})
+
+    def test_env_file_refers_to_the_environment_and_to_earlier_files(self):
+        job = self.job("env_file: [a.env, b.env]\nenvironment: {GONE: Null, B: over}",
+                       **{"a.env": "GONE=1\nB=file\nC=first\nD=first", "b.env": "D=second\nE=$B $C $D"})
+        self.assertEqual(job["env"], {"B": "over", "C": "first", "D": "second", "E": "over first second"})
+
+    def test_values_without_quotes(self):
+        """The right sides are those of `docker compose config` 5.5.1."""
+        pairs = """True true  FALSE false  tRue tRue  yes yes  'True' True  ${UNSET:-True} True  nULL nULL
+            1.10 1.1  1.0 1  1e3 1000  12e03 12000  .5 0.5  ._5 ._5  5. 5  0.0001 0.0001  0.00001 1e-05  1e400 1e400
+            010 8  08 8  0o17 15  0x_1F 31  -0b11 -3  1_000 1000  _1 _1  +1 1  -0 -0  -00 0  0x 0x  0x1p2 0x1p2
+            123456.0 123456  1234567.0 1.234567e+06  0123456789 1.23456789e+08
+            9223372036854775808 9223372036854775808  18446744073709551616 1.8446744073709552e+19
+            1.2.3 1.2.3  12:30 12:30  2001-12-14x 2001-12-14x""".split()
+        lines = "".join(f"\n  V{i}: {written}" for i, written in enumerate(pairs[::2]))
+        job = self.job(f"environment:{lines}\n  A: Null\n  B: NULL\nlabels: {{a: 1.10}}")
+        self.assertEqual(job["env"], {f"V{i}": value for i, value in enumerate(pairs[1::2])})
+        self.assertEqual(job["metadata"], {"a": "1.1"})
+
+    def test_several_documents_are_merged(self):
+        jobs = self.services("""
+            x-a: 1
+            services: {a: {image: a, environment: {A: 1, B: 1}, ports: [80]}}
+            ---
+            x-b: ${UNSET:?}
+            services: {a: {environment: {B: 2}, ports: !reset []}, b: {image: b}}
+            """)
+        self.assertEqual(list(jobs), ["a", "b"])
+        self.assertEqual((jobs["a"]["env"], jobs["a"].get("ports")), ({"A": "1", "B": "2"}, None))
 
     def test_health_checks(self):
         for check, command in (("test: [CMD, a, b c, it's]", ["a", "b c", "it's"]),
@@ -306,7 +334,7 @@ class Fields(Case):
                 "/data": "run.sh",
                 "/etc/conf/a": "conf/a",
                 "/etc/conf/d/a": "conf/d/a",
-                "/key.pem": "%secret:myshop-key-pem%\n",
+                "/key.pem": "%secret:myshop-a.key-pem%\n",
             },
         )
         self.assert_noted(
@@ -340,13 +368,13 @@ class Fields(Case):
         self.assertEqual(
             {file["mount"]: file["text"] for file in job["files"].values() if "secrets" in file["mount"]},
             {
-                "/run/secrets/file": "%secret:myshop-file%",
+                "/run/secrets/file": "%secret:myshop-file.file%",
                 "/run/secrets/other": "%secret:myshop-value%",
                 "/run/secrets/stored": "%secret:tls%",
             },
         )
         self.assertEqual(job["files"]["c"]["text"], "a\nb %secret:myshop-value%")
-        self.assertRegex(self.notes, r"secret set shop/prod/myshop-file --file 'it'\\''s.txt'\n")
+        self.assertRegex(self.notes, r"secret set shop/prod/myshop-file.file --file 'it'\\''s.txt'\n")
         self.assertIn("  aurora secret set shop/prod/tls\n", self.notes)
         self.assertEqual(re.findall(r"(\d+): not translated: (\S+):", self.notes), [("4", "secrets.mode")])
 
@@ -355,13 +383,13 @@ class Fields(Case):
         files |= {"app.yml": f"db:\n  password: {PASSWORD}\n", "plain.conf": "key = a\n# password: b\nlisten 80;\n"}
         mounts = "./pw.txt:/run/secrets/pw:ro, ./aws:/app/.aws:ro, ./app.yml:/app.yml, ./plain.conf:/plain.conf"
         job = self.job(f"volumes: [{mounts}]", **files)
-        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-pw-txt%")
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-a.run-secrets-pw%")
         self.assertEqual(re.findall(r"see the password in (\S+);", self.notes), ["app.yml:2", "aws/credentials:2"])
         self.assertNotIn(PASSWORD, self.text + self.notes)
 
     def test_a_mounted_file_in_var_run_secrets(self):
         job = self.job("volumes: [./pw.txt:/var/run/secrets/pw:ro]", **{"pw.txt": PASSWORD})
-        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-pw-txt%")
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:myshop-a.var-run-secrets-pw%")
 
     def test_anchors_and_extends(self):
         jobs = self.services(
@@ -387,7 +415,7 @@ class Fields(Case):
         )
         self.assertEqual(jobs["a"]["env"], {"A": "1"})
         b = jobs["b"]
-        self.assertEqual((b["env"], b["args"], b["env_file"]), ({"A": "1", "B": "own"}, ["own"], ["base/b.env"]))
+        self.assertEqual((b["env"], b["args"]), ({"A": "1", "B": "own", "C": "1"}, ["own"]))
         self.assertEqual((len(b["ports"]), b["data"]["mounts"], b.get("files")), (2, {"own": "/data"}, None))
         self.assertRegex(self.notes, r"(?m)^base/base.yaml:4: not translated: cgroup: ")
 
@@ -472,12 +500,12 @@ class Fields(Case):
             """)
         self.assertRegex(self.notes, "differences:\ncompose.yaml:5: writes to /scratch are lost")
         self.assertNotRegex(self.notes, "not translated|uses this service")
-        self.assertEqual(re.findall("-allow_docker_parameters(.*)", self.notes), [" (also for last)"])
+        self.assertEqual(re.findall("-allowed_docker_parameters(.*)", self.notes), [" (also for last)"])
         self.assert_noted("3: readers of the job see the passwords")
         self.assertEqual(self.jobs("--data-size=9GB", "compose.yaml")["db"]["data"]["size"], "9GB")
 
     def test_errors_have_a_line_and_no_output(self):
-        self.shell = {"DB_PASSWORD": PASSWORD}
+        self.shell = {"DB_PASSWORD": PASSWORD, "db_password": "another"}
         for compose, error in (
             ("- job: a/b/c", '1: a Compose file must have "services"'),
             ("services:\n  a:", '2: service "a" is empty'),
@@ -486,6 +514,9 @@ class Fields(Case):
             ("services:\n  a.b: {image: a}\n  a-b: {image: a}", "3: .* rename one"),
             ("services:\n  a: {image: a, depends_on: [a]}", "2: .* cycle"),
             ("services:\n  a: {image: a, depends_on: [b]}", '2: there is no service "b"'),
+            ("services:\n  a: {image: a, environment: {DAY: 2001-12-14}}", '2: .* "DAY" .* put it in quotes'),
+            ("services:\n  a: {image: a}\n---\ntext", '4: a Compose file must have "services"'),
+            ("services:\n  a: {image: a, environment: [A_KEY=$DB_PASSWORD, B_KEY=$db_password]}", " .* rename one"),
             ("services:\n  a: {extends: a}", "2: .* cycle"),
             ("services:\n  a: {image: '${TAG:?set it}'}", "2: variable TAG is required: set it"),
             ("services:\n  a: {image: '${TAG'}", "2: .* write [$][$]"),
@@ -514,7 +545,7 @@ class Merging(Case):
         return job | job["docker"]
 
     def test_the_rules_of_the_specification(self):
-        secret = {"s": {"mount": "/run/secrets/s", "text": "%secret:myshop-t%", "template": True}}
+        secret = {"s": {"mount": "/run/secrets/s", "text": "%secret:myshop-t.file%", "template": True}}
         for first, second, field, expected in (
             ("command: [a]", "command: [b]", "args", ["b"]),
             ("command: [a]", "command: null", "args", None),
@@ -523,7 +554,7 @@ class Merging(Case):
             ("environment: [A=1]", "environment: !override [B=2]", "env", {"B": "2"}),
             ("ports: [80]", "ports: !reset []", "ports", None),
             ("ports: [80]", "ports: [{target: 80}]", "ports", {"tcp80": {"container": 80}}),
-            ("env_file: x", "env_file: [./x, y]", "env_file", ["x", "y"]),
+            ("env_file: x", "env_file: [./x, y]", "env", {"X": "1", "Y": "1"}),
             ("cap_drop: [A]", "cap_drop: [A, B]", "parameters", ["cap-drop=A", "cap-drop=B"]),
             ("sysctls: [a=1, b=1]", "sysctls: {a: 2}", "parameters", ["sysctl=a=2", "sysctl=b=1"]),
             ("devices: ['/a:/d']", "devices: ['/b:/d']", "parameters", ["device=/b:/d"]),
@@ -557,12 +588,12 @@ class Merging(Case):
             "p/app.yaml": {"services": {"app": fields}},
             "p/more.yaml": {"services": {"app": {"depends_on": ["db"]}}},
             "p/.env": "A=outer", "p/db/.env": "A=inner\nB=1\nPASSWORD=first",
-            "p/one": "B=2\nPASSWORD=second", "p/two": "B=3", "p/db/e": "", "p/db/in/e": "",
+            "p/one": "B=2\nPASSWORD=second", "p/two": "B=3", "p/db/e": "E=db", "p/db/in/e": "E=in",
         })
         jobs = self.jobs("-f", "p/a.yaml", "-f", "p/b.yaml").values()
-        self.assertEqual([(j["job"], j["docker"]["image"], j["env_file"], j.get("args")) for j in jobs],
-                         [("p/devel/db", "outer1", ["p/db/in/e"], ["over"]),
-                          ("p/devel/app", "outer3", ["p/db/e"], None)])
+        self.assertEqual([(j["job"], j["docker"]["image"], j["env"], j.get("args")) for j in jobs],
+                         [("p/devel/db", "outer1", {"E": "in"}, ["over"]),
+                          ("p/devel/app", "outer3", {"E": "db"}, None)])
         self.assertEqual([self.run_import("--print-secret", j["secrets"]["PASSWORD"], "p/a.yaml").stdout for j in jobs],
                          ["first\n", "second\n"])
 
@@ -604,7 +635,7 @@ class Data(Case):
     def test_a_built_service_keeps_its_data_and_its_code(self):
         volumes = [".:/app", "./data:/app/data", "./blobs:/blobs", "./src:/src", "./conf:/conf"]
         job = self.jobs("-", job={"services": {"a": {"build": ".", "volumes": volumes}}})["a"]
-        self.assertEqual(job["data"]["mounts"], {"data-2": "/app/data", "blobs": "/blobs"})
+        self.assertEqual(job["data"]["mounts"], {"data-files": "/app/data", "blobs": "/blobs"})
         self.assertEqual(re.findall(r"(\S+) is not mounted", self.notes), ["/app", "/conf", "/src"])
 
     def spell(self, rng, mount):

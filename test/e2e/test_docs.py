@@ -34,6 +34,7 @@ GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "dat
                                          "routes", "placement", "reference/load-balancing")]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
+GUIDES += ["docs/compose.md"]  # test_compose types it
 GUIDES += ["docs/registry.md"]  # test_own_registry types it
 # test_production also types these in their order, each on what the one before has left.
 FIRST_STEPS = [f"docs/{name}.md" for name in ("one-server", "production", "database", "secrets", "recovery")]

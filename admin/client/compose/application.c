@@ -1,7 +1,5 @@
 /* What the jobs need in order to run as one release. */
-#include "admin/client/compose/sites.h"
-
-#include "core/jobspec/bindings.h"
+#include "admin/client/compose/routes.h"
 
 /* ---------------- migrations ---------------- */
 
@@ -41,10 +39,7 @@ void application_prepare(struct project *p)
                  s->job_name.p);
     }
 
-    for (p->current = p->services; p->current; p->current = p->current->next) {
-        read_virtual_hosts(p, p->current);
-        check_single_run(p, p->current);
-    }
+    for (p->current = p->services; p->current; p->current = p->current->next) check_single_run(p, p->current);
 }
 
 /* ---------------- the finished jobs ---------------- */
@@ -87,41 +82,32 @@ static void check_database_over_tcp(struct project *p, struct service *s)
         "in place of the project's check, which could pass before the first start is over";
 }
 
-/* A job with routes gets an extra instance during an update. Under Compose, two never had the same files open. */
-static void avoid_second_writer(struct project *p, struct service *s)
+/* A job with routes gets an extra instance during an update, and several instances are updated one by one. Compose
+ * stops the old version first. Any program may rely on that, such as one that migrates its database at its start. */
+static void keep_versions_apart(struct project *p, struct service *s)
 {
+    if (s->is_batch || s->starts_first) return;
+
+    struct item *update = item_field(s->job, STR("update"), ITEM_MAP);
+    const struct item *instances = item_find(s->job, STR("instances"));
+    if (instances->is_bare) {
+        struct item *batch = item_set_text(update, "batch", instances->text);
+        batch->is_bare = true;
+        batch->comment = "1 avoids the pause in a release, if two versions can run side by side";
+    }
     if (!item_first(item_find(s->job, STR("routes"))) || item_first(item_find(s->job, STR("data")))) return;
-    if (item_find(s->job, STR("instances"))->kind != ITEM_NULL) return;
-    EACH_ITEM (directory, item_find(s->job, STR("storage"))) {
-        if (name_ends_in(directory->text, ":ro")) continue;
-        item_set_number(item_field(s->job, STR("update"), ITEM_MAP), "surge", 0)->comment =
-            "1 avoids the pause in a release, if two instances can share \"storage\"";
-        note_add(p, s->from, "%s may lock its files in \"storage\", so it has \"surge: 0\", and a release pauses it",
-                 s->job_name.p);
-        return;
-    }
+
+    item_set_number(update, "surge", 0)->comment =
+        "1 avoids the pause in a release, if two versions can run side by side";
+    note_add(p, s->from, "as in Compose, the old version stops before the new one starts; see \"surge\"");
 }
 
-/* In the file of an application, {{name}} needs a value, and {{{{ stands for the project's own braces. */
-static void escape_braces(struct item *item)
+/* With `order: start-first`, the project itself runs two versions side by side. */
+static void start_new_version_first(struct service *s)
 {
-    if (item->name.n) item->name = bindings_escape(item->name, &client.arena);
-    if (item->text.n) item->text = bindings_escape(item->text, &client.arena);
-    EACH_ITEM (child, item) escape_braces(child);
-}
-
-/* Gives Caddy the file that serves plain HTTP. With the original, it would redirect the edge to HTTPS for ever. */
-static void replace_caddyfile(struct project *p, const struct service *s)
-{
-    EACH_ITEM (file, item_find(s->job, STR("files"))) {
-        if (!item_is(item_find(file, STR("mount")), s->caddyfile->name.p) || item_find(file, STR("template"))) continue;
-        item_field(file, STR("from"), ITEM_NULL);
-        item_set_text(file, "text", s->caddyfile->text);
-        note_add(p, s->from, "%s stays behind the route; its Caddyfile is now in the job file, for plain HTTP",
-                 s->job_name.p);
-        return;
-    }
-    note_action(p, s->from, "write http:// before each site of the Caddyfile: the edge has the certificates");
+    if (!s->starts_first || s->is_batch || item_first(item_find(s->job, STR("data")))) return;
+    if (item_first(item_find(s->job, STR("routes"))))
+        item_set_number(item_field(s->job, STR("update"), ITEM_MAP), "surge", 1);
 }
 
 void application_finish(struct project *p)
@@ -133,12 +119,11 @@ void application_finish(struct project *p)
         struct service *s = p->current;
         if (++n_jobs > LIMIT_RELEASE_JOBS)
             project_error(p, s->from, "an application must have at most %d jobs", LIMIT_RELEASE_JOBS);
-        if (s->caddyfile) replace_caddyfile(p, s);
         if (s->socket_check) check_database_over_tcp(p, s);
         add_check_of_port(s);
-        avoid_second_writer(p, s);
+        keep_versions_apart(p, s);
+        start_new_version_first(s);
         translate_backup(p, s);
-        EACH_ITEM (field, s->job)
-            if (!is_listed(field->name, "job routes")) escape_braces(field);
     }
+    if (!p->status) escape_other_braces(p);
 }

@@ -65,8 +65,9 @@ static struct item *extended_file(struct scope *scope, const char *path)
     struct item *root = item_find(&scope->extended, real);
     if (root) return root;
 
-    root = load_file(scope_new(scope->project, scope, directory_of(path)), path);
+    root = item_first(load_file(scope_new(scope->project, scope, directory_of(path)), path));
     if (!root) return NULL;
+    for (struct item *later = root->next; later; later = later->next) merge_files(scope->project, root, later);
     root->name = real;
     item_append(&scope->extended, root);
     return root;
@@ -182,6 +183,15 @@ static void resolve_include(struct project *p, struct item *root, const struct c
 
 /* ---------------- a project ---------------- */
 
+static void resolve_document(struct scope *scope, struct item *root, const struct chain *chain)
+{
+    resolve_include(scope->project, root, chain);
+    EACH_ITEM (service, item_find(root, STR("services"))) {
+        struct chain first = link_of(root, service, NULL);
+        resolve_extends(scope, root, service, &first);
+    }
+}
+
 /* `include` is the field that names the files, or NULL. Returns NULL after an error. */
 static struct item *load_files(struct scope *scope, struct texts paths, const struct item *include,
                                const struct chain *outer)
@@ -191,20 +201,18 @@ static struct item *load_files(struct scope *scope, struct texts paths, const st
     for (uint32_t i = 0; i < paths.n; i++) {
         struct chain chain = { path_resolved(paths.v[i]), paths.v[i], outer };
         if (include && !check_chain(p, include, &chain)) return NULL;
-        struct item *root = load_file(scope, paths.v[i]);
-        if (!root) return NULL;
+        const struct item *documents = load_file(scope, paths.v[i]);
+        if (!documents) return NULL;
 
-        resolve_include(p, root, &chain);
-        EACH_ITEM (service, item_find(root, STR("services"))) {
-            struct chain first = link_of(root, service, NULL);
-            resolve_extends(scope, root, service, &first);
+        /* The documents of one file are merged as files are. */
+        EACH_ITEM (root, documents) {
+            resolve_document(scope, root, &chain);
+            if (all)
+                merge_files(p, all, root);
+            else
+                all = root;
+            merge_finish(all);
         }
-
-        if (all)
-            merge_files(p, all, root);
-        else
-            all = root;
-        merge_finish(all);
     }
     return p->status ? NULL : all;
 }

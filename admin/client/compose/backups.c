@@ -1,6 +1,5 @@
 /* `data.backup` for the jobs of an application, and the volumes that their databases need. */
 #include "admin/client/compose/mounts.h"
-#include "admin/client/compose/sites.h"
 #include "core/launch/sandbox.h"
 
 #include <ctype.h>
@@ -24,6 +23,11 @@ static bool runs_client(const struct service *s)
 
     struct str rest = program->text, word = next_word(&rest, " \n");
     return word.p[0] != '-' && !name_ends_in(word, "postgres mysqld mariadbd mongod docker-entrypoint.sh");
+}
+
+bool service_is_sql_client(const struct service *s)
+{
+    return service_has_image(s, "postgres mysql mariadb") && runs_client(s);
 }
 
 /* The preset of `dump` for the service, or NULL. */

@@ -1,9 +1,11 @@
 /* aurora job import */
-#include "admin/client/compose/sites.h"
+#include "admin/client/compose/routes.h"
+#include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/options.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 #include "core/base/quantity.h"
+#include "core/jobspec/jobspec.h"
 #include "core/json/write.h"
 #include "core/json/yaml.h"
 #include "core/thrift/job_key.h"
@@ -45,7 +47,7 @@ static bool parse_host(const char *text, void *to, struct buf *why)
 
 static bool parse_key(const char *text, void *to, struct buf *why)
 {
-    if (is_key(str_c(text), 2)) return parse_text(text, to, why);
+    if (is_key(with_sample_values(str_c(text)), 2)) return parse_text(text, to, why);
     buf_addf(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
     return false;
 }
@@ -63,10 +65,12 @@ static const struct option import_options[] = {
     VALUE("application", 0, "[CLUSTER/]ROLE/ENV/NAME", parse_application, &o.application,
           "the key of the application; it may have {{name}}"),
     VALUE("host", 0, "[SERVICE[:PORT]=]NAME", parse_host, &o.hosts,
-          "a route to the web service, or to this one; it may be repeated, and have a path or {{name}} (default: the "
-          "hosts of the project's proxy)"),
+          "publish this service, or the only one that Compose published, under the name; it may be repeated, and have "
+          "a path or {{name}}"),
     FLAG("set-secrets", 0, &o.set_secrets,
-         "set the secrets that the application's environment lacks, instead of printing the commands"),
+         "set the secrets that the application's environment lacks, instead of printing the commands; fail if a "
+         "stored one has another value"),
+    GROUP(bind_options),
     VALUE("key", 0, "[CLUSTER/]ROLE/ENV", parse_key, &o.key,
           "as --application, with the name of the file's directory (default: the project's name as the "
           "role, and " DEFAULT_ENVIRONMENT ")"),
@@ -99,6 +103,12 @@ static struct str name_of_directory(const char *file)
     return project_name(path_last_name(path_resolved(arena_str(&client.arena, directory_of(file)).p)));
 }
 
+static struct str bound(struct str text)
+{
+    struct bindings bindings = binds_for_file(false);
+    return bindings_apply_yaml(text, &bindings);
+}
+
 /* COMPOSE_PROJECT_NAME wins over the field `name`, and that over the directory. */
 static void choose_names(struct project *p)
 {
@@ -106,6 +116,7 @@ static void choose_names(struct project *p)
     if (own) p->name = text_of(p, own);
     p->name = project_name(variable_at(p->root, STR("COMPOSE_PROJECT_NAME")));
     p->key = o.key ? str_c(o.key) : arena_strf(&client.arena, "%s/" DEFAULT_ENVIRONMENT, p->name.p);
+    p->bound_key = bound(p->key);
 }
 
 static enum status print_secret(const struct project *p)
@@ -148,13 +159,20 @@ static enum status check_application(void)
     const char *key = arena_str(&client.arena, (struct str){ o.application, directory_of(o.application).n - 1 }).p;
     if (o.key && strcmp(o.key, key) != 0)
         return usage_error(&job_import, "--application names the role and the environment; remove --key");
-    if (o.set_secrets && strstr(key, "{{"))
-        return usage_error(&job_import,
-                           "--set-secrets needs a role and an environment without {{name}} (got %s); import once more "
-                           "with their values",
-                           key);
     o.key = key;
     return STATUS_OK;
+}
+
+/* Each environment has its own secrets, so --set-secrets must know which one is meant. */
+static enum status check_bound_key(void)
+{
+    if (!o.key) return STATUS_OK;
+    struct str key = bound(str_c(o.key)), rest = key, name;
+    if (!is_key(with_sample_values(key), 2)) return usage_error(&job_import, "with --bind, '%s' is no ROLE/ENV", key.p);
+    if (!o.set_secrets || !jobspec_next_unbound(&rest, &name)) return STATUS_OK;
+    return usage_error(&job_import,
+                       "add --bind %.*s=VALUE, to say where --set-secrets stores them; the file keeps %.*s",
+                       (int)name.n - 4, name.p + 2, STR_ARG(name));
 }
 
 static enum status run_import(void)
@@ -162,7 +180,10 @@ static enum status run_import(void)
     if (!o.file == !o.files.n) return usage_error(&job_import, "name either one FILE, or each file with -f");
     if (o.file) parse_texts(o.file, &o.files, NULL);
     o.file = o.files.v[0];
+    const struct texts *binds = NULL;
     enum status st = check_application();
+    if (!st) st = binds_read(&binds);
+    if (!st) st = check_bound_key();
     if (st) return st;
 
     static struct project p; /* like client.arena, its map lasts until the exit */
@@ -172,7 +193,7 @@ static enum status run_import(void)
                           .lacks_storage = o.no_storage,
                           .hides_passwords = o.hide_passwords,
                           .hosts = o.hosts,
-                          .middlewares.kind = ITEM_MAP,
+                          .binds = *binds,
                           .left_out.kind = ITEM_MAP,
                           .shared.kind = ITEM_MAP,
                           .name = name_of_directory(o.file),
@@ -195,9 +216,11 @@ const struct verb job_import = {
     .name = "import",
     .summary = "Print a Docker Compose file as a job file",
     .description =
-        "Each service becomes a job of one application, with routes and backups. What has no equivalent is listed "
-        "with its line and an alternative, in comments and on standard error. Passwords from .env and the shell become "
-        "secrets. Only --set-secrets contacts the scheduler.",
+        "Each service becomes a job of one application, with backups. Only --host publishes one. What has no "
+        "equivalent "
+        "is listed with its line and an alternative, in comments and on standard error. Passwords from .env, env_file "
+        "and the shell become secrets. Only --set-secrets contacts the scheduler. Import once, and then edit the job "
+        "file. The file keeps each {{name}}; --bind only says where its secrets belong.",
     .options = import_options,
     .run = run_import,
 };

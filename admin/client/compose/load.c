@@ -38,21 +38,28 @@ struct str variable_at(const struct item *at, struct str name)
     return look_up(at->scope, name);
 }
 
+bool is_project_variable(const struct scope *scope, struct env_variable variable)
+{
+    while (scope->outer) scope = scope->outer;
+    return str_eq(look_up((struct scope *)scope, variable.name), variable.value);
+}
+
 /* For the value of a variable whose name says that it is a password. */
 static struct str look_up_as_password(void *arg, struct str name)
 {
     const struct scope *scope = arg;
     struct str value = look_up(arg, name);
-    if (is_password((struct env_variable){ STR("PASSWORD"), value })) secret_of_variable(scope->project, name, value);
+    if (is_password((struct env_variable){ STR("PASSWORD"), value }))
+        secret_of_variable(scope, scope->owner, (struct env_variable){ name, value });
     return value;
 }
 
 static struct str look_up_masked(void *arg, struct str name)
 {
     const struct scope *scope = arg;
-    struct str value = look_up(arg, name);
-    if (!has_password(scope, (struct env_variable){ name, value })) return value;
-    return arena_strf(&client.arena, "%%secret:%s%%", secret_of_variable(scope->project, name, value)->name.p);
+    struct env_variable variable = { name, look_up(arg, name) };
+    if (!has_password(scope, variable)) return variable.value;
+    return arena_strf(&client.arena, "%%secret:%s%%", secret_of_variable(scope, scope->owner, variable)->name.p);
 }
 
 /* False after an error. */
@@ -94,7 +101,7 @@ void scope_load_variables(struct scope *scope, const char *path)
 }
 
 /* What `DB_PASSWORD: ${PG}` uses is a password wherever else the file uses it. */
-static void find_passwords(const struct item *item)
+static void find_passwords(struct item *item)
 {
     EACH_ITEM (child, item) find_passwords(child);
     if (item->kind != ITEM_TEXT) return;
@@ -114,6 +121,7 @@ static void find_secret_variables(const struct item *root)
 {
     EACH_ITEM (secret, item_find(root, STR("secrets"))) {
         const struct item *variable = item_find(secret, STR("environment"));
+        root->scope->owner = secret->name;
         if (variable && variable->text.n) look_up_as_password(root->scope, variable->text);
     }
 }
@@ -146,11 +154,28 @@ static void interpolate_text(struct project *p, struct item *item)
         project_error(p, item, "a value must be UTF-8, without a NUL character");
 }
 
-static void interpolate_all(struct project *p, struct item *item)
+static void interpolate_all(struct item *item)
 {
+    struct project *p = item->scope->project;
     if (p->status) return;
     if (item->kind == ITEM_TEXT) interpolate_text(p, item);
-    EACH_ITEM (child, item) interpolate_all(p, child);
+    EACH_ITEM (child, item) interpolate_all(child);
+}
+
+/* Visits each service, volume and so on as the owner of its values. A field such as `name` owns its own. */
+static void visit_definitions(struct item *root, void (*visit)(struct item *definition))
+{
+    EACH_ITEM (field, root) {
+        root->scope->owner = field->name;
+        if (field->kind != ITEM_MAP) {
+            visit(field);
+            continue;
+        }
+        EACH_ITEM (definition, field) {
+            root->scope->owner = definition->name;
+            visit(definition);
+        }
+    }
 }
 
 /* ---------------- YAML ---------------- */
@@ -159,6 +184,7 @@ struct source_file {
     struct scope *scope;
     const char *path;
     struct json_text text;
+    const struct node *documents; /* the list of them; NULL: the file has one */
 };
 
 static struct item *item_of_node(struct project *p, const struct source_file *file, const struct node *n)
@@ -173,6 +199,10 @@ static struct item *item_of_node(struct project *p, const struct source_file *fi
     item->line = json_text_locate(&file->text, &(struct text_cursor){ 0 }, n->start).line;
     if (item->kind == ITEM_TEXT) item->text = n->kind == NODE_STRING ? n->string : arena_str(&client.arena, n->source);
 
+    /* In a list, such as `command`, Compose rejects what is no string. */
+    if (n->name.p && item->kind == ITEM_TEXT && json_text_is_plain(&file->text, n->source.p))
+        resolve_plain_scalar(p, item);
+
     if (n->is_repeated) project_error(p, item, "\"%s\" appears twice", n->name.p);
     if (n->name.p && strlen(n->name.p) != n->name.n) project_error(p, item, "a name must not have a NUL character");
     if (node_count(n) > LIMIT_COMPOSE_ENTRIES)
@@ -180,7 +210,7 @@ static struct item *item_of_node(struct project *p, const struct source_file *fi
 
     for (const struct node *child = n->first; child && !p->status; child = child->next) {
         /* Extensions at the top only hold what aliases refer to, and those are expanded. */
-        if (!n->parent && str_has_prefix(child->name, "x-")) continue;
+        if (n->parent == file->documents && str_has_prefix(child->name, "x-")) continue;
         item_append(item, item_of_node(p, file, child));
     }
     return item;
@@ -226,7 +256,7 @@ static struct str read_text(struct project *p, const char *path)
     return keep_text(&content);
 }
 
-/* NULL after an error. */
+/* A list of its documents, or NULL after an error. */
 static struct item *read_yaml(struct scope *scope, const char *path)
 {
     static const char *const tags[] = { [TAG_RESET - 1] = "!reset", [TAG_OVERRIDE - 1] = "!override", NULL };
@@ -245,9 +275,17 @@ static struct item *read_yaml(struct scope *scope, const char *path)
     const char *at, *why;
     const struct node *root = node_parse(file.text.json, &client.arena, &at, &why);
     if (!root) p->status = fail(STATUS_CONFIG, "%s: %s", path, why);
-    struct item *item = root ? item_of_node(p, &file, root) : NULL;
-    if (item) count_tree_bytes(p, item, yaml.n > file.text.json.n ? yaml.n : file.text.json.n);
-    return p->status ? NULL : item;
+    if (!root) return NULL;
+
+    if (reader.n_documents > 1) file.documents = root;
+    struct item *item = item_of_node(p, &file, root);
+    count_tree_bytes(p, item, yaml.n > file.text.json.n ? yaml.n : file.text.json.n);
+    if (p->status) return NULL;
+    if (file.documents) return item;
+
+    struct item *documents = item_new(ITEM_LIST);
+    item_append(documents, item);
+    return documents;
 }
 
 /* ---------------- lists that stand for maps ---------------- */
@@ -283,19 +321,17 @@ void item_make_map(struct project *p, struct item *item)
 
 /* ---------------- files ---------------- */
 
-struct item *load_file(struct scope *scope, const char *path)
+static void prepare_document(struct project *p, struct item *root)
 {
-    struct project *p = scope->project;
-    struct item *root = count_file(p, path) ? read_yaml(scope, path) : NULL;
-    if (!root) return NULL;
     if (root->kind != ITEM_MAP) project_error(p, root, "a Compose file must have \"services\"");
+    if (p->status) return;
 
     /* The values may use the project's name, which is known once all files have been read. */
     const struct item *name = item_find(root, STR("name"));
-    if (!p->root && !scope->outer && name && name->text.n && !strchr(name->text.p, '$')) p->name = name->text;
-    find_passwords(root);
+    if (!p->root && !root->scope->outer && name && name->text.n && !strchr(name->text.p, '$')) p->name = name->text;
+    visit_definitions(root, find_passwords);
     find_secret_variables(root);
-    interpolate_all(p, root);
+    visit_definitions(root, interpolate_all);
 
     EACH_ITEM (service, expect(p, item_find(root, STR("services")), ITEM_MAP)) {
         expect(p, service, ITEM_MAP);
@@ -303,5 +339,12 @@ struct item *load_file(struct scope *scope, const char *path)
         item_make_map(p, item_find(service, STR("labels")));
         item_make_map(p, item_find(service, STR("depends_on")));
     }
-    return p->status ? NULL : root;
+}
+
+struct item *load_file(struct scope *scope, const char *path)
+{
+    struct project *p = scope->project;
+    struct item *documents = count_file(p, path) ? read_yaml(scope, path) : NULL;
+    EACH_ITEM (root, documents) prepare_document(p, root);
+    return p->status ? NULL : documents;
 }

@@ -62,12 +62,9 @@ const char *unused_name(const struct item *map, struct str wanted, const char *r
         if (isalnum((unsigned char)c) || (text.len && strchr("._-", c))) buf_addc(&text, c);
     }
 
+    if (!text.len || is_listed(str_c(buf_cstr(&text)), reserved)) buf_adds(&text, text.len ? "-files" : "files");
     struct str first = keep_text(&text), name = first;
-    bool is_reserved = !name.n || is_listed(name, reserved);
-    for (unsigned n = 2; is_reserved || item_find(map, name); n++) {
-        name = arena_strf(&client.arena, "%s-%u", first.p, n);
-        is_reserved = false;
-    }
+    for (unsigned n = 2; item_find(map, name); n++) name = arena_strf(&client.arena, "%s-%u", first.p, n);
     return name.p;
 }
 
@@ -222,7 +219,8 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
 
     /* Everyone who may read a job can read its files. */
     if (is_secret_file(name, target, text) || (m->p->hides_passwords && password_line(text))) {
-        add_secret_file(m, at, target, secret_add(m->p, name, (struct compose_secret){ .path = path }));
+        add_secret_file(m, at, target,
+                        secret_add(m->p, m->s->job_name, target, (struct compose_secret){ .path = path }));
         return;
     }
 
@@ -339,7 +337,7 @@ static void write_data(const struct mounter *m)
 
     /* Every user of a container may write the directories of `mounts`. A server such as Apache needs that, whereas the
      * image of a database sets the owner itself. */
-    bool needs_mounts = !service_is_backend(m->s);
+    bool needs_mounts = !service_is_backend(m->s) || service_is_sql_client(m->s);
 
     /* An import without `storage` has kept these files in a subdirectory, beside those that are shared now. */
     if (!needs_mounts && item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
@@ -682,10 +680,11 @@ static struct grant read_grant(struct project *p, const struct item *entry, cons
 }
 
 /* The secret that `environment` of a definition names, or NULL after an error. */
-static struct compose_secret *secret_from_variable(struct project *p, const struct item *variable)
+static struct compose_secret *secret_from_variable(struct project *p, struct grant grant, const struct item *variable)
 {
     struct str name = text_of(p, variable), value = variable_at(variable, name);
-    if (value.n) return secret_of_variable(p, name, value);
+    if (value.n)
+        return secret_of_variable(variable->scope, grant.definition->name, (struct env_variable){ name, value });
     project_error(p, variable, "variable %s must be set, in the shell or in .env", name.p);
     return NULL;
 }
@@ -699,17 +698,16 @@ static void translate_secret(struct mounter *m, struct grant grant)
 
     struct compose_secret *secret;
     if (variable) {
-        secret = secret_from_variable(p, variable);
+        secret = secret_from_variable(p, grant, variable);
     } else if (file) {
-        secret = secret_add(p, grant.definition->name,
+        secret = secret_add(p, grant.definition->name, STR("file"),
                             (struct compose_secret){ .path = path_beside(file, text_of(p, file)) });
     } else {
         /* It exists outside the project, under its own name. */
         struct str own = name ? text_of(p, name) : grant.definition->name;
         if (!secret_name_valid(own))
             project_error(p, grant.definition, "a name must consist of letters, digits and \"_-.\"");
-        secret = secret_named(p, own);
-        if (!secret) secret = secret_add(p, own, (struct compose_secret){ .name = own });
+        secret = secret_add(p, (struct str){ 0 }, own, (struct compose_secret){ .name = own });
     }
     if (secret) add_secret_file(m, grant.at, grant.target, secret);
 }
@@ -724,7 +722,7 @@ static void translate_config(struct mounter *m, struct grant grant)
         return;
     }
     if (variable) {
-        struct compose_secret *secret = secret_from_variable(p, variable);
+        struct compose_secret *secret = secret_from_variable(p, grant, variable);
         if (secret) add_secret_file(m, grant.at, grant.target, secret);
         return;
     }
@@ -758,61 +756,4 @@ void translate_mounts(struct project *p, struct service *s)
         struct grant grant = read_grant(p, entry, "configs");
         if (grant.definition) translate_config(&m, grant);
     }
-}
-
-/* ---------------- the settings of a proxy ---------------- */
-
-static void add_text(struct item *texts, struct str target, const char *path)
-{
-    struct str text = read_small_text(path);
-    if (!text.p) return;
-
-    struct buf content = { 0 };
-    uint32_t line;
-    buf_add_str(&content, text);
-    if (!textfile_decode(&content, &line)) item_set_text(texts, target.p, keep_text(&content));
-    buf_release(&content);
-}
-
-struct item *mounted_texts(struct project *p, const struct service *s, const char *directory)
-{
-    struct item *texts = item_new(ITEM_MAP);
-    EACH_ITEM (entry, expect(p, item_find(s->from, STR("volumes")), ITEM_LIST)) {
-        struct mount mount = read_mount(p, entry);
-        if (mount.kind != MOUNT_PATH || !str_has_prefix(mount.target, directory) || is_path_of_agent(p, &mount))
-            continue;
-
-        const char *path = local_path(&mount);
-        struct item files = { .kind = ITEM_LIST };
-        if (!list_directory(path, "", 0, &files, &(size_t){ 0 })) {
-            add_text(texts, mount.target, path);
-            continue;
-        }
-        EACH_ITEM (file, &files)
-            add_text(texts, arena_strf(&client.arena, "%s%s", mount.target.p, file->text.p),
-                     arena_strf(&client.arena, "%s%s", path, file->text.p).p);
-    }
-
-    EACH_ITEM (entry, expect(p, item_find(s->from, STR("configs")), ITEM_LIST)) {
-        struct grant grant = read_grant(p, entry, "configs");
-        if (!grant.definition || !str_has_prefix(grant.target, directory)) continue;
-        const struct item *file = item_take(grant.definition, "file"),
-                          *content = item_take(grant.definition, "content");
-        if (file) add_text(texts, grant.target, path_beside(file, text_of(p, file)));
-        if (content && content->text.p) item_set_text(texts, grant.target.p, content->text)->masked = content->masked;
-    }
-    return texts;
-}
-
-struct item *mounted_paths(struct project *p, const struct service *s)
-{
-    struct item *paths = item_new(ITEM_MAP);
-    EACH_ITEM (entry, expect(p, item_find(s->from, STR("volumes")), ITEM_LIST)) {
-        struct mount mount = read_mount(p, entry);
-        if (mount.target.n) item_field(paths, mount.target, mount.kind == MOUNT_PATH ? ITEM_TEXT : ITEM_NULL);
-    }
-    for (struct str fields = STR("configs secrets"), field; (field = next_word(&fields, " ")).n;)
-        EACH_ITEM (entry, expect(p, item_find(s->from, field), ITEM_LIST))
-            item_field(paths, grant_target(entry, field.p), ITEM_TEXT);
-    return paths;
 }

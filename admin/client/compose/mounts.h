@@ -38,18 +38,14 @@ const char *unused_name(const struct item *map, struct str wanted, const char *r
 /* mounts.c: counts them against LIMIT_COMPOSE_MOUNTS. */
 void count_mounts(struct project *p, const struct service *s, uint32_t n);
 
-/* mounts.c: the small text files that the service mounts in this directory or below, by their paths there. */
-struct item *mounted_texts(struct project *p, const struct service *s, const char *directory);
-
-/* mounts.c: a map of the paths at which the service mounts anything. A file or directory of the host is ITEM_TEXT. */
-struct item *mounted_paths(struct project *p, const struct service *s);
-
 struct database_volume {
     struct str path; /* unset: the service is no known database, and not RabbitMQ */
     bool is_exact;   /* a mount above the path is moved there */
 };
 /* backups.c: where the service's image keeps its files. */
 struct database_volume database_volume_of(const struct service *s);
+/* backups.c: whether it has the image of PostgreSQL or MySQL, but runs another program than the server. */
+bool service_is_sql_client(const struct service *s);
 /* Whether a mount at `target` has the files of a database whose volume belongs at `path`. */
 bool mount_has_database(struct str target, struct str path);
 

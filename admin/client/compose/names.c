@@ -95,7 +95,8 @@ static bool is_short_name(const struct project *p, const struct service *s, stru
     return is_container_of(p, s, name);
 }
 
-bool service_has_name(const struct project *p, const struct service *s, struct str name)
+/* Whether Docker resolved the name to this service. */
+static bool service_has_name(const struct project *p, const struct service *s, struct str name)
 {
     if (is_short_name(p, s, name)) return true;
 
@@ -265,6 +266,39 @@ static bool leads_to_job(const struct project *p, const struct service *user, co
     return false;
 }
 
+/* An image may call any of these names by default, and the file need not say so. */
+static void note_lost_names(struct project *p, struct service *s)
+{
+    p->current = s;
+    EACH_ITEM (network, item_find(s->from, STR("networks"))) {
+        EACH_ITEM (alias, item_find(network, STR("aliases"))) {
+            if (!alias->text.n || is_same_host(alias->text, s->job_name)) continue;
+            note_action(p, alias,
+                        "the alias %s is dropped, since a job has one name; let whatever calls it, also by default, "
+                        "call %s",
+                        alias->text.p, s->job_name.p);
+        }
+    }
+
+    /* Alone in its project, it has no callers. */
+    if (p->services == s && !s->next) return;
+    if (!str_eq(s->host, s->from->name))
+        note_add(p, s->from, "the job is called %s, so the name %s is dropped", s->job_name.p, s->from->name.p);
+    EACH_ITEM (field, s->from)
+        if (is_listed(field->name, "container_name hostname") && !is_same_host(field->text, s->job_name))
+            note_add(p, field, "others can call the job only by its own name, and not by its %s", field->name.p);
+}
+
+/* Compose keeps services on different networks apart, and those on an internal one from the internet. */
+static void note_networks(struct project *p)
+{
+    const struct item *networks = item_find(p->root, STR("networks"));
+    bool separates = item_count(networks) > 1;
+    EACH_ITEM (network, networks) separates |= item_is_true(item_find(network, STR("internal")));
+    if (separates)
+        note_untranslated(p, networks, "networks: the jobs of an environment can call each other, and the internet");
+}
+
 static void adopt_alias(struct project *p, struct service *s)
 {
     for (const struct item *alias = s->names->first->next; alias; alias = alias->next)
@@ -297,7 +331,10 @@ void settle_names(struct project *p)
             note_action(p, link, "external_links: no job has the name in \"%.*s\"; let %s call another host",
                         STR_ARG(link->text), p->current->from->name.p);
 
+    for (struct service *s = p->services; s; s = s->next) note_lost_names(p, s);
+
     p->current = NULL;
+    note_networks(p);
     EACH_ITEM (proxy, &p->left_out) {
         note_calls_of_left_out(p, proxy, proxy->name);
         EACH_ITEM (field, proxy)

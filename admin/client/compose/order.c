@@ -18,7 +18,6 @@ enum reason { DEPENDS_ON_IT, NAMES_A_BACKEND, IS_LATER_STEP, NAMES_AN_EARLIER_ON
 /* A release runs its migrations after the databases, and before the services that need their result. */
 static bool is_later_step(const struct service *user, const struct service *used)
 {
-    if (used->front == user) return true;
     if (user->is_batch) return !used->is_batch && service_is_backend(used);
     if (!used->is_batch || service_is_backend(user)) return false;
 

@@ -30,7 +30,8 @@ static bool names_password(struct str name)
     if (str_eq(name, STR("PWD"))) return false;
     return name_ends_in(name,
                         "PASSWORD PASSWD PASSPHRASE SECRET TOKEN APIKEY _PASS _PW _PWD _KEY _SALT _KEY_BASE _AUTH "
-                        "_ERLANG_COOKIE PRIVATEKEY PRESHAREDKEY REQUIREPASS MASTERAUTH");
+                        "_ERLANG_COOKIE PRIVATEKEY PRESHAREDKEY REQUIREPASS MASTERAUTH SECRETS CREDENTIALS _KEYS "
+                        "_PEPPER");
 }
 
 /* A key in Base64 may begin with a slash too, but it has capitals. */
@@ -93,55 +94,62 @@ struct compose_secret *secret_named(const struct project *p, struct str name)
     return secret;
 }
 
-/* "site-db-password" for DB_PASSWORD in the application "site". */
-static void give_name(const struct project *p, struct compose_secret *secret, struct str wanted)
+/* In lower case, with one dash for each run of other characters. */
+static void add_name_part(struct buf *name, struct str part)
 {
-    struct buf text = { 0 };
-    buf_addf(&text, "%s-", with_sample_values(str_c(p->application)).p);
-    for (uint32_t i = 0; i < wanted.n && text.len < MAX_NAME_BYTES; i++) {
-        if (isalnum((unsigned char)wanted.p[i]))
-            buf_addc(&text, (char)tolower((unsigned char)wanted.p[i]));
-        else if (text.data[text.len - 1] != '-')
-            buf_addc(&text, '-');
+    for (uint32_t i = 0; i < part.n && name->len < MAX_NAME_BYTES; i++) {
+        if (isalnum((unsigned char)part.p[i]))
+            buf_addc(name, (char)tolower((unsigned char)part.p[i]));
+        else if (!strchr("-.", name->data[name->len - 1]))
+            buf_addc(name, '-');
     }
-
-    struct str first = keep_text(&text), name = first;
-    for (unsigned n = 2; secret_named(p, name); n++) name = arena_strf(&client.arena, "%s-%u", first.p, n);
-    secret->name = name;
-    if (name.p != first.p) secret->has_namesake = secret_named(p, first)->has_namesake = true;
 }
 
-/* Services that name one file or one variable share its secret. */
+/* A name depends on nothing else in the project, so no edit gives it to another value. */
+static struct str name_of_secret(const struct project *p, struct str owner, struct str part)
+{
+    struct buf name = { 0 };
+    buf_addf(&name, "%s-", with_sample_values(str_c(p->application)).p);
+    add_name_part(&name, owner);
+    if (owner.n) buf_addc(&name, '.');
+    add_name_part(&name, part);
+    return keep_text(&name);
+}
+
 static bool has_same_source(const struct compose_secret *a, const struct compose_secret *b)
 {
-    if (a->path && b->path) return strcmp(a->path, b->path) == 0;
-    return a->variable.p && str_eq(a->variable, b->variable) && str_eq(a->value, b->value);
+    if (a->path && b->path) return str_eq(path_resolved(a->path), path_resolved(b->path));
+    return !a->path && !b->path && str_eq(a->value, b->value);
 }
 
-struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source)
+struct compose_secret *secret_add(struct project *p, struct str owner, struct str part, struct compose_secret source)
 {
+    if (!source.name.p) source.name = name_of_secret(p, owner, part);
     struct compose_secret **end = &p->secrets;
     uint32_t count = 0;
-    for (; *end; end = &(*end)->next, count++)
-        if (has_same_source(*end, &source)) return *end;
+    for (; *end && !str_eq((*end)->name, source.name); count++) end = &(*end)->next;
+
+    if (*end && !has_same_source(*end, &source) && !p->status)
+        p->status = fail(STATUS_CONFIG, "%s: %.*s and another value would both be the secret %s; rename one", p->path,
+                         STR_ARG(part), source.name.p);
+    if (*end && source.variable.p) (*end)->variable = source.variable;
+    if (*end) return *end;
 
     struct compose_secret *secret = ARENA_NEW(&client.arena, struct compose_secret);
     *secret = source;
-    if (count == LIMIT_COMPOSE_ENTRIES) {
-        secret->name = STR("");
-        if (!p->status) p->status = fail(STATUS_CONFIG, "%s must have at most %u secrets", p->path, count);
-        return secret;
-    }
-    if (!secret->name.p) give_name(p, secret, name);
-    *end = secret;
+    if (count < LIMIT_COMPOSE_ENTRIES)
+        *end = secret;
+    else if (!p->status)
+        p->status = fail(STATUS_CONFIG, "%s must have at most %u secrets", p->path, count);
     return secret;
 }
 
-struct compose_secret *secret_of_variable(struct project *p, struct str variable, struct str value)
+struct compose_secret *secret_of_variable(const struct scope *scope, struct str owner, struct env_variable variable)
 {
-    assert(value.n > 0);
-    struct compose_secret source = { .variable = arena_str(&client.arena, variable), .value = value };
-    return secret_add(p, variable, source);
+    assert(variable.value.n > 0);
+    if (is_project_variable(scope, variable)) owner = (struct str){ 0 };
+    struct compose_secret source = { .variable = arena_str(&client.arena, variable.name), .value = variable.value };
+    return secret_add(scope->project, owner, variable.name, source);
 }
 
 static bool is_built_from(struct str value, struct str password)

@@ -2,7 +2,7 @@
  *
  * Compose gives each service an address of its own, with all ports open to the others. A job must list them. Other
  * jobs reach them at its address. */
-#include "admin/client/compose/sites.h"
+#include "admin/client/compose/routes.h"
 #include "core/base/text.h"
 
 #include <ctype.h>
@@ -48,18 +48,16 @@ struct range {
     int64_t first, last;
 };
 
-/* False if the list has it already, or is full. */
+/* False if the list has the container's port already, or is full. */
 static bool add_port(struct port_list *list, struct port port)
 {
     for (struct port *other = list->v; other < list->v + list->n; other++) {
         if (other->is_udp != port.is_udp) continue;
-        bool is_same_inside = other->container == port.container;
-        if (is_same_inside && (other->host == port.host || !port.host)) return false;
-        if (port.host && other->host == port.host) {
-            note_untranslated(list->p, port.at, "port %u for %u: it is already that of %u; publish one on another port",
-                              port.host, port.container, other->container);
-            return false;
-        }
+        if (other->container != port.container) continue;
+
+        /* A job has one entry for each port of the container. Its widest reach counts. */
+        if (port.reach > other->reach) *other = port;
+        return false;
     }
 
     if (list->n == LIMIT_TASK_PORT_DETAILS) {
@@ -147,7 +145,7 @@ static void add_mapping(struct port_list *list, const struct item *entry, struct
     }
 }
 
-struct port_list *published_ports(struct project *p, struct service *s)
+static struct port_list *published_ports(struct project *p, struct service *s)
 {
     struct port_list *list = ARENA_NEW(&client.arena, struct port_list);
     list->p = p;
@@ -171,18 +169,17 @@ static void add_exposed(struct port_list *list, const struct item *entry)
         return;
     }
     for (int64_t port = range.first; port <= range.last; port++)
-        add_port(list, (struct port){ entry, 0, (uint16_t)port, .is_udp = is_listed(protocol, "udp UDP") });
+        add_port(list,
+                 (struct port){ entry, 0, (uint16_t)port, is_listed(protocol, "udp UDP"), .reach = REACH_PROJECT });
 }
 
-/* Adds the ports to which Traefik forwarded plain TCP or UDP, since other services may call them too. */
-static void add_stream_ports(struct port_list *list)
+/* Adds the ports to which a proxy forwarded, by the service's labels. */
+static void add_labelled_ports(struct port_list *list)
 {
-    EACH_ITEM (label, list->s->labels) {
-        bool is_udp = str_has_prefix(label->name, "traefik.udp.");
-        if (!is_udp && !str_has_prefix(label->name, "traefik.tcp.")) continue;
-
-        uint16_t port = name_ends_in(label->name, ".server.port") ? leading_port(label->text) : 0;
-        if (port) add_port(list, (struct port){ .at = label, .container = port, .is_udp = is_udp });
+    EACH_ITEM (label, routing_labels(list->s)) {
+        struct port port = { label, .container = port_of_label(label), .reach = REACH_PROJECT };
+        port.is_udp = str_has_prefix(label->name, "traefik.udp.");
+        if (port.container) add_port(list, port);
     }
 }
 
@@ -236,7 +233,7 @@ static bool has_own_program(const struct service *s)
 bool service_listens(const struct project *p, const struct service *s)
 {
     if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->from, STR("expose")))) return true;
-    if (service_is_mentioned(p, s) || service_has_site(p, s)) return true;
+    if (service_is_mentioned(p, s) || item_first(routing_labels(s))) return true;
     return !has_own_program(s) && (known_port(s) || built_port(s));
 }
 
@@ -308,11 +305,9 @@ struct port *require_port(struct service *s, uint16_t container)
 
 /* ---------------- the field ---------------- */
 
-/* Two entries for one port of the container get the same name, unless they are fixed. */
 static struct str name_of(const struct port_list *list, const struct port *port)
 {
     const char *protocol = port->is_udp ? "udp" : "tcp";
-    if (port->host) return arena_strf(&client.arena, "%s%u_fixed", protocol, port->host);
 
     /* Routes take the port "http" by default. */
     const struct port *routed = list->v;
@@ -321,36 +316,16 @@ static struct str name_of(const struct port_list *list, const struct port *port)
     return arena_strf(&client.arena, "%s%u", protocol, port->container);
 }
 
-static void note_conflicts(const struct port_list *list, const struct port *port, const struct item *written)
-{
-    const struct item *host = item_find(written, STR("host"));
-    for (const struct service *other = list->p->services; host && other != list->s; other = other->next) {
-        EACH_ITEM (taken, item_find(other->job, STR("ports"))) {
-            bool is_udp = item_find(taken, STR("protocol"));
-            if (is_udp == port->is_udp && item_is(item_find(taken, STR("host")), host->text.p))
-                note_add(list->p, port->at, "%s has port %u too, so the two jobs need different agents",
-                         other->job_name.p, port->host);
-        }
-    }
-}
-
 void write_ports(struct service *s)
 {
     struct port_list *list = s->ports;
-    struct item *ports = item_field(list->s->job, STR("ports"), ITEM_MAP);
-    const struct port *fixed = NULL;
+    struct item *ports = item_field(s->job, STR("ports"), ITEM_MAP);
     for (struct port *port = list->v; port < list->v + list->n; port++) {
         port->name = name_of(list, port);
         struct item *written = item_field(ports, port->name, ITEM_MAP);
-        if (port->host) item_set_number(written, "host", port->host);
         item_set_number(written, "container", port->container);
         if (port->is_udp) item_set_text(written, "protocol", STR("udp"));
-        note_conflicts(list, port, written);
-        if (port->host) fixed = port;
     }
-
-    if (fixed && item_find(list->s->job, STR("instances"))->is_bare)
-        note_add(list->p, fixed->at, "port %u is fixed, so each instance needs an agent of its own", fixed->host);
 }
 
 void read_ports(struct project *p, struct service *s)
@@ -369,11 +344,11 @@ void read_ports(struct project *p, struct service *s)
                           "network_mode: only \"sidecars\" share a network; other jobs use each other's names");
 
     EACH_ITEM (entry, expect(p, item_take(s->from, "expose"), ITEM_LIST)) add_exposed(list, entry);
+    add_labelled_ports(list);
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(list, user);
     if (!s->is_batch) add_own_ports(list);
-    add_stream_ports(list);
-    if (list->n || service_has_site(p, s)) return;
+    if (list->n || item_first(routing_labels(s))) return;
 
     /* Others wait for a worker, but do not call it. */
     if (has_word(s->job_name, worker_names) && !service_is_mentioned(p, s)) return;

@@ -1,4 +1,4 @@
-/* The ports of a service. ports.c finds them; publishing.c decides which stay fixed. */
+/* The ports of a service. None is fixed: only a route publishes one. */
 #ifndef AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
 #define AURORA_ADMIN_CLIENT_COMPOSE_PORTS_H
 
@@ -7,6 +7,7 @@
 
 /* Who could connect under Compose. */
 enum port_reach {
+    REACH_UNSTATED, /* the import has inferred the port, as from the image or from a caller's variable */
     REACH_PROJECT,
     REACH_MACHINE,
     REACH_ONE_ADDRESS, /* of the machine, such as that of a VPN */
@@ -15,7 +16,7 @@ enum port_reach {
 
 struct port {
     const struct item *at;
-    uint16_t host; /* 0: any */
+    uint16_t host; /* under Compose; 0: any, or none */
     uint16_t container;
     bool is_udp;
     enum port_reach reach;
@@ -31,20 +32,11 @@ struct port_list {
     const struct service *unserved; /* the first that uses a port which is not known */
 };
 
-/* ports.c: the port at the start of the text, or 0. */
+/* the port at the start of the text, or 0. */
 uint16_t leading_port(struct str text);
-/* ports.c: only those in the service's `ports`. */
-struct port_list *published_ports(struct project *p, struct service *s);
-/* ports.c: the usual port of the service's image, or 0. */
+/* the usual port of the service's image, or 0. */
 uint16_t known_port(const struct service *s);
-/* ports.c: the entry for this TCP port of the container, which is added if it is new. */
+/* the entry for this TCP port of the container, which is added if it is new. */
 struct port *require_port(struct service *s, uint16_t container);
-
-/* publishing.c: the port that most likely speaks plain HTTP, or NULL. */
-const struct port *web_port(const struct service *s);
-/* publishing.c: whether web servers usually listen there. */
-bool is_usual_web_port(uint16_t number);
-/* publishing.c: frees the ports of the agent that the service can do without. */
-void release_host_ports(struct project *p, struct service *s, bool has_routes);
 
 #endif

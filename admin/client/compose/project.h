@@ -28,6 +28,7 @@ struct scope {
     struct str directory; /* with its last slash; empty for the working directory */
     struct env_file dotenv;
     struct item extended; /* the files that `extends` has read, by their real paths */
+    struct str owner;     /* the service or other definition whose values are being interpolated */
 };
 
 enum service_order { ORDER_NOT_YET, ORDER_VISITING, ORDER_PLACED };
@@ -45,16 +46,11 @@ struct service {
     struct mount *mounts;  /* mounts.h; an outer path comes before those in it */
     uint32_t n_mounts;
     bool is_batch;
+    bool starts_first; /* its new version may run beside the old one */
     enum service_order order;
     struct service *next; /* in the job file */
 
-    struct item *labels;   /* see labels_of() */
-    const char *guard;     /* the settings of its proxy that may keep visitors out; NULL: none */
-    struct service *front; /* the Traefik that gets its routes, on front_port; NULL: none */
-    uint16_t front_port;
-    const struct item *caddyfile;    /* the new text of the file that is mounted at its name; may be NULL */
     const struct item *socket_check; /* the `test` of a database, which application.c translates; may be NULL */
-    unsigned web_signs;              /* routes.c */
 };
 
 /* What --set-secrets has done. */
@@ -66,7 +62,6 @@ struct compose_secret {
     struct str value;    /* unset: see `path` */
     const char *path;    /* the file that has the value; NULL for a secret that exists outside the project */
     bool is_used;
-    bool has_namesake; /* their names are numbered in the order of the services */
     enum secret_state state;
     struct compose_secret *next;
 };
@@ -89,16 +84,18 @@ struct project {
     bool lacks_storage;   /* --no-storage */
     bool hides_passwords; /* --hide-passwords */
     struct str name;
-    struct str key; /* [cluster/]role/environment */
+    struct str key;       /* [cluster/]role/environment */
+    struct str bound_key; /* the same with the values of --bind: where its secrets belong */
     struct str environment;
     const char *application; /* the last part of its key */
     struct texts hosts;      /* --host */
+    struct texts binds;      /* each NAME=VALUE of --bind */
     enum status status;
 
     struct item *root;
     struct str standard_input;
     struct {
-        uint32_t files, mounts, sites;
+        uint32_t files, mounts;
         size_t tree_bytes, value_bytes;
     } used; /* of the limits */
     const char *missing_include;
@@ -109,13 +106,8 @@ struct project {
     struct map origins; /* of the variables that files build from others: passwords.c */
     struct compose_note *notes, *last_note;
     bool has_noted_checks;
-    struct item shared; /* the names in `storage`, each with its mount.storage */
-
-    struct site *sites;      /* sites.h */
-    bool has_label_reader;   /* the proxy that the labels are for is in the project */
-    struct site *barriers;   /* hosts that a proxy guards, whichever service has them */
-    struct item middlewares; /* Traefik's by name, each with its options */
-    struct item left_out;    /* the services that become no job */
+    struct item shared;   /* the names in `storage`, each with its mount.storage */
+    struct item left_out; /* the services that become no job */
 };
 
 /* ---- assemble.c ---- */
@@ -133,7 +125,8 @@ void merge_finish(struct item *item);
 
 /* ---- load.c ---- */
 
-/* One file, or NULL after an error. `environment`, `labels` and `depends_on` of a service are maps. */
+/* A list of the file's documents, or NULL after an error. `environment`, `labels` and `depends_on` of a service are
+ * maps. */
 struct item *load_file(struct scope *scope, const char *path);
 /* Adds a file of variables, which win over those that the scope has. */
 void scope_load_variables(struct scope *scope, const char *path);
@@ -141,10 +134,22 @@ void scope_load_variables(struct scope *scope, const char *path);
 struct variable_source scope_variables(struct scope *scope);
 /* One of them, where this item was written. Unset if there is none. */
 struct str variable_at(const struct item *at, struct str name);
+/* Whether the shell or the project's own .env has this variable with this value. */
+bool is_project_variable(const struct scope *scope, struct env_variable variable);
 /* Counts what is read or copied against LIMIT_COMPOSE_BYTES. */
 void count_tree_bytes(struct project *p, const struct item *at, size_t bytes);
 /* Turns a list of NAME=value into a map. A name alone has no value. */
 void item_make_map(struct project *p, struct item *item);
+
+/* ---- scalars.c ---- */
+
+/* Gives a value without quotes the text that Compose gives it, or makes it ITEM_NULL. */
+void resolve_plain_scalar(struct project *p, struct item *item);
+
+/* ---- placeholders.c ---- */
+
+/* Escapes the braces in all jobs, except those of a {{name}} that an option or an image has. */
+void escape_other_braces(struct project *p);
 
 /* ---- services.c ---- */
 
@@ -178,8 +183,6 @@ bool service_is_mentioned(const struct project *p, const struct service *s);
 /* ---- names.c ---- */
 
 void collect_names(struct project *p, struct service *s);
-/* Whether Docker resolved the name to this service. */
-bool service_has_name(const struct project *p, const struct service *s, struct str name);
 /* Renames jobs, and reports the names that lead nowhere, once the mentions are complete. */
 void settle_names(struct project *p);
 
@@ -192,6 +195,7 @@ void application_finish(struct project *p);
 
 /* ---- set_secrets.c ---- */
 
+/* Sets none if a stored one has another value. */
 enum status project_set_secrets(struct project *p);
 
 /* ---- order.c ---- */
@@ -251,10 +255,12 @@ bool has_password(const struct scope *scope, struct env_variable variable);
 void passwords_trace(struct project *p, const struct env_file *file);
 /* Whether the value contains a password of this file that is too long to be there by chance. */
 bool has_password_of_file(struct str value, const struct env_file *file);
-/* The name gets that of the application as a prefix, or else the environment, and is made unique. */
-struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source);
-/* The secret of a variable of the shell or of .env, which is added if it is new. */
-struct compose_secret *secret_of_variable(struct project *p, struct str variable, struct str value);
+/* The secret APPLICATION-OWNER.PART, or APPLICATION-PART if the owner is unset, which is added if it is new. Another
+ * source with the same name is an error. */
+struct compose_secret *secret_add(struct project *p, struct str owner, struct str part, struct compose_secret source);
+/* The secret of a variable from outside the Compose file. Services share it if it is the project's variable; otherwise it
+ * is named after its owner. */
+struct compose_secret *secret_of_variable(const struct scope *scope, struct str owner, struct env_variable variable);
 struct compose_secret *secret_named(const struct project *p, struct str name);
 /* Marks the secret as used, and returns its name. */
 struct str secret_use(struct compose_secret *secret);
@@ -306,8 +312,8 @@ void notes_add_unread(struct project *p, const struct item *parent, struct str p
 
 /* ---- write.c ---- */
 
-/* A field with all that is in it. */
-struct str item_as_yaml(const struct item *field);
+/* The command that stores the secret's present value. */
+struct str secret_command(const struct project *p, const struct compose_secret *secret);
 /* Appends the job file, with the notes as comments. */
 void project_write(const struct project *p, struct buf *out);
 /* Prints the notes, and the commands that set the secrets, on standard error. */

@@ -1,317 +1,188 @@
-/* `routes`: from --host, or else from the project's sites. */
-#include "admin/client/compose/sites.h"
+/* `routes`. Only --host makes one, and it must leave no doubt about the service and the port. */
+#include "admin/client/compose/routes.h"
+
+#include "core/base/text.h"
+#include "core/thrift/task_routes.h"
 
 #include <assert.h>
 
-/* Their pages are for the operator, so they are the web service only if there is no other. */
-static const char tools[] =
-    "adminer phpmyadmin pgadmin4 pgweb mongo-express redis-commander redisinsight mailhog "
-    "mailpit mailcatcher maildev flower logstash prometheus alertmanager cadvisor node-exporter";
+/* Mail, SSH, DNS, databases and queues. */
+static const char other_protocols[] = "21 22 25 53 110 143 465 587 993 995 1433 1883 3306 5432 5672 6379 11211 27017";
+static const char tls_ports[] = "443 8443";
 
-/* ---------------- the web service ---------------- */
-
-/* Signs that a service is the one that visitors call. Each outweighs all that are listed before it. */
-enum sign {
-    IS_NAMED_BY_NO_OPTION = 1 << 0,
-    HAS_USUAL_PORT = 1 << 1,
-    HAS_USUAL_NAME = 1 << 2,
-    IS_CALLED_BY_NO_SITE = 1 << 3,
-    IS_WEB_SERVER = 1 << 4,
-    HAS_PORT_80 = 1 << 5,
-    IS_PUBLISHED = 1 << 6,
-    HAS_WEB_PORT = 1 << 7,
-    HAS_ROOT_SITE = 1 << 8,
-    IS_NO_TOOL = 1 << 9,
+struct route {
+    struct host_option option; /* with its port */
+    struct service *service;
 };
 
+static bool is_among(uint16_t number, const char *list)
+{
+    return is_listed(arena_strf(&client.arena, "%u", number), list);
+}
+
+static bool may_serve_web(const struct port *port)
+{
+    return !port->is_udp && !is_among(port->container, other_protocols);
+}
+
+/* ---------------- the option ---------------- */
+
+static const char *route_problem(struct str host, struct str path, enum api_route_certificate certificate)
+{
+    struct api_route route = { .host = with_sample_values(host),
+                               .path = with_sample_values(path),
+                               .port = STR("http"),
+                               .certificate = certificate };
+    return route_error(&route, (struct route_list){ 0 });
+}
+
+const char *host_option_parse(const char *text, struct host_option *ret)
+{
+    *ret = (struct host_option){ .service = STR("") };
+    struct str rest = str_c(text);
+    if (strchr(text, '=')) {
+        struct str port = str_cut(&rest, '=');
+        int64_t number = 0;
+        ret->service = arena_str(&client.arena, str_cut(&port, ':'));
+        if (!ret->service.n) return "a service must stand before \"=\"";
+        if (port.n && (!text_parse_i64(port, &number) || number < 1 || number > UINT16_MAX))
+            return "a port must be from 1 to 65535";
+        ret->port = (uint16_t)number;
+    }
+
+    /* The name in {{name}} keeps its letter case. */
+    struct str host = { rest.p, (uint32_t)strcspn(rest.p, "/") }, path = text_after(rest, host.n);
+    ret->host = strstr(rest.p, "{{") ? arena_str(&client.arena, host) : lower_case(host);
+    while (path.n && strchr("/*", path.p[path.n - 1])) path.n--;
+    ret->path = path.n ? arena_str(&client.arena, path) : STR("/");
+    return route_problem(ret->host, ret->path, API_ROUTE_CERTIFICATE_NONE);
+}
+
+/* The option's NAME, with its path. */
+static const char *address_of(const struct host_option *option)
+{
+    return arena_strf(&client.arena, "%s%s", option->host.p, option->path.n > 1 ? option->path.p : "").p;
+}
+
+/* ---------------- the service and its port ---------------- */
+
+static bool is_on_host_network(const struct service *s)
+{
+    return item_is(item_find(s->from, STR("network_mode")), "host");
+}
+
+/* Whether other machines could reach a web port of the service at any address of its machine. */
 static bool publishes_web_port(const struct service *s)
 {
-    const struct port *port = web_port(s);
-    return port && port->reach != REACH_PROJECT && !service_is_backend(s);
-}
-
-static unsigned signs_of_port(const struct port *port, bool has_site)
-{
-    if (!port) return 0;
-    unsigned signs = HAS_WEB_PORT;
-    if (is_usual_web_port(port->container)) signs |= HAS_USUAL_PORT;
-    if (port->reach != REACH_PROJECT && !has_site) signs |= IS_PUBLISHED;
-    if (port->host == 80) signs |= HAS_PORT_80;
-    return signs;
-}
-
-static bool is_named_by_option(const struct project *p, const struct service *s)
-{
-    struct host_option option;
-    for (uint32_t i = 0; i < p->hosts.n; i++)
-        if (!host_option_parse(p->hosts.v[i], &option) && str_eq(option.service, s->from->name)) return true;
+    for (const struct port *port = s->ports->v; port < s->ports->v + s->ports->n; port++)
+        if (port->reach == REACH_NETWORK && may_serve_web(port)) return true;
     return false;
 }
 
-/* 0 if it cannot be the web service. */
-static unsigned signs_of(const struct project *p, const struct service *s)
+static bool could_be_meant(const struct service *s)
 {
-    unsigned signs = signs_of_port(web_port(s), service_has_site(p, s));
-    for (const struct site *site = p->sites; site; site = site->next) {
-        if (site->service != s) continue;
-        if (site->port) signs |= HAS_WEB_PORT;
-        signs |= site->path.n == 1 ? HAS_ROOT_SITE | IS_PUBLISHED : IS_PUBLISHED;
-    }
-    if (!signs || s->is_batch || (service_is_backend(s) && !service_has_site(p, s))) return 0;
-
-    if (!service_has_image(s, tools) && !name_ends_in(s->job_name, tools)) signs |= IS_NO_TOOL;
-    if (name_ends_in(s->job_name, "nginx caddy proxy frontend")) signs |= IS_WEB_SERVER;
-    if (name_ends_in(s->job_name, "web app server www ui")) signs |= HAS_USUAL_NAME;
-    if (!is_named_by_option(p, s)) signs |= IS_NAMED_BY_NO_OPTION;
-
-    for (const struct service *user = p->services; user; user = user->next)
-        if (publishes_web_port(user) && !service_has_image(user, tools) && service_depends_on(user, s)) return signs;
-    return signs | IS_CALLED_BY_NO_SITE;
+    return !s->is_batch && (publishes_web_port(s) || is_on_host_network(s) || is_routed_by_labels(s));
 }
 
-/* NULL if there is none. *ret_rival is another service with the same signs, or NULL. */
-static struct service *find_web_service(const struct project *p, const struct service **ret_rival)
+/* The ports that the file states, and that may speak plain HTTP. If some are public, only those count. */
+static uint32_t find_http_ports(const struct service *s, uint16_t ret[LIMIT_TASK_PORT_DETAILS])
 {
-    struct service *best = NULL;
-    *ret_rival = NULL;
-    for (struct service *s = p->services; s; s = s->next) {
-        if (!s->web_signs || (best && s->web_signs < best->web_signs)) continue;
-        *ret_rival = best && s->web_signs == best->web_signs ? best : NULL;
-        best = s;
-    }
-    return best;
+    enum port_reach least = publishes_web_port(s) ? REACH_NETWORK : REACH_PROJECT;
+    uint32_t n = 0;
+    for (const struct port *port = s->ports->v; port < s->ports->v + s->ports->n; port++)
+        if (port->reach >= least && may_serve_web(port) && !is_among(port->container, tls_ports))
+            ret[n++] = port->container;
+    return n;
 }
 
-/* ---------------- choosing the routes ---------------- */
-
-uint16_t site_port(struct project *p, const struct site *site)
+/* Appends each option that would give the address to the service. */
+static void add_choices(struct buf *out, const struct service *s, const char *address)
 {
-    if (site->port) return site->port;
-    const struct port *port = web_port(site->service);
-    if (port) return port->container;
-
-    const char *name = site->service->from->name.p;
-    note_action(p, site->at, "check that %s listens on port 80, since the file names none; or add --host %s:PORT=NAME",
-                name, name);
-    return 80;
-}
-
-/* Services that share their variables or labels name the same site. The likeliest web service gets it. */
-static void add_route(struct site **routes, struct site route)
-{
-    for (; *routes; routes = &(*routes)->next) {
-        struct site *other = *routes;
-        if (!str_eq(other->host, route.host) || !str_eq(other->path, route.path)) continue;
-        route.next = other->next;
-        bool is_same = route.service == other->service;
-        if (route.service->web_signs > other->service->web_signs || (is_same && route.is_accepted)) *other = route;
-        if (is_same && route.guard && !other->is_accepted) guard_add(&other->guard, "%s", route.guard);
+    enum { MOST_PORTS_SHOWN = 4 };
+    uint16_t ports[LIMIT_TASK_PORT_DETAILS];
+    uint32_t n = find_http_ports(s, ports);
+    if (n == 0 || n > MOST_PORTS_SHOWN) {
+        buf_addf(out, "%s--host %s:PORT=%s", out->len ? " or " : "", s->from->name.p, address);
         return;
     }
-    *routes = ARENA_NEW(&client.arena, struct site);
-    **routes = route;
-    (*routes)->next = NULL;
+    for (uint32_t i = 0; i < n; i++)
+        buf_addf(out, "%s--host %s:%u=%s", out->len ? " or " : "", s->from->name.p, ports[i], address);
 }
 
-/* The service's site with the shortest path, or NULL. Those with this host come first. */
-static const struct site *main_site(const struct project *p, const struct service *s, struct str host)
+/* The options for the services that could be meant, or else for those with a private port. Empty if there are none. */
+static const char *all_choices(const struct project *p, const char *address)
 {
-    const struct site *best = NULL;
-    for (const struct site *site = p->sites; site; site = site->next) {
-        if (site->service != s || !site->path.p) continue;
-        bool is_named = str_eq(site->host, host), best_is_named = best && str_eq(best->host, host);
-        if (!best || is_named > best_is_named || (is_named == best_is_named && site->path.n < best->path.n))
-            best = site;
-    }
-    return best;
-}
+    struct buf text = { 0 };
+    for (const struct service *s = p->services; s; s = s->next)
+        if (could_be_meant(s)) add_choices(&text, s, address);
+    if (text.len) return keep_text(&text).p;
 
-static bool has_one_host(const struct project *p, const struct service *s)
-{
-    const struct site *first = NULL;
-    for (const struct site *site = p->sites; site; site = site->next) {
-        if (site->service != s || !site->written_host.n) continue;
-        if (first && !str_eq(site->written_host, first->written_host)) return false;
-        first = site;
-    }
-    return true;
-}
-
-static void add_barriers(const struct project *p, const char **guard, struct str host)
-{
-    for (const struct site *barrier = p->barriers; barrier; barrier = barrier->next)
-        if (!barrier->host.n || barrier->host.p[0] == '*' || str_eq(barrier->host, host))
-            guard_add(guard, "%s", barrier->guard);
-}
-
-/* Gives each site the guards of its service and its host too. */
-static void complete_guards(struct project *p)
-{
-    for (struct site *site = p->sites; site; site = site->next) {
-        if (site->service->guard) guard_add(&site->guard, "%s", site->service->guard);
-        if (!site->is_from_file) add_barriers(p, &site->guard, site->host);
-    }
+    uint16_t ports[LIMIT_TASK_PORT_DETAILS];
+    for (const struct service *s = p->services; s; s = s->next)
+        if (!s->is_batch && find_http_ports(s, ports)) add_choices(&text, s, address);
+    return keep_text(&text).p;
 }
 
 /* NULL after an error. */
-static struct service *service_of_option(struct project *p, const struct host_option *option)
+static struct service *find_only_candidate(struct project *p, const struct host_option *option)
 {
-    const struct item *services = item_find(p->root, STR("services"));
-    if (option->service.n && !item_find(&p->left_out, option->service)) {
-        for (struct service *s = p->services; s; s = s->next)
-            if (str_eq(s->from->name, option->service) && !s->is_batch) return s;
-        project_error(p, services, "--host must name a service that keeps running (got \"%s\")", option->service.p);
-        return NULL;
+    struct service *found = NULL;
+    uint32_t n = 0;
+    for (struct service *s = p->services; s; s = s->next) {
+        if (!could_be_meant(s)) continue;
+        found = s;
+        n++;
     }
 
-    const struct service *rival;
-    struct service *s = find_web_service(p, &rival);
-    if (!s)
-        project_error(p, services, "no service publishes a web port; write --host SERVICE:PORT=%s", option->host.p);
-    else if (rival)
-        project_error(p, services, "both %s and %s may be the web service; write --host SERVICE=%s",
-                      rival->from->name.p, s->from->name.p, option->host.p);
-    return p->status ? NULL : s;
+    /* The user may have meant a proxy that is left out, or whatever was behind it. */
+    EACH_ITEM (proxy, &p->left_out)
+        if (found && item_first(item_find(proxy, STR("ports")))) n++;
+
+    /* Labels alone do not make a service public: their proxy may have kept visitors out. */
+    if (n == 1 && publishes_web_port(found)) return found;
+
+    const char *address = address_of(option), *choices = all_choices(p, address);
+    if (!*choices) choices = arena_strf(&client.arena, "--host SERVICE:PORT=%s", address).p;
+    project_error(p, item_find(p->root, STR("services")), "%s, so name the one that becomes public: %s",
+                  n > 1 ? "several services could be meant" : "no service publishes a web port on all addresses",
+                  choices);
+    return NULL;
 }
 
-static void add_routes_of_option(struct project *p, struct site **routes, const struct host_option *option)
+/* NULL after an error. */
+static struct service *find_named_service(struct project *p, const struct host_option *option)
 {
-    struct service *s = service_of_option(p, option);
-    if (!s) return;
-    for (const struct site *route = *routes; route; route = route->next)
-        if (route->service != s && str_eq(route->host, option->host) && str_eq(route->path, option->path))
-            project_error(p, s->from, "--host gives %s to both %s and %s; add a path to one", option->host.p,
-                          route->service->from->name.p, s->from->name.p);
-
-    const struct site *home = main_site(p, s, option->host);
-    bool is_named = str_eq(option->service, s->from->name);
-    if (!home || option->port || option->path.n > 1) {
-        struct site route = { .at = s->from, .service = s, .host = option->host, .path = option->path };
-        route.port = home && !option->port ? home->port : option->port;
-        route.guard = home ? home->guard : s->guard;
-        if (!home) add_barriers(p, &route.guard, option->host);
-        route.is_accepted = is_named;
-        add_route(routes, route);
-        return;
-    }
-
-    /* The name replaces the service's host, also for the services that have paths below it. */
-    for (struct site *site = p->sites; site; site = site->next) {
-        if (!str_eq(site->host, home->host) || !site->path.p) continue;
-        if (site->service != s && site->path.n <= home->path.n && (option->service.n || site->path.n == 1)) continue;
-        site->is_replaced = has_one_host(p, site->service);
-        struct site route = *site;
-        route.host = option->host;
-        route.is_accepted = is_named && site->service == s;
-        add_route(routes, route);
-    }
+    for (struct service *s = p->services; s; s = s->next)
+        if (str_eq(s->from->name, option->service) && !s->is_batch) return s;
+    project_error(p, item_find(p->root, STR("services")), "--host must name a service that %s (got \"%s\")",
+                  item_find(&p->left_out, option->service) ? "is not left out" : "keeps running", option->service.p);
+    return NULL;
 }
 
-static struct site *choose_routes(struct project *p)
+/* False after an error. */
+static bool choose_target(struct project *p, struct route *route)
 {
-    struct site *routes = NULL;
-    for (uint32_t i = 0; i < p->hosts.n; i++) {
-        struct host_option option;
-        if (!host_option_parse(p->hosts.v[i], &option)) add_routes_of_option(p, &routes, &option);
+    struct host_option *option = &route->option;
+    route->service = option->service.n ? find_named_service(p, option) : find_only_candidate(p, option);
+    if (!route->service) return false;
+    if (option->port) return true;
+
+    uint16_t ports[LIMIT_TASK_PORT_DETAILS];
+    uint32_t n = find_http_ports(route->service, ports);
+    if (n == 1) {
+        option->port = ports[0];
+        return true;
     }
-    for (const struct site *site = p->sites; site && !p->hosts.n; site = site->next)
-        if (site->host.n && site->path.p) add_route(&routes, *site);
-    return routes;
+
+    struct buf choices = { 0 };
+    add_choices(&choices, route->service, address_of(option));
+    project_error(p, route->service->from,
+                  "the file names %s of %s for plain HTTP, so name the one that becomes public: %s",
+                  n ? "several ports" : "no port", route->service->from->name.p, keep_text(&choices).p);
+    return false;
 }
 
 /* ---------------- notes ---------------- */
-
-static void note_missing_route(struct project *p, const struct site *site, const struct site *routes)
-{
-    const char *name = site->service->from->name.p, *host = site->written_host.p;
-    if (!site->path.p) {
-        note_action(p, site->at, "add a route to %s: the path of a route is a prefix, and no pattern", name);
-        return;
-    }
-    if (site->is_replaced) return;
-
-    const char *warning = "";
-    if (site->guard)
-        warning = arena_strf(&client.arena, ", which publishes it without %s", guard_summary(site->guard)).p;
-    if (site->written_host.n && !site->host.n) {
-        note_action(p, site->at, "%s has no route for %s: %s; add --host %s=NAME%s", name, host,
-                    host_problem(site->written_host), name, warning);
-        return;
-    }
-
-    /* A site for any host is served by any route to its service. */
-    for (const struct site *route = routes; route; route = route->next) {
-        if (!site->host.n && route->service == site->service) return;
-        if (!site->host.n || !str_eq(route->host, site->host) || !str_eq(route->path, site->path)) continue;
-        if (route->service != site->service)
-            note_add(p, site->at, "%s has no route for %s%s, which leads to %s", name, host,
-                     site->path.n > 1 ? site->path.p : "", route->service->from->name.p);
-        return;
-    }
-    if (routes || site->guard)
-        note_add(p, site->at, "%s has no route%s%s; for one, add --host %s=NAME%s", name, host[0] ? " for " : "", host,
-                 name, warning);
-}
-
-static void note_missing_routes(struct project *p, const struct site *routes)
-{
-    const struct service *rival, *web = find_web_service(p, &rival);
-    if (!routes && web)
-        note_action(p, web->from, "add --host NAME, so that %s gets a route and HTTPS", web->job_name.p);
-    for (const struct site *site = p->sites; site; site = site->next) note_missing_route(p, site, routes);
-}
-
-/* The value of the --host that gives exactly this route, for a shell. */
-static const char *option_for(const struct site *route)
-{
-    const char *port = "";
-    if (route->path.n > 1 && route->port) port = arena_strf(&client.arena, ":%u", route->port).p;
-
-    struct buf word = { 0 };
-    add_shell_text(&word, arena_strf(&client.arena, "%s%s=%s%s", route->service->from->name.p, port, route->host.p,
-                                     route->path.n > 1 ? route->path.p : ""));
-    return keep_text(&word).p;
-}
-
-/* The requests for a path without a route go to the route above it, which the proxy kept them from. */
-static void note_uncovered_paths(struct project *p, const struct site *route)
-{
-    for (const struct site *site = p->sites; site; site = site->next) {
-        if (site->service == route->service || !str_eq(site->host, route->host)) continue;
-        bool is_below = site->path.n > route->path.n && str_has_prefix(site->path, route->path.p);
-        if (!site->path.p || (site->guard && is_below))
-            note_action(p, site->at, "while %s has no route, its requests for %s reach %s; check that this is safe",
-                        site->service->from->name.p, route->host.p, route->service->from->name.p);
-    }
-}
-
-/* Publishes nothing that the proxy may have kept visitors away from, unless the user has named the service. */
-static bool may_publish(struct project *p, const struct site *route)
-{
-    const struct service *s = p->current = route->service;
-    const char *name = s->from->name.p, *path = route->path.n > 1 ? route->path.p : "";
-    if (s->is_batch) {
-        note_action(p, s->from, "%s has no route for %s%s, because it runs only once", name, route->host.p, path);
-        return false;
-    }
-    if (route->guard && !route->is_accepted) {
-        note_action(p, s->from,
-                    "%s has no route for %s%s, because visitors may have been kept out by %s; to publish it anyway, "
-                    "add --host %s",
-                    name, route->host.p, path, guard_summary(route->guard), option_for(route));
-        return false;
-    }
-
-    if (route->guard) note_add(p, s->from, "the route to %s lacks %s", name, route->guard);
-    if (route->is_exact_path && !s->front && route->path.n > 1)
-        note_add(p, route->at, "the route for %s%s also publishes all paths below it", route->host.p, path);
-    if (!p->hosts.n && !route->is_from_file && !p->has_label_reader)
-        note_add(p, s->from,
-                 "%s is now public; if its proxy, which is not in this file, kept visitors out, remove "
-                 "the route",
-                 route->host.p);
-    return true;
-}
 
 /* Published files have such addresses where the user must write the real one. */
 static bool has_sample_address(const struct item *variable)
@@ -323,77 +194,113 @@ static bool has_sample_address(const struct item *variable)
 }
 
 /* Programs build their links and redirects from a variable with their public address. */
-static void note_old_address(struct project *p, const struct site *route)
+static void note_old_address(struct project *p, const struct route *route)
 {
-    const struct site *old = main_site(p, route->service, route->host);
     EACH_ITEM (variable, route->service->variables) {
-        if (!name_ends_in(variable->name, "URL DOMAIN DOMAINS HOST HOSTS HOSTNAME ORIGIN ORIGINS")) continue;
-        if (is_listed(variable->name, "VIRTUAL_HOST LETSENCRYPT_HOST") || strstr(variable->text.p, route->host.p))
-            continue;
-        if (has_sample_address(variable) || (old && find_host(variable->text, old->host)))
+        if (!name_ends_in(variable->name, "URL DOMAIN DOMAINS HOSTS HOSTNAME ORIGIN ORIGINS")) continue;
+        if (has_sample_address(variable) && !strstr(variable->text.p, route->option.host.p))
             note_action(p, route->service->from, "change %s to name %s, if it is the site's address", variable->name.p,
-                        route->host.p);
+                        route->option.host.p);
     }
+}
+
+static void note_unpublished_port(struct project *p, const struct service *s, const struct port *port)
+{
+    const char *name = s->from->name.p;
+    if (port->is_routed || port->reach < REACH_ONE_ADDRESS) return;
+
+    /* The edge takes its place, also for HTTP/3. */
+    if (is_among(port->container, tls_ports)) {
+        if (!port->is_udp && item_first(item_find(s->job, STR("routes"))))
+            note_action(p, port->at, "let %s serve plain HTTP, without a redirect: the edge has the certificates",
+                        name);
+        return;
+    }
+
+    const char *route = "";
+    if (may_serve_web(port))
+        route = arena_strf(&client.arena, "for HTTP, add --host %s:%u=NAME; ", name, port->container).p;
+    note_add(p, port->at, "port %u of %s is no longer published; %sfor a fixed port, add \"host\" to ports.%s",
+             port->host ? port->host : port->container, name, route, port->name.p);
+}
+
+static void note_missing_host(struct project *p)
+{
+    for (const struct service *s = p->services; s; s = s->next)
+        if (is_routed_by_labels(s)) return;
+
+    const char *choices = all_choices(p, "NAME");
+    if (*choices)
+        note_action(p, item_find(p->root, STR("services")), "nothing is public; for \"routes\" and HTTPS, add %s",
+                    choices);
 }
 
 /* ---------------- the field ---------------- */
 
-/* Chooses the job and the port that get the requests. */
-static void connect_route(struct project *p, struct site *route)
+static void write_route(struct project *p, const struct route *route)
 {
     struct service *s = p->current = route->service;
-    if (s->front) {
-        route->service = s->front;
-        route->port = s->front_port;
-    }
-    route->port = site_port(p, route);
-    require_port(route->service, route->port)->is_routed = true;
-    if (item_is(item_find(s->from, STR("network_mode")), "host"))
-        note_add(p, s->from, "for its route, the job gets a network of its own; add its other \"ports\"");
-}
+    const struct host_option *option = &route->option;
+    struct item *entry = item_add_element(item_field(s->job, STR("routes"), ITEM_LIST), ITEM_MAP, option->host);
+    item_set_text(entry, "host", option->host);
+    if (option->path.n > 1) item_set_text(entry, "path", option->path);
 
-static void write_route(struct project *p, const struct site *route)
-{
-    struct service *s = p->current = route->service;
-    struct item *entry = item_add_element(item_field(s->job, STR("routes"), ITEM_LIST), ITEM_MAP, route->host);
-    item_set_text(entry, "host", route->host);
-    if (route->path.n > 1) item_set_text(entry, "path", route->path);
-
-    struct str port = require_port(s, route->port)->name;
+    struct str port = require_port(s, option->port)->name;
     assert(port.p);
     if (!str_eq(port, STR("http"))) item_set_text(entry, "port", port);
 
-    if (!host_is_certifiable(route->host)) {
+    bool is_local = name_ends_in(option->host, "_localhost .localhost");
+    if (is_local || route_problem(option->host, STR("/"), API_ROUTE_CERTIFICATE_AUTO)) {
         item_set_text(entry, "certificate", STR("none"));
-        note_add(p, route->at, "%s gets no automatic certificate, and so no HTTPS; name another with --host",
-                 route->host.p);
+        note_add(p, s->from, "%s gets no automatic certificate, and so no HTTPS; name another with --host",
+                 option->host.p);
     }
-    if (item_count(entry) == 1) *entry = (struct item){ .kind = ITEM_TEXT, .text = route->host };
+    if (item_count(entry) == 1) *entry = (struct item){ .kind = ITEM_TEXT, .text = option->host };
+
+    if (!option->service.n)
+        note_add(p, s->from, "%s leads to port %u of %s, the only service that Compose published", address_of(option),
+                 option->port, s->from->name.p);
+    if (is_on_host_network(s))
+        note_add(p, s->from, "for its route, the job gets a network of its own; add its other \"ports\"");
+    note_own_proxy(p, s);
+    note_old_address(p, route);
+}
+
+/* Returns how many there are. An option that repeats another does not count. */
+static uint32_t choose_routes(struct project *p, struct route *routes)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < p->hosts.n; i++) {
+        struct route route = { 0 };
+        if (host_option_parse(p->hosts.v[i], &route.option) || !choose_target(p, &route)) return 0;
+
+        const char *address = address_of(&route.option);
+        const struct route *same = routes;
+        while (same < routes + n && strcmp(address_of(&same->option), address) != 0) same++;
+        if (same == routes + n)
+            routes[n++] = route;
+        else if (same->service != route.service || same->option.port != route.option.port)
+            project_error(p, route.service->from, "--host gives %s to both %s:%u and %s:%u; add a path to one", address,
+                          same->service->from->name.p, same->option.port, route.service->from->name.p,
+                          route.option.port);
+    }
+    return n;
 }
 
 void translate_routes(struct project *p)
 {
-    for (struct service *s = p->services; s; s = s->next) s->web_signs = signs_of(p, s);
-    complete_guards(p);
-    struct site *routes = choose_routes(p);
-    bool has_hosts = routes != NULL;
-    note_missing_routes(p, routes);
-    if (routes) note_old_address(p, routes);
+    struct route *routes = ARENA_ARRAY(&client.arena, struct route, p->hosts.n + 1);
+    uint32_t n = choose_routes(p, routes);
+    for (uint32_t i = 0; i < n; i++) require_port(routes[i].service, routes[i].option.port)->is_routed = true;
+    if (p->status) return;
 
-    for (struct site **link = &routes; *link;) {
-        if (!may_publish(p, *link)) {
-            *link = (*link)->next;
-            continue;
-        }
-        note_uncovered_paths(p, *link);
-        connect_route(p, *link);
-        link = &(*link)->next;
-    }
+    for (struct service *s = p->services; s; s = s->next) write_ports(s);
+    for (uint32_t i = 0; i < n; i++) write_route(p, &routes[i]);
 
-    for (p->current = p->services; p->current; p->current = p->current->next) configure_traefik(p, p->current);
     for (p->current = p->services; p->current; p->current = p->current->next) {
-        release_host_ports(p, p->current, has_hosts);
-        write_ports(p->current);
+        const struct port_list *ports = p->current->ports;
+        note_routing_labels(p, p->current);
+        for (uint32_t i = 0; i < ports->n; i++) note_unpublished_port(p, p->current, &ports->v[i]);
     }
-    for (const struct site *route = routes; route && !p->status; route = route->next) write_route(p, route);
+    if (!n) note_missing_host(p);
 }

@@ -1,5 +1,5 @@
 /* Which services become jobs, under which names and in which order. */
-#include "admin/client/compose/sites.h"
+#include "admin/client/compose/routes.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -256,7 +256,7 @@ void project_translate(struct project *p)
 {
     choose_services(p);
     for (struct service *s = p->services; s; s = s->next) collect_names(p, s);
-    if (!p->status) replace_proxies(p);
+    if (!p->status) leave_out_docker_clients(p);
 
     read_mounts(p);
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next)

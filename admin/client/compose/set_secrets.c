@@ -1,6 +1,5 @@
 /* --set-secrets: the only part of an import that calls the scheduler. */
 #include "admin/client/compose/project.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 
 static bool is_stored(const struct api_secrets_result *stored, struct str name)
@@ -24,47 +23,73 @@ static struct str bytes_of(const struct compose_secret *secret)
     return (struct str){ 0 };
 }
 
-/* The notes of the import concern the file as it is now, but jobs get what is stored. */
-static void warn_of_kept_file(const struct project *p, const struct compose_secret *secret)
+static struct api_set_secret_args request_for(const struct job_key *owner, const struct compose_secret *secret)
 {
-    const char *path = one_line(str_c(secret->path));
-    const char *doubt = secret->has_namesake ? ", which may be another service's if you have added or moved one" : "";
-    warn("The secret %s now stands for %s, but keeps its stored value%s. If the file has changed, run 'aurora secret "
-         "set %s/%s --file %s' before you run the jobs.",
-         secret->name.p, path, doubt, p->key.p, secret->name.p, path);
+    return (struct api_set_secret_args){
+        .role = owner->job.role, .name = secret->name, .environment = owner->job.environment, .bytes = bytes_of(secret)
+    };
 }
 
-enum status project_set_secrets(struct project *p)
+/* Marks a stored secret as SECRET_KEPT if it has the project's value. Otherwise appends the command that replaces it. */
+static enum status compare(const struct project *p, struct cluster *c, const struct job_key *owner,
+                           struct compose_secret *secret, struct buf *commands)
 {
-    const char *key = arena_strf(&client.arena, "%s/any", p->key.p).p;
-    struct job_key owner;
-    struct buf why = { 0 };
-    if (!parse_job_key(key, &owner, &why)) return fail(STATUS_USAGE, "%s", keep_text(&why).p);
+    /* One that exists outside the project has no value to compare. */
+    secret->state = SECRET_KEPT;
+    struct api_set_secret_args args = request_for(owner, secret);
+    if (!args.bytes.p) return STATUS_OK;
 
-    struct str role = owner.job.role;
-    struct cluster *c = NULL;
+    struct api_response r;
+    enum status st = rpc_try_for_result(c, API_METHOD_SET_SECRET, &args, &r);
+    if (st) return fail(st, "The secret %s cannot be compared with its stored value.", secret->name.p);
+
+    /* A scheduler that does not say is no evidence that the values are equal. */
+    const struct api_secrets_result *result = r.result ? r.result->secrets_result : NULL;
+    if (!result || !result->has_replaces_other_value || result->replaces_other_value)
+        buf_addf(commands, "\n  %s", secret_command(p, secret).p);
+    return STATUS_OK;
+}
+
+static enum status compare_stored(struct project *p, struct cluster *c, const struct job_key *owner)
+{
     struct api_response *r;
-    struct api_list_secrets_args query = { .role = role, .environment = p->environment };
-    enum status st = cluster_find(owner.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_LIST_SECRETS, &query, RPC_REPEAT, &client.arena, &r);
+    struct api_list_secrets_args query = { .role = owner->job.role, .environment = owner->job.environment };
+    enum status st = rpc_ask(c, API_METHOD_LIST_SECRETS, &query, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     const struct api_secrets_result *stored = r->result->secrets_result;
     if (!stored) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
+    struct buf commands = { 0 };
+    for (struct compose_secret *secret = p->secrets; secret && !st; secret = secret->next)
+        if (secret->is_used && is_stored(stored, secret->name)) st = compare(p, c, owner, secret, &commands);
+    struct str text = keep_text(&commands);
+    if (st || !text.n) return st;
+
+    /* A database may have been created with the stored value, so only the user can choose. */
+    return fail(STATUS_FAILED,
+                "Some secrets in %s differ from the project's, or cannot be compared, so none was set. To keep the "
+                "stored values, leave out --set-secrets. To replace them, run:%s",
+                p->bound_key.p, text.p);
+}
+
+enum status project_set_secrets(struct project *p)
+{
+    struct job_key owner;
+    struct buf why = { 0 };
+    if (!parse_job_key(arena_strf(&client.arena, "%s/any", p->bound_key.p).p, &owner, &why))
+        return fail(STATUS_USAGE, "%s", keep_text(&why).p);
+
+    struct cluster *c = NULL;
+    enum status st = cluster_find(owner.cluster, &c);
+    if (!st) st = compare_stored(p, c, &owner);
+    if (st) return st;
+
     for (struct compose_secret *secret = p->secrets; secret; secret = secret->next) {
-        if (!secret->is_used) continue;
-
-        /* Keep a stored value: a database has been created with it. */
-        if (is_stored(stored, secret->name)) {
-            secret->state = SECRET_KEPT;
-            if (secret->path) warn_of_kept_file(p, secret);
-            continue;
-        }
-
-        struct api_set_secret_args args = {
-            .role = role, .name = secret->name, .environment = p->environment, .bytes = bytes_of(secret)
-        };
+        if (!secret->is_used || secret->state == SECRET_KEPT) continue;
+        struct api_set_secret_args args = request_for(&owner, secret);
         if (!args.bytes.p) continue;
+
+        struct api_response *r;
         st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
         if (st) return fail(st, "The secret %s is not set.", secret->name.p);
         secret->state = SECRET_SET;

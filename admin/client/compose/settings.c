@@ -1,5 +1,5 @@
 /* The image of a job, its resources and lifecycle, and the options of `docker run`. */
-#include "admin/client/compose/project.h"
+#include "admin/client/compose/routes.h"
 #include "core/base/quantity.h"
 #include "core/base/text.h"
 #include "core/launch/docker_parameters.h"
@@ -150,6 +150,7 @@ static void translate_instances(struct project *p, struct service *s, const stru
 {
     struct item *mode = item_take(deploy, "mode");
     struct item *replicas = either(item_take(deploy, "replicas"), item_take(s->from, "scale"));
+    s->starts_first = item_is(item_take(item_take(deploy, "update_config"), "order"), "start-first");
     int64_t count = 1;
     if (replicas && (!text_parse_i64(text_of(p, replicas), &count) || count < 0 || count > INT32_MAX))
         project_error(p, replicas, "\"%s\" must be a whole number from 0", replicas->name.p);
@@ -235,8 +236,7 @@ static void translate_labels(struct project *p, struct service *s)
     item_skip(labels);
     EACH_ITEM (label, labels) {
         /* Routes replace the labels of proxies, which may have hashes of passwords. */
-        struct str name = lower_case(label->name);
-        if (str_has_prefix(name, "traefik.") || str_has_prefix(name, "caddy")) continue;
+        if (is_routing_label(label)) continue;
 
         struct str value = label->kind == ITEM_NULL ? STR("") : text_of(p, label);
         item_set_text(item_field(s->job, STR("metadata"), ITEM_MAP), label->name.p, value);
@@ -250,8 +250,8 @@ void job_add_parameter(struct project *p, struct service *s, const struct item *
     struct item *parameters = item_field(item_field(s->job, STR("docker"), ITEM_MAP), STR("parameters"), ITEM_LIST);
     if (!docker_parameter_is_harmless(str_c(name), value))
         note_action(p, at,
-                    "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
-                    "-allowed_docker_parameters, or -allow_docker_parameters",
+                    "by default, a server refuses a job with this \"%s\"; remove it from \"docker.parameters\", or "
+                    "add it to the scheduler's -allowed_docker_parameters",
                     name);
     item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
 }

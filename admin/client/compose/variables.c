@@ -16,24 +16,13 @@ static void mention_variable(struct service *s, struct env_variable variable)
     service_mention(s, variable.value, arena_str(&client.arena, variable.name).p)->name = variable.name;
 }
 
-/* A later value replaces an earlier one, in whichever field that is. */
-static void remove_variable(struct service *s, struct str name)
-{
-    for (struct str fields = STR("env secrets"); fields.n;) {
-        struct item *earlier = item_find(item_find(s->job, str_cut(&fields, ' ')), name);
-        if (earlier) *earlier = (struct item){ .name = earlier->name, .next = earlier->next };
-    }
-}
-
 static void set_plain(struct service *s, struct env_variable variable)
 {
-    remove_variable(s, variable.name);
     item_set_text(item_field(s->job, STR("env"), ITEM_MAP), variable.name.p, variable.value);
 }
 
 static void set_template(struct service *s, struct str name, struct str template)
 {
-    remove_variable(s, name);
     struct str rest = template;
     struct placeholder found;
     if (placeholder_next(&rest, &found) && found.whole.n == template.n && variable_name_valid(name))
@@ -50,8 +39,8 @@ static void set_secret(struct service *s, struct str name, struct compose_secret
 /* For a value that only this service has. */
 static void set_own_secret(struct project *p, struct service *s, struct env_variable variable)
 {
-    struct str name = arena_strf(&client.arena, "%s-%s", s->job_name.p, variable.name.p);
-    set_secret(s, variable.name, secret_add(p, name, (struct compose_secret){ .value = variable.value }));
+    set_secret(s, variable.name,
+               secret_add(p, s->job_name, variable.name, (struct compose_secret){ .value = variable.value }));
 }
 
 /* For the variables with which the usual images turn their passwords off. */
@@ -69,7 +58,7 @@ static void note_open_database(struct project *p, const struct item *at, struct 
 
 /* ---------------- environment ---------------- */
 
-/* A name alone passes on a variable of the shell or of .env. */
+/* A name alone passes on a variable of the shell or of .env. If there is none, the service lacks it. */
 static void translate_inherited(struct project *p, struct service *s, const struct item *field)
 {
     struct env_variable variable = { field->name, variable_at(field, field->name) };
@@ -78,7 +67,7 @@ static void translate_inherited(struct project *p, struct service *s, const stru
     mention_variable(s, variable);
     note_open_database(p, field, variable);
     if (has_password(field->scope, variable))
-        set_secret(s, variable.name, secret_of_variable(p, variable.name, variable.value));
+        set_secret(s, variable.name, secret_of_variable(field->scope, s->job_name, variable));
     else
         set_plain(s, variable);
 }
@@ -112,20 +101,28 @@ static void translate_variable(struct project *p, struct service *s, struct item
 
 /* ---------------- env_file ---------------- */
 
-struct variables_file {
-    const struct scope *scope;
-    const char *path; /* NULL if an optional file is missing */
-    struct env_file parsed;
-    bool has_password;
-    bool is_usable; /* `env_file` of a job would give the same variables */
+/* What the lines of a service's files can refer to. */
+struct file_context {
+    struct scope *scope;
+    const struct item *environment;
+    struct item *variables; /* those of the files so far, each with its last value; `masked` is set for a password */
+    struct env_file own;    /* the names of the present file, whose own lines then count */
 };
 
-static bool has_same_variables(struct env_file a, struct env_file b)
+static struct str look_up_for_file(void *arg, struct str name)
 {
-    if (a.problem || b.problem || a.n != b.n) return false;
-    for (uint32_t i = 0; i < a.n; i++)
-        if (!str_eq(a.v[i].name, b.v[i].name) || !str_eq(a.v[i].value, b.v[i].value)) return false;
-    return true;
+    const struct file_context *context = arg;
+    struct variable_source outside = scope_variables(context->scope);
+    struct str value = outside.lookup(outside.arg, name);
+    if (value.p) return value;
+
+    const struct item *set = item_find(context->environment, name);
+    if (set) return set->text;
+
+    for (uint32_t i = 0; i < context->own.n; i++)
+        if (str_eq(context->own.v[i].name, name)) return (struct str){ 0 };
+    set = item_find(context->variables, name);
+    return set ? set->text : (struct str){ 0 };
 }
 
 /* `format: raw`, in which a value is the rest of its line. */
@@ -146,101 +143,96 @@ static struct env_file parse_raw(struct str bytes)
     return env_file_parse(keep_text(&quoted), NULL, &client.arena);
 }
 
-static struct variables_file read_file(struct project *p, struct item *entry)
+static struct env_file parse_interpolated(struct file_context *context, struct str bytes)
 {
-    struct variables_file file = { .scope = entry->scope, .is_usable = true };
+    /* The first pass only finds the file's names. */
+    struct variable_source source = { look_up_for_file, context };
+    context->own = (struct env_file){ 0 };
+    context->own = env_file_parse(bytes, &source, &client.arena);
+    return env_file_parse(bytes, &source, &client.arena);
+}
+
+/* Empty if an optional file is missing, and after an error. */
+static struct env_file read_file(struct project *p, struct file_context *context, struct item *entry)
+{
     const struct item *path = entry, *required = item_take(entry, "required");
     if (entry->kind == ITEM_MAP) path = item_take(entry, "path");
     if (!path) {
         project_error(p, entry, "an entry of \"env_file\" must have \"path\"");
-        return file;
+        return (struct env_file){ 0 };
     }
 
     const char *name = path_beside(path, text_of(p, path));
     bool is_raw = item_is(item_take(entry, "format"), "raw");
-    if (required && !item_is_true(required) && access(name, F_OK) != 0) return file;
+    if (required && !item_is_true(required) && access(name, F_OK) != 0) return (struct env_file){ 0 };
 
     struct str bytes = STR("");
     const char *problem = path_read(name, LIMIT_ENV_FILE_BYTES, &bytes);
     if (problem) project_error(p, path, "%s", problem);
 
-    struct variable_source outside = scope_variables(entry->scope);
-    file.path = name;
-    file.parsed = is_raw ? parse_raw(bytes) : env_file_parse(bytes, &outside, &client.arena);
-    passwords_trace(p, &file.parsed);
-    if (file.parsed.problem) project_error(p, path, "%s:%u: %s", name, file.parsed.line, file.parsed.problem);
-    if (file.parsed.unset_line)
+    context->scope = entry->scope;
+    struct env_file file = is_raw ? parse_raw(bytes) : parse_interpolated(context, bytes);
+    passwords_trace(p, &file);
+    if (file.problem) project_error(p, path, "%s:%u: %s", name, file.line, file.problem);
+    if (file.unset_line)
         note_add(p, path, "%s:%u: \"$\" names a variable that is not set; for a dollar sign, use single quotes", name,
-                 file.parsed.unset_line);
-
-    bool has_line_break = false;
-    for (uint32_t i = 0; i < file.parsed.n; i++) {
-        file.has_password |= has_password(entry->scope, file.parsed.v[i]);
-        has_line_break |= strpbrk(file.parsed.v[i].value.p, "\r\n") != NULL;
-    }
-
-    /* Docker gets a secret file, and those before it, as lines. */
-    bool fits_secret = bytes.n <= LIMIT_TASK_SECRET_BYTES && file.parsed.n <= LIMIT_SECRET_VARIABLES;
-    file.is_usable = has_same_variables(file.parsed, env_file_parse(bytes, NULL, &client.arena)) && !has_line_break &&
-                     (fits_secret || !file.has_password);
-    return file;
+                 file.unset_line);
+    return p->status ? (struct env_file){ 0 } : file;
 }
 
-static void name_file(struct project *p, struct service *s, const struct variables_file *file)
+/* Returns a map with the last value of each variable. */
+static struct item *read_files(struct project *p, const struct service *s, struct item *entries)
 {
-    struct item *list = item_field(s->job, STR("env_file"), ITEM_LIST);
-    if (!file->has_password) {
-        item_add_element(list, ITEM_TEXT, path_in_job_file(file->path));
-        return;
+    struct file_context context = { .environment = item_find(s->from, STR("environment")),
+                                    .variables = item_new(ITEM_MAP) };
+    EACH_ITEM (entry, expect(p, entries, ITEM_LIST)) {
+        struct env_file file = read_file(p, &context, entry);
+        for (const struct env_variable *v = file.v; v < file.v + file.n && !p->status; v++) {
+            struct item *variable = item_set_text(context.variables, arena_str(&client.arena, v->name).p, v->value);
+            bool is_secret = has_password(entry->scope, *v) || has_password_of_file(v->value, &file);
+            variable->scope = entry->scope;
+            variable->masked = is_secret ? v->value : (struct str){ 0 };
+            if (item_count(context.variables) > LIMIT_COMPOSE_ENTRIES)
+                project_error(p, entry, "the files must have at most %d variables", LIMIT_COMPOSE_ENTRIES);
+        }
     }
-
-    struct compose_secret source = { .path = file->path };
-    struct compose_secret *secret = secret_add(p, path_last_name(str_c(file->path)), source);
-    item_set_text(item_add_element(list, ITEM_MAP, (struct str){ 0 }), "secret", secret_use(secret));
+    return context.variables;
 }
 
-static void copy_file(struct project *p, struct service *s, const struct variables_file *file)
-{
-    for (const struct env_variable *v = file->parsed.v; v < file->parsed.v + file->parsed.n; v++) {
-        if (has_password(file->scope, *v) || has_password_of_file(v->value, &file->parsed))
-            set_own_secret(p, s, *v);
-        else
-            set_plain(s, *v);
-    }
-}
-
+/* The job file gets the variables themselves, so that each can be read, compared and changed there. */
 static void translate_files(struct project *p, struct service *s)
 {
     struct item *field = item_take(s->from, "env_file");
     if (!field) return;
     item_make_list(field);
-    struct variables_file *files = ARENA_ARRAY(&client.arena, struct variables_file, item_count(field));
-    uint32_t n = 0;
-    EACH_ITEM (entry, expect(p, field, ITEM_LIST)) files[n++] = read_file(p, entry);
 
-    /* `env` wins over all files, so the order stays only if all are copied or none. */
-    bool are_usable = n <= LIMIT_TASK_ENV_FILES;
-    for (uint32_t i = 0; i < n; i++) are_usable &= files[i].is_usable;
-    if (!are_usable)
-        note_add(p, field,
-                 "the variables of env_file are copied, because a job's own \"env_file\" would read them differently; "
-                 "import again after a change");
+    const struct item *all = read_files(p, s, field);
+    EACH_ITEM (entry, all) {
+        /* `environment` wins, even with a name that has no value. */
+        if (item_find(item_find(s->from, STR("environment")), entry->name)) continue;
 
-    for (const struct variables_file *file = files; file < files + n; file++) {
-        if (!file->path) continue;
-        for (uint32_t i = 0; i < file->parsed.n; i++) {
-            mention_variable(s, file->parsed.v[i]);
-            note_open_database(p, field, file->parsed.v[i]);
-        }
-        if (are_usable)
-            name_file(p, s, file);
+        struct env_variable variable = { entry->name, entry->text };
+        mention_variable(s, variable);
+        note_open_database(p, field, variable);
+        if (entry->masked.p)
+            set_secret(s, variable.name, secret_of_variable(entry->scope, s->job_name, variable));
         else
-            copy_file(p, s, file);
+            set_plain(s, variable);
     }
+    if (all->first)
+        note_add(p, field,
+                 "the variables of env_file are now in the job file; before you share it, look for passwords in "
+                 "\"env\"");
 }
 
 void translate_variables(struct project *p, struct service *s)
 {
     translate_files(p, s);
     EACH_ITEM (field, item_take(s->from, "environment")) translate_variable(p, s, field);
+
+    EACH_ITEM (variable, item_find(s->job, STR("secrets"))) {
+        if (!strpbrk(service_variable(s, variable->name.p).p, "\r\n")) continue;
+        note_action(p, s->from, "Docker cannot pass the secret in %s, which has several lines; put it into \"files\"",
+                    variable->name.p);
+    }
 }

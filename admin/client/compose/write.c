@@ -184,13 +184,6 @@ static void add_entry(struct buf *out, const struct item *item, unsigned indent)
     }
 }
 
-struct str item_as_yaml(const struct item *field)
-{
-    struct buf out = { 0 };
-    add_entry(&out, field, 0);
-    return keep_text(&out);
-}
-
 /* ---------------- notes and commands ---------------- */
 
 static struct str note_text(const struct compose_note *note, struct str path)
@@ -225,15 +218,12 @@ static void add_path(struct buf *out, const char *path)
 }
 
 /* No command shows a value, so none gets into a shell's history. */
-static struct str command_for(const struct project *p, const struct compose_secret *secret)
+struct str secret_command(const struct project *p, const struct compose_secret *secret)
 {
     struct buf command = { 0 };
     if (secret->value.p) {
-        buf_addf(&command, "aurora job import --application %s/%s", p->key.p, p->application);
-        for (uint32_t i = 0; i < p->hosts.n; i++) {
-            buf_adds(&command, " --host ");
-            add_shell_text(&command, printable(str_c(p->hosts.v[i])));
-        }
+        buf_adds(&command, "aurora job import --application ");
+        add_shell_text(&command, arena_strf(&client.arena, "%s/%s", p->bound_key.p, p->application));
         buf_addf(&command, " --print-secret %s", secret->name.p);
         if (p->hides_passwords) buf_adds(&command, " --hide-passwords");
         for (uint32_t i = 0; i < p->paths.n; i++) {
@@ -243,7 +233,7 @@ static struct str command_for(const struct project *p, const struct compose_secr
         buf_adds(&command, " | ");
     }
 
-    buf_addf(&command, "aurora secret set %.*s/%s", STR_ARG(p->key), secret->name.p);
+    buf_addf(&command, "aurora secret set %.*s/%s", STR_ARG(p->bound_key), secret->name.p);
     if (secret->path) {
         buf_adds(&command, " --file");
         add_path(&command, secret->path);
@@ -258,10 +248,10 @@ static void add_commands(struct buf *out, const struct project *p, const char *p
         if (!secret->is_used || secret->state != SECRET_MISSING) continue;
         if (is_first)
             buf_addf(out, "%sSet these secrets before `aurora job run`%s%s:\n", prefix,
-                     strstr(p->key.p, "{{") ? ", with your values in `secret set`" : "",
+                     strstr(p->bound_key.p, "{{") ? ", with your values in `secret set`" : "",
                      p->standard_input.p ? ", with the same standard input for each import" : "");
         is_first = false;
-        buf_addf(out, "%s  %s\n", prefix, command_for(p, secret).p);
+        buf_addf(out, "%s  %s\n", prefix, secret_command(p, secret).p);
     }
 }
 
@@ -294,7 +284,7 @@ void project_write(const struct project *p, struct buf *out)
         const char *path = strcmp(p->paths.v[i], "-") == 0 ? "standard input" : p->paths.v[i];
         buf_addf(out, "%s%s", i ? ", " : "# Imported from ", printable(path_last_name(str_c(path))).p);
     }
-    buf_adds(out, ". Jobs are deployed from top to bottom.\n");
+    buf_adds(out, ". From now on, edit this file.\n# Jobs are deployed from top to bottom.\n");
     add_head_of_application(out, p);
 
     for (const struct service *s = p->services; s; s = s->next) {
@@ -354,13 +344,13 @@ static void report_secrets(const struct project *p, enum secret_state state, con
     struct buf names = { 0 };
     for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next)
         if (secret->state == state) buf_addf(&names, "%s%s", names.len ? ", " : "", secret->name.p);
-    if (names.len) say("%s in %s: %s.", heading, p->key.p, keep_text(&names).p);
+    if (names.len) say("%s in %s: %s.", heading, p->bound_key.p, keep_text(&names).p);
 }
 
 void project_report_secrets(const struct project *p)
 {
     report_secrets(p, SECRET_SET, "New secrets");
-    report_secrets(p, SECRET_KEPT, "Secrets that keep their stored values");
+    report_secrets(p, SECRET_KEPT, "Secrets that are stored already");
 }
 
 void project_report(const struct project *p)

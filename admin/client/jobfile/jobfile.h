@@ -12,6 +12,7 @@
 #define AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_H
 
 #include "admin/client/lib/keys.h"
+#include "core/jobspec/bindings.h"
 #include "core/jobspec/jobspec.h"
 #include "core/json/yaml.h"
 
@@ -33,6 +34,12 @@ struct jobs {
     uint32_t n;
     struct api_release_request *release; /* without jobs; NULL unless these are all jobs of an application's file */
 };
+
+/* --bind and --bind-file alone. */
+extern const struct option bind_options[];
+/* Reads the files of --bind-file, once. The result has each NAME=VALUE of both options. */
+enum status binds_read(const struct texts **ret);
+struct bindings binds_for_file(bool is_strict);
 
 /* --bind, --bind-file and --read-json, for all verbs that read job files. */
 extern const struct option jobfile_options[];

@@ -26,10 +26,6 @@ void source_error(struct source *s, const char *at, const char *fmt, ...) __attr
 void source_warning(const struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
 /* binds.c */
-extern const struct option bind_options[];
-/* Reads the files of --bind-file, once. The result has each NAME=VALUE of both options. */
-enum status binds_read(const struct texts **ret);
-struct bindings binds_for_file(bool is_strict);
 /* The value of the last --bind for this name, or NULL. */
 const char *jobfile_binding(const char *name);
 

@@ -1,4 +1,5 @@
 # Counts the requests for /visit in PostgreSQL and in Redis, and shows both counts for any path.
+# Each visit also leaves a file, as an upload would.
 use strict;
 use IO::Socket::INET;
 
@@ -20,6 +21,9 @@ sub page {
     my ($visits) = @_;
     my $rows = postgres('set client_min_messages = error', 'create table if not exists visits (at timestamp)',
                         "insert into visits select now() from generate_series(1, $visits)", 'select count(*) from visits');
+    if ($visits) {
+        open my $upload, '>', "/srv/uploads/visit-$rows" or die "upload: $!\n";
+    }
     return "PostgreSQL: $rows, Redis: " . redis('INCRBY', 'visits', $visits) . "\n";
 }
 

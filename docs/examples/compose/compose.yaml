@@ -12,7 +12,7 @@ services:
     environment:
       DATABASE_URL: postgres://postgres:${DB_PASSWORD:-change-me}@db/postgres
       REDIS_ADDRESS: redis:6379
-    volumes: [./app.pl:/srv/app.pl:ro]
+    volumes: [./app.pl:/srv/app.pl:ro, uploads:/srv/uploads]
     depends_on:
       db: {condition: service_healthy}
       redis: {condition: service_started}
@@ -34,3 +34,4 @@ services:
 volumes:
   db-data:
   redis-data:
+  uploads:
