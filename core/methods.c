@@ -88,7 +88,7 @@ const struct method method_table[] = {
     READS(GET_LOGIN, .for_all_users = true, .checks_arguments = true),
     READS(LIST_SECRETS, .needs_leader = true, .role = "role", .environment = "environment",
           .optional = "role environment", .run = cmd_list_secrets),
-    /* AuroraSchedulerManager. The methods for volumes copy, replace or delete data, which no deployment needs. */
+    /* AuroraSchedulerManager. A deployment may back data up, but not download, replace or delete it. */
     WRITES(APPLY_JOB, .grant = BY_DEPLOY, .job = "request.description.key", .checks_arguments = true,
            .checks_in_steps = true, .run = cmd_apply_job),
     REMOVES(REVERT_JOB, .grant = BY_DEPLOY, .job = "job", .optional = "version evenIfBlocked", .checks_in_steps = true,
@@ -114,9 +114,9 @@ const struct method method_table[] = {
     REMOVES(STOP_JOB, .grant = BY_DEPLOY, .urgent = true, .job = "job", .run = cmd_stop_job),
     WRITES(START_JOB, .grant = BY_DEPLOY, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .grant = BY_DEPLOY, .job = "job", .run = cmd_forget_job),
-    WRITES(BACKUP_VOLUME, .job = "job", .optional = "instance shared stop live", .excludes_java = true,
+    WRITES(BACKUP_VOLUME, .grant = BY_DEPLOY, .job = "job", .optional = "instance shared stop live", .excludes_java = true,
            .run = cmd_backup_volume),
-    READS(LIST_VOLUME_BACKUPS, .needs_leader = true, .job = "job", .optional = "instance shared",
+    READS(LIST_VOLUME_BACKUPS, .grant = BY_DEPLOY, .needs_leader = true, .job = "job", .optional = "instance shared",
           .run = cmd_list_volume_backups),
     WRITES(DELETE_VOLUME_BACKUPS, .job = "job", .optional = "shared", .excludes_java = true,
            .run = cmd_delete_volume_backups),

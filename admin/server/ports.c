@@ -115,7 +115,7 @@ static void run_call(struct rpc_call *call, void *app)
 
     struct arena scratch = { 0 };
     secret_calls_prepare(a, &ev, &scratch);
-    token_calls_prepare(a, &ev);
+    token_calls_prepare(a, &ev, &scratch);
     pipeline_step(a->pipeline, &ev);
     arena_release(&scratch);
 }

@@ -1,9 +1,13 @@
 #include "admin/server/token_calls.h"
 
 #include "admin/api/auth/grants.h"
+#include "admin/api/auth/subject.h"
 #include "admin/api/auth/token_login.h"
+#include "core/base/map.h"
+#include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 #include "core/tokens/token_text.h"
+#include "core/tokens/tokens.h"
 #include "net/tls.h"
 
 static void respond_with_login(const struct app *a, struct rpc_call *call)
@@ -84,11 +88,62 @@ bool token_calls_respond(const struct app *a, struct rpc_call *call)
     return is_invalid;
 }
 
-void token_calls_prepare(const struct app *a, struct sched_event *ev)
+/* Appends "shop/prod", and "shop" for the secrets of a whole role, if the token's holder could read any there. */
+static void add_readable_places(struct buf *out, const struct store *store, const struct api_token *token,
+                                struct arena *a)
 {
-    static const struct str public_reads =
-        STR("without -private_reads, anyone can read all jobs and their files, whatever a token's grants are");
-    if (method_id(ev->command.method) != API_METHOD_CREATE_TOKEN || auth_reads_are_private(a->auth)) return;
-    ev->command.options.warnings = &public_reads;
+    enum { MOST_NAMED = 50 };
+    const struct subject who = { .name = token->name, .token = token };
+    struct stored_secrets all = store_secrets(store, (struct str){ 0 });
+    struct map seen = { 0 };
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < all.n; i++) {
+        struct api_job_key job = { all.v[i]->role, all.v[i]->environment, str_c(permission_some) };
+        struct str place = arena_strf(a, "%.*s (the whole role)", STR_ARG(job.role));
+        if (job.environment.p) place = arena_strf(a, "%.*s/%.*s", STR_ARG(job.role), STR_ARG(job.environment));
+        if (map_find(&seen, place)) continue;
+        map_add(&seen, ARENA_NEW(a, struct map_link), place);
+
+        /* Any environment gets the secrets of its role. */
+        if (!job.environment.p) job.environment = str_c(permission_some);
+        if (subject_runs_commands(&who, &job) && ++n <= MOST_NAMED) buf_addf(out, "%s%s", n > 1 ? ", " : "", place.p);
+    }
+
+    if (n > MOST_NAMED) buf_addf(out, " and %u more", n - MOST_NAMED);
+    while (seen.first) map_remove(&seen, seen.first);
+}
+
+/* Unset if there is nothing to say. */
+static struct str warning_of_revocation(const struct store *store, struct str name, struct arena *a)
+{
+    const struct api_stored_token *stored = name.n ? token_find(store, name) : NULL;
+    if (!stored) return (struct str){ 0 };
+
+    struct buf places = { 0 };
+    struct str warning = { 0 };
+    add_readable_places(&places, store, stored->token, a);
+    if (places.len)
+        warning = arena_strf(a, "the token %.*s could read the secrets of %s. If its holder has left, change them",
+                             STR_ARG(name), buf_cstr(&places));
+    buf_release(&places);
+    return warning;
+}
+
+void token_calls_prepare(const struct app *a, struct sched_event *ev, struct arena *scratch)
+{
+    enum api_method method = method_id(ev->command.method);
+    struct str warning = { 0 };
+    if (method == API_METHOD_CREATE_TOKEN && !auth_reads_are_private(a->auth))
+        warning =
+            STR("without -private_reads, anyone can read all jobs and their files, whatever a token's grants are");
+    if (method == API_METHOD_REVOKE_TOKEN) {
+        const struct api_revoke_token_args *args = ev->command.args;
+        warning = warning_of_revocation(sched_store(a->sched), args->token_name, scratch);
+    }
+    if (!warning.p) return;
+
+    struct str *warnings = ARENA_NEW(scratch, struct str);
+    *warnings = warning;
+    ev->command.options.warnings = warnings;
     ev->command.options.n_warnings = 1;
 }

@@ -6,7 +6,7 @@
 
 /* Responds to getLogin, and rejects a createToken that is invalid. False: the call goes on. */
 bool token_calls_respond(const struct app *a, struct rpc_call *call);
-/* Adds the warnings about a new token to its command. Other commands stay as they are. */
-void token_calls_prepare(const struct app *a, struct sched_event *ev);
+/* Adds the warnings about a new or a revoked token to its command. Other commands stay as they are. */
+void token_calls_prepare(const struct app *a, struct sched_event *ev, struct arena *scratch);
 
 #endif

@@ -113,11 +113,27 @@ class OneSchedulerTest(TokenCase):
         secret = token.split("_")[1].encode()
         self.assertEqual([f for f in Path(self.c.dir).rglob("*") if f.is_file() and secret in f.read_bytes()], [])
 
+    def test_a_revocation_names_the_secrets_that_the_token_could_read(self):
+        self.prepare().start()
+        for secret in "www/prod/a", "www/prod/b", "www/test/a", "www/relay", "shop/prod/a":
+            self.aurora(f"secret set {secret}", input="sesame")
+        for i, (grants, expected) in enumerate((
+            ("--read '*'", set()),
+            ("--deploy www/test/web", {"www/test", "www (the whole role)"}),
+            ("--exec '*/prod' --read www", {"www/prod", "shop/prod", "www (the whole role)"}),
+            (f"--permission {JOBS}:createJob:shop", {"shop/prod"}),
+        )):
+            self.create(f"{grants} t{i}")
+            said = self.aurora(f"token revoke t{i}").stderr
+            named = said.partition("could read the secrets of ")[2].partition(". If")[0]
+            self.assertEqual(set(named.split(", ")) - {""}, expected, grants)
+
     def test_what_each_grant_allows(self):
         self.prepare().start()
         methods = json.loads(self.c.scheduler.get("/api/v1"))
         changes = {m["name"] for m in methods if m["service"] != "ReadOnlyScheduler"}
         deploys = {m["name"] for m in methods if m["service"] == "AuroraSchedulerManager" and "Volume" not in m["name"]}
+        deploys |= {"backupVolume", "listVolumeBackups"}
         cases = {
             "": (set(), ""),
             "--read '*'": (set(), "Read"),

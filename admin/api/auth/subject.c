@@ -40,11 +40,16 @@ bool subject_reads_job(const struct subject *who, const struct api_job_key *job)
     return subject_has(who, permission_for(PERMISSION_JOBS, "readJob", job ? *job : (struct api_job_key){ 0 }));
 }
 
+bool subject_runs_commands(const struct subject *who, const struct api_job_key *job)
+{
+    if (deploys(who, permission_for(PERMISSION_JOBS, "applyJob", *job))) return true;
+    return subject_has(who, permission_for("task", "exec", *job));
+}
+
 bool subject_reads_data(const struct subject *who, const struct api_job_key *job, bool is_private)
 {
     /* A user who can run commands in the job's name reaches its files anyway. */
-    if (deploys(who, permission_for(PERMISSION_JOBS, "applyJob", *job))) return true;
-    if (subject_has(who, permission_for("task", "exec", *job))) return true;
+    if (subject_runs_commands(who, job)) return true;
 
     struct subject without_read_grants = *who;
     without_read_grants.ignores_read_grants = true;

@@ -19,6 +19,8 @@ bool subject_has(const struct subject *who, struct permission wanted);
 bool subject_reads_job(const struct subject *who, const struct api_job_key *job);
 /* Whether it may see what all users see. A token that is only for an edge may not. */
 bool subject_reads_cluster(const struct subject *who);
+/* Whether it can run a command in the job's name, and so reach its files and secrets. */
+bool subject_runs_commands(const struct subject *who, const struct api_job_key *job);
 /* Files that may have the job's data or secrets. The grant READ never allows them, and readJob not with
  * -private_data. */
 bool subject_reads_data(const struct subject *who, const struct api_job_key *job, bool is_private);
