@@ -129,6 +129,8 @@ class AppTest(unittest.TestCase):
         history = self.aurora(f"app history {APP}")
         self.assertRegex(history, r"(?s)a revert to release 1.*succeeded: the second\n  Values: build=2.*\+ env.BUILD")
         self.assertNotIn("hush", history)
+        for options in "", " --json":
+            self.assertEqual(self.aurora(f"job status {APP}{options}"), self.aurora(f"app status {APP}{options}"))
         for verb in ("status", "history", "revert", "abort", "restart"):
             self.aurora(f"app {verb} www/prod/none", status=6)
 

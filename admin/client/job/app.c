@@ -1,4 +1,6 @@
 /* aurora app list, status, history, revert and abort */
+#include "admin/client/job/app.h"
+
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
@@ -172,6 +174,12 @@ static enum status show_status(void)
         if (r == app->releases || r->number == app->release || r->number == app->active_release) print_heading(r, app);
     if (app->n_jobs) print_jobs(app);
     return STATUS_OK;
+}
+
+enum status app_show_status(const struct job_key *key)
+{
+    o.key = *key;
+    return show_status();
 }
 
 const struct verb app_status = {

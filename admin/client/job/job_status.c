@@ -1,4 +1,5 @@
 /* aurora job status */
+#include "admin/client/job/app.h"
 #include "admin/client/job/each_job.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
@@ -6,6 +7,7 @@
 #include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
+#include "core/thrift/job_key.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,8 +64,9 @@ static const struct api_task_exit *relevant_failure(const struct api_job_status_
 }
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_jobs_or_instances, &pattern,
-                      "the jobs, or a job file; '*' is a wildcard, and /0-2 after a name selects instances"),
+    OPTIONAL_ARGUMENT(
+        "CLUSTER[/ROLE[/ENV[/NAME]]]", parse_jobs_or_instances, &pattern,
+        "the jobs, an application, or a job file; '*' is a wildcard, and /0-2 after a name selects instances"),
     FLAG("allow-no-tasks", 0, &accepts_no_tasks,
          "also show jobs without tasks, such as a new cron job, and exit with 0"),
     GROUP(jobfile_options),
@@ -344,6 +347,19 @@ static enum status only_runs_found(struct cluster *c, const struct api_job_statu
     return STATUS_OK;
 }
 
+/* Whether the argument is the whole key of an application. Every user may list those. */
+static bool names_application(const struct found_job *job)
+{
+    if (!pattern.single || selection.has_instances || file_argument()) return false;
+
+    struct api_list_applications_args args = { .role = job->key.role };
+    const struct api_applications_result *all =
+        diagnosis_try(job->cluster, API_METHOD_LIST_APPLICATIONS, &args, &client.arena).applications_result;
+    for (uint32_t i = 0; all && i < all->n_applications; i++)
+        if (job_key_eq(all->applications[i].key, &job->key)) return true;
+    return false;
+}
+
 static enum status run(void)
 {
     struct job_list jobs;
@@ -371,6 +387,10 @@ static enum status run(void)
                 print_tasks(&jobs.v[i], &tasks, status, &a);
         } else if (has_runs && pattern.single) {
             pruned = thrift_clone(&api_job_status_result_desc, status, &client.arena);
+        } else if (!st && names_application(&jobs.v[i])) {
+            arena_release(&a);
+            buf_release(&json);
+            return app_show_status(&(struct job_key){ .cluster = jobs.v[i].cluster->name, .job = jobs.v[i].key });
         } else if (!st && (file_argument() || (pattern.single && !client.json))) {
             warn_if_job_is_unknown(jobs.v[i].cluster, &key.job);
         }
