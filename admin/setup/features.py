@@ -125,7 +125,7 @@ def has_backup(machine: Machine) -> bool:
 def backup_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
     """Proves that --offsite works. That happens once, because a backup may stop a database."""
     if options.offsite is not None:
-        yield Step(machine, "make an off-site backup",
+        yield Step(machine, "check that a backup has reached the off-site repository",
                    lambda: client.admin(machine, "offsite_backup_now", "local", timeout=BACKUP_TIMEOUT_S),
                    lambda: has_backup(machine), reads=[OFFSITE_FILE])
 

@@ -45,7 +45,8 @@ const struct agent_feature agent_features[N_FEATURES] = {
     [FEATURE_USERS] = { "users", "running tasks as their role", .settings = NEED_SWITCH_USER,
                         .local_limit = "mesos-local runs tasks as their role only if it is root" },
     [FEATURE_ISOLATION] = { "isolation", "enforcing \"cpus\" and \"ram\"", .settings = CGROUPS,
-                            .local_limit = "mesos-local enforces \"cpus\" only in containers" },
+                            .local_limit = "a task without an image can use more than its \"cpus\"; they are limited "
+                                           "only in containers" },
     [FEATURE_DISK_QUOTA] = { "disk_quota", "enforcing \"disk\"", .settings = NEED_DISK_ISOLATOR | NEED_DISK_QUOTA,
                              .local_limit =
                                  "mesos-local enforces \"disk\" only with --enforce-disk, and otherwise warns" },

@@ -150,7 +150,7 @@ static void examine_trust(struct sched *s, const struct api_host_attributes *h, 
         return;
     }
     problem_set(s, PROBLEM_AGENT_SUSPECT, h->host, s->wall_ms,
-                STR("Tasks keep failing at startup on the agent, so it is deprioritized or quarantined."));
+                STR("Several tasks have failed at their start on this machine, so new tasks avoid it for a while."));
     request_round(s, REPEAT_MS);
 }
 

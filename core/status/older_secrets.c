@@ -35,7 +35,7 @@ bool older_secret_notice_of(const struct sched *s, const struct job *j, struct a
         *ret = (struct api_cluster_notice){
             .job = thrift_clone(&api_job_key_desc, &j->key, a),
             .message = STR("It runs with an older value of a secret. 'aurora job restart --if-outdated' applies the "
-                           "new one."),
+                           "new one; a database whose password you have changed in SQL can do without."),
         };
         THRIFT_SET(ret, is_warning, false);
         return true;

@@ -174,7 +174,7 @@ static void review_limits(struct review *r)
 /* The trial's scheduler allows all parameters and paths. */
 static void review_ready_settings(struct review *r)
 {
-    const char *consequence = "a cluster with the ready settings will reject the job";
+    const char *consequence = "by default, a server or a cluster will reject the job";
     const struct api_docker_container *docker = r->plan->in_docker ? r->plan->task->container->docker : NULL;
     for (uint32_t i = 0; docker && i < docker->n_parameters; i++) {
         if (docker_parameter_is_harmless(docker->parameters[i].name, docker->parameters[i].value)) continue;

@@ -138,7 +138,7 @@ class AppTest(unittest.TestCase):
     def test_colliding_releases_and_an_abort(self):
         slow = ("--bind", "migrate=sleep 999")
         self.assertIn("The release continues", self.release(1, *slow, "--timeout", "3s", status=9))
-        self.assertIn("has started release 1", self.release(1, *slow, "--detach"))
+        self.assertIn("Release 1 is already doing this", self.release(1, *slow, "--detach"))
         words = "job run --bind build=2 --bind-file prod.env app.yaml".split()
         with subprocess.Popen([f"{self.c.build}/aurora", *words], env=self.env, cwd=self.c.dir) as second:
             wait_until(lambda: self.state(2) == "QUEUED")

@@ -55,7 +55,7 @@ class WithoutScheduler(unittest.TestCase):
         self.assertEqual(re.findall(r"^warning: .*?\{\{(\w+)", said, re.M), ["host", "port"], said)
 
     def test_the_timeout_of_status(self):
-        self.assertIn("No scheduler responds", self.said("aurora status --timeout 0.3", 9))
+        self.assertRegex(self.said("aurora status --timeout 0.3", 9), r"No scheduler responds at \S*127\.0\.0\.1:\d+")
         self.assertIn("not a duration", self.said("aurora status --timeout soon", 2))
         self.env["AURORA_CLIENT_SPEED"] = "5000"
         self.assertIn("Retrying for 10 minutes", self.said("aurora status", 9))

@@ -45,7 +45,7 @@ class RehearsalTest(DumpCase):
         self.aurora("volume backup @db/0")
         self.wait(lambda: "does not load" in self.problems(), "the problem")
         self.assertNotIn("bad row", self.problems())
-        self.assertRegex(self.aurora("volume list"), "never loaded; its dump does not load.*bad row")
+        self.assertRegex(self.aurora("volume list"), "no restore.*rehearsed; its dump does not load.*bad row")
         self.assertIn("bad row", self.aurora(RESTORE, status=4))
 
         script.write_text("cat >data/rows")

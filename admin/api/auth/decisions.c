@@ -10,7 +10,8 @@
 #include <assert.h>
 
 #define ALL_JOBS ((struct api_job_key){ 0 })
-#define NO_TOKEN_FROM_TOKEN "A token cannot create tokens. Use the login of a user of shiro.ini."
+#define NO_TOKEN_FROM_TOKEN                                                                                            \
+    "A token cannot create tokens, since they would outlast it. Log in with a password, as on the server itself."
 
 enum { GRANTS_SHOWN = 4 }; /* proxies limit the size of a header */
 
@@ -73,6 +74,8 @@ static enum auth_verdict deny_permission(struct auth *a, const struct subject *w
         advise_permission(who->name, &wanted, &why->advice);
     }
 
+    /* Aurora has no tokens, so their denials need not use its words. */
+    if (!why->message.len && who->token) buf_add(&why->message, why->advice.data, why->advice.len);
     if (!why->message.len) {
         buf_addf(&why->message, "Subject %.*s lacks permission ", STR_ARG(who->name));
         permission_write(&why->message, &wanted);

@@ -28,7 +28,7 @@ static const char *load_text(const struct api_offsite_item *item)
     struct arena *a = &client.arena;
     if (!item->dump) return "";
 
-    const char *text = ", never loaded";
+    const char *text = ", and no restore of it has been rehearsed";
     long long secs = (item->load_duration_ms + 999) / 1000;
     if (item->has_loaded_ms)
         text = arena_strf(a, ", loaded %s ago in %lld%s", age_text(item->loaded_ms),

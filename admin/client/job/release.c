@@ -290,7 +290,7 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
 {
     const struct api_release *r = started->release;
     if (started->origin == API_RELEASE_ORIGIN_UNDER_WAY)
-        say("The same command has started release %d, so no other is made.", r->number);
+        say("Release %d is already doing this, so this command joins it.", r->number);
     if (started->origin == API_RELEASE_ORIGIN_UNCHANGED) return show_unchanged(c, started);
     if (has_ended(r) || !rollout_waits()) return show_outcome(c, started, goal);
     timeout_set_consequence(r->reverts_to ? "The revert continues."

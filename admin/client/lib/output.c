@@ -158,7 +158,8 @@ static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, uns
     if (is_last) {
         struct str s = str_c(text);
         bool is_cut = room && s.n > room && strchr(text, ' ');
-        add_coloured(out, c, is_cut ? arena_str(&client.arena, utf8_cut(s, room)).p : text);
+        if (is_cut) text = arena_strf(&client.arena, "%.*s...", STR_ARG(utf8_cut(s, room - (unsigned)strlen("...")))).p;
+        add_coloured(out, c, text);
         return;
     }
     add_coloured(out, c, text);

@@ -29,7 +29,7 @@ void add_coloured(struct buf *out, enum colour c, const char *text);
 enum colour status_colour(int schedule_status);
 
 /* A table. Columns are as wide as their cells. On a terminal that is too narrow, a sentence in the last column is
- * cut, and otherwise the lines wrap.
+ * cut and ends with "...", and otherwise the lines wrap.
  *
  *     struct table_out t = { 0 };
  *     table_row(&t, "JOB", "RUNNING", NULL);          the first row is the heading

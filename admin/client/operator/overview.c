@@ -97,15 +97,30 @@ static const struct option status_options[] = {
     OPTIONS_END,
 };
 
+static const char *silence_text(const struct cluster *c)
+{
+    const char *address = c->scheduler_uri ? c->scheduler_uri : c->zk;
+    if (!address) address = c->name;
+
+    /* A URL may have a password. */
+    const char *login_end = strrchr(address, '@');
+    return arena_strf(&client.arena,
+                      "No scheduler responds at %s. Check that one runs there; if it has moved, change AURORA_URL or "
+                      "clusters.json, or run 'aurora login' again. Tasks keep running without it.",
+                      login_end ? login_end + 1 : address)
+        .p;
+}
+
 /* Only a person gets a timeout by default, because a script may use this command to wait for a scheduler. */
 static enum status fetch_in_time(struct overview *o)
 {
     double seconds = timeout_secs;
     if (seconds < 0 && output_is_terminal()) seconds = TERMINAL_TIMEOUT_SECS;
-    timeout_start(seconds, 0,
-                  "No scheduler responds. Check that one runs, and its address in AURORA_URL or "
-                  "clusters.json. Tasks keep running without it.");
-    enum status st = fetch_overview(o);
+    struct cluster *c;
+    enum status st = cluster_find(cluster_argument, &c);
+    if (st) return st;
+    timeout_start(seconds, 0, silence_text(c));
+    st = fetch_overview(o);
 
     /* Only an explicit timeout also limits the details, which may come from a slow agent. */
     if (timeout_secs < 0) timeout_cancel();

@@ -355,7 +355,7 @@ const char *copy_prepare_volume(struct sched *s, const struct api_persistent_vol
 
     struct held_offer *o = data_agent(s, v);
     const struct offer_volume *offered = o && o->is_held ? volume_in_offer(v, &o->offer) : NULL;
-    if (!offered) return "Mesos has not offered the new volume";
+    if (!offered) return "the agent is still preparing the new volume";
     if (volume_busy_ms(s, v)) return "the new volume waits for -volume_reuse_delay";
     if (volume_is_checked(s, v, config)) return NULL;
 
