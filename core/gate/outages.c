@@ -125,9 +125,9 @@ static bool review_claim(struct sched *s, struct job_claim *c)
 static const struct job_claim_kind outage_kind = { CLAIM_OF_OUTAGE, REVIEW_MS, review_claim };
 
 /* For lock_claim.application. */
-static uint64_t application_of(const struct sched *s, const struct task *t)
+static uint64_t application_of(struct sched *s, const struct task *t)
 {
-    const struct api_application_member *member = job_membership(s, store_job_of(t)->text);
+    const struct api_application_member *member = job_membership(s, job_key_text(task_job(t), &s->step.scratch));
     return member ? lock_application(member->application) : 0;
 }
 
@@ -138,7 +138,7 @@ static struct lock_claim *claim_of(struct sched *s, const struct task *t, struct
     if (c->claim.state == LOCK_HELD) return &c->claim;
 
     c->claim.scope = task_is_data_service(t->config->api) ? LOCK_DATA : LOCK_JOBS;
-    c->claim.application = restart_running(store_job_of(t)) ? application_of(s, t) : 0;
+    c->claim.application = restart_running(store_job(s->store, task_job(t))) ? application_of(s, t) : 0;
     c->claim.noun = drained.p ? "the drain" : "the restart";
     if (drained.p)
         job_claim_set_remedy(c, "agent activate", drained);
