@@ -130,9 +130,9 @@ static bool awaits_starting_clients(const struct plan *p, const struct api_relea
 
     for (const struct api_release_job *j = p->r->jobs; j < p->r->jobs + p->r->n_jobs; j++) {
         const struct job *job = j == database ? NULL : store_job(p->s->store, j->key);
-        bool may_start = job && job->record && job->record->state != API_JOB_STATE_FAILING;
-        const struct task *t = may_start ? store_job_previous(job, NULL) : NULL;
-        if (t && !status_in(t->status, ST(RUNNING) | ST(THROTTLED)) && task_age_ms(p->s, t) < START_MS) return true;
+        if (!job || !job->record || job->record->state == API_JOB_STATE_FAILING) continue;
+        for (const struct task *t = NULL; (t = store_job_previous(job, t)) && task_age_ms(p->s, t) < START_MS;)
+            if (!status_in(t->status, ST(RUNNING) | ST(THROTTLED))) return true;
     }
     return false;
 }
