@@ -11,8 +11,6 @@
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 
-#include <assert.h>
-
 static void show_restart(struct command *c, const struct api_job_restart *r)
 {
     command_result(c)->job_restart = thrift_clone(&api_job_restart_desc, r, c->a);
@@ -131,19 +129,22 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
 
     struct ranges ids = { 0 };
     struct api_restart_settings *settings = accept_settings(c, args);
-    if (!settings || !job_not_updating(c, args->job) || !select_instances(c, args, &ids)) return;
+    if (!settings) return;
+
+    /* A restart that waits for its turn anyway also waits for an update. */
+    const struct job *j = store_job(c->s->store, args->job);
+    const struct task *t = j ? store_job_previous(j, NULL) : NULL;
+    struct str release = t ? gate_lock_forecast(c->s, t, GATE_RESTART) : (struct str){ 0 };
+    if ((!release.p && !job_not_updating(c, args->job)) || !select_instances(c, args, &ids)) return;
 
     struct api_job_restart r = new_restart(c, args->restart_id, settings);
     r.waiting = ids.v;
     r.n_waiting = ids.n;
     THRIFT_SET(&r, total, (int32_t)ranges_count(&ids));
     THRIFT_SET(&r, keeps_budget, !sent || !sent->has_batch_size);
-    restart_choose_surge(c, store_job(c->s->store, args->job), &r);
+    restart_choose_surge(c, j, &r);
 
     if (!restart_may_begin(c, args->job, &r)) return;
-    assert(ids.n && ids.v);
-    struct str release =
-        gate_lock_forecast(c->s, store_job_instance(store_job(c->s->store, args->job), ids.v->first), GATE_RESTART);
     if (release.p && migration_awaits_itself(c, args->job)) return;
     if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
 

@@ -1011,6 +1011,15 @@ CASE(a_restart_and_a_release_of_one_application_wait_in_order)
     assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
     assert_int_equal(job_named("web")->record->restarts[0].state, API_RESTART_STATE_COMPLETED);
     assert_int_equal(job_named("web")->n_terminal, 6);
+
+    start("migrate=3 web=4x2");
+    for (int i = 0; i < 60 && !job_named("web")->active_update; i++) small_run(m, SECOND);
+    assert_non_null(job_named("web")->active_update);
+    EXPECT_IN(small_call_on(m, "restartJob", "web"), "the restart waits for the end of release 4");
+    assert_int_equal(finish()->state, API_RELEASE_STATE_SUCCEEDED);
+    small_run(m, 3 * MINUTE);
+    assert_int_equal(job_named("web")->record->restarts[0].state, API_RESTART_STATE_COMPLETED);
+    assert_int_equal(job_named("web")->n_terminal, 10);
 }
 
 CASE(a_drain_waits_for_a_migration_and_says_so)
