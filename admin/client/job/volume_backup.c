@@ -1,7 +1,6 @@
 /* aurora volume backup, backups and restore */
 #include "admin/client/job/volume_backup.h"
 
-#include "admin/client/job/outcome.h"
 #include "admin/client/job/volume_target.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -404,18 +403,6 @@ static enum status rehearse(struct api_restore_volume_args *args)
     return STATUS_OK;
 }
 
-/* A restore has succeeded only if the job works with the restored data. */
-static enum status await_service(void)
-{
-    struct str why;
-    enum status st = outcome_await(watch.cluster, &o.key.job, &why);
-    if (st || !why.p) return st;
-    return fail(STATUS_FAILED,
-                "The data is restored, but the job does not work with it. %s 'aurora volume use' returns to "
-                "the earlier volume.",
-                one_line(why));
-}
-
 static enum status restore(void)
 {
     bool names_no_copy = !o.choice.id && !o.choice.before_ms && !o.from.text && !watch.is_rehearsal;
@@ -444,7 +431,7 @@ static enum status restore(void)
     st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
     if (!st) st = target_await_switch(&watch);
-    return st || watch.is_shared ? st : await_service();
+    return st || watch.is_shared ? st : target_await_service(&watch);
 }
 
 static const struct option restore_options[] = {

@@ -1,5 +1,6 @@
 #include "admin/client/job/volume_target.h"
 
+#include "admin/client/job/outcome.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/wait.h"
 
@@ -80,4 +81,15 @@ enum status target_await_switch(struct transfer_watch *w)
     if (target_runs_again(w)) return STATUS_OK;
     return fail(STATUS_TIMEOUT, "The instance is not running yet. See 'aurora job status'; 'aurora volume use' returns "
                                 "to the earlier volume.");
+}
+
+enum status target_await_service(const struct transfer_watch *w)
+{
+    struct str why;
+    enum status st = outcome_await(w->cluster, &w->key->job, &why);
+    if (st || !why.p) return st;
+    return fail(STATUS_FAILED,
+                "The data is loaded, but the job does not work with it. %s 'aurora volume use' returns to "
+                "the earlier volume.",
+                one_line(why));
 }

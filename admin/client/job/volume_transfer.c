@@ -151,7 +151,8 @@ static enum status send_input(struct import_input *in, int fd, int64_t file_byte
     /* The size of a compressed file is only a lower bound. */
     bool has_better_size = o.size_mb && (in->is_gzip || !file_bytes);
     transfer_watch_send(&watch, in, name, has_better_size ? (int64_t)o.size_mb << 20 : file_bytes);
-    return target_await_switch(&watch);
+    st = target_await_switch(&watch);
+    return st || !in->foreign ? st : target_await_service(&watch);
 }
 
 static enum status import_volume(void)
