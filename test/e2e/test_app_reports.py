@@ -141,7 +141,7 @@ class AppReportsTest(unittest.TestCase):
         self.aurora("secret set www/key", input="new")
         self.assertRegex(self.release(jobs), "older value of a secret.*--force")
         before = self.running("web")
-        self.assertIn("web  restarted", self.release(jobs, "--force"))
+        self.assertIn("web  updated", self.release(jobs, "--force"))
         self.assertNotEqual(self.running("web"), before)
 
         Path(flag).touch()
