@@ -120,7 +120,7 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(known - found, set())
         self.assertEqual(found - known, {"aurora update promote", "aurora cron list", "aurora_admin check", "aurora job import"} |
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
-                         {f"aurora app {verb}" for verb in ("list", "status", "history", "logs", "revert", "abort", "destroy")} |
+                         {f"aurora app {verb}" for verb in ("list", "status", "history", "logs", "revert", "abort", "restart", "destroy")} |
                          {"aurora_admin offsite_backup_now", *(f"aurora volume {v}" for v in ("backup", "backups", "restore"))} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {f"aurora route {verb}" for verb in ("list", "ca", "renew")} |

@@ -8,6 +8,8 @@ from transfers import DEADLINE_S, TaskProxy, TransferCase, archive, service, tre
 
 PHASES = ("PREPARING", "STOPPING", "COPYING", "VERIFYING")
 NAMES = [f"{kind}-{phase}" for kind in ("import", "move") for phase in PHASES]
+# The transfers of one environment would take turns.
+KEYS = {name: f"www-data/staging{i}/{name}" for i, name in enumerate(NAMES)}
 # It notes a second writer, stops only when the file $HOLD is gone, and writes once more before it exits.
 WRITER = """exec 9>>data/log; flock -n 9 || echo second writer >&9
 trap 'while [ -e "$HOLD" ]; do sleep 0.5; done; echo stop >&9; exit' TERM
@@ -27,7 +29,7 @@ class FaultsTest(TransferCase):
 
         self.wait(lambda: b"host2" in self.c.scheduler.get("/agents"), "both agents")
         self.aurora("agent drain host2")
-        jobs = [service(WRITER, job=f"www-data/prod/{name}", stop="10m",
+        jobs = [service(WRITER, job=KEYS[name], stop="10m",
                         env={"HOLD": str(self.hold) * name.endswith("STOPPING")}) for name in NAMES]
         self.aurora("job run --detach", jobs)
         for name in NAMES:
@@ -57,8 +59,8 @@ class FaultsTest(TransferCase):
                       and (t["bytes"] or t["phase"] != "COPYING")) == sorted(NAMES)
 
     def begin(self, name):
-        return self.spawn(f"volume move --yes @{name}/0" if "move" in name else
-                          f"volume import --stop --yes @{name}/0 new.tar")
+        return self.spawn(f"volume move --yes {KEYS[name]}/0" if "move" in name else
+                          f"volume import --stop --yes {KEYS[name]}/0 new.tar")
 
     def check(self, name):
         """Returns whether the instance has a new volume."""

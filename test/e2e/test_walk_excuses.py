@@ -29,9 +29,9 @@ class Failures(unittest.TestCase):
         for kind in COMMANDS:
             self.assertEqual(excused_kinds(did(kind, 50, 150)), set(), kind)
 
-    def test_only_a_revert_or_a_restore_ends_other_work(self) -> None:
+    def test_only_a_revert_a_restore_or_a_destruction_ends_other_work(self) -> None:
         for kind in COMMANDS:
-            ended = set(COMMANDS) - {kind} if kind in (Kind.REVERT, Kind.RESTORE) else set()
+            ended = set(COMMANDS) - {kind} if kind in (Kind.REVERT, Kind.RESTORE, Kind.DESTRUCTION) else set()
             self.assertEqual(excused_kinds(did(kind, 150, 250)), ended, kind)
         self.assertEqual(excused_kinds(did(Kind.REVERT, 150, 151, REFUSED)), set())
         self.assertEqual(excused_kinds(did(Kind.RESTORE, 201, 250)), set())
