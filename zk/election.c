@@ -50,17 +50,19 @@ static cJSON *endpoint_json(const char *host, uint16_t port)
     return o;
 }
 
-void zk_service_write(struct buf *out, const struct zk_endpoint *e, const char *endpoint_name)
+void zk_service_write(struct buf *out, const struct zk_endpoint *e, const char *endpoint_name, enum zk_readers readers)
 {
     uint16_t named = e->https_port && strcmp(endpoint_name, "https") == 0 ? e->https_port : e->port;
     cJSON *o = cJSON_CreateObject();
     cJSON_AddItemToObject(o, "serviceEndpoint", endpoint_json(e->host, e->port));
     cJSON *more = cJSON_AddObjectToObject(o, "additionalEndpoints");
     cJSON_AddItemToObject(more, endpoint_name, endpoint_json(e->host, named));
+
+    /* gorealis rejects a second additional endpoint. Each of Aurora's readers ignores a field that it does not know. */
+    if (readers == ZK_AURORAS_READERS && (e->https_port || e->thrift_port))
+        more = cJSON_AddObjectToObject(o, "otherEndpoints");
     if (e->https_port) cJSON_AddItemToObject(more, "tls", endpoint_json(e->host, e->https_port));
-    /* If the operator has given that name to the HTTP port, it keeps it. */
-    if (e->thrift_port && !cJSON_HasObjectItem(more, "thrift"))
-        cJSON_AddItemToObject(more, "thrift", endpoint_json(e->host, e->thrift_port));
+    if (e->thrift_port) cJSON_AddItemToObject(more, "thrift", endpoint_json(e->host, e->thrift_port));
     cJSON_AddStringToObject(o, "status", "ALIVE");
     char *text = cJSON_PrintUnformatted(o);
     if (!text) abort();
@@ -94,7 +96,8 @@ int zk_service_read(struct str json, struct zk_endpoint *ret)
     cJSON *o = json.n ? cJSON_ParseWithLength(json.p, json.n) : NULL;
     const cJSON *s = cJSON_GetObjectItemCaseSensitive(o, "serviceEndpoint");
     const cJSON *host = cJSON_GetObjectItemCaseSensitive(s, "host");
-    const cJSON *more = cJSON_GetObjectItemCaseSensitive(o, "additionalEndpoints");
+    const cJSON *more = cJSON_GetObjectItemCaseSensitive(o, "otherEndpoints");
+    if (!more) more = cJSON_GetObjectItemCaseSensitive(o, "additionalEndpoints");
     int rc = ERR_MALFORMED;
     if (cJSON_IsString(host) && is_host(host->valuestring) && port_of(s)) {
         struct zk_endpoint e = { .port = port_of(s),
@@ -214,7 +217,7 @@ static void make_member(struct zk_election *e)
                                 .thrift_port = e->cfg.thrift_port };
     (void)snprintf(self.host, sizeof(self.host), "%s", e->host);
     buf_addf(&p, "%s/member_", e->path);
-    zk_service_write(&json, &self, e->endpoint_name);
+    zk_service_write(&json, &self, e->endpoint_name, ZK_AURORAS_READERS);
     e->creating_member = zk_create(e->cfg.session, buf_cstr(&p), (struct str){ buf_cstr(&json), (uint32_t)json.len },
                                    ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL, on_advertised, e) == 0;
     buf_release(&p);

@@ -486,8 +486,8 @@ class ZipTest(Reader):
         self.assertEqual(tasks_afterwards, tasks)
 
         published = wait_until(lambda: json.loads(successor.run(READ_MEMBER).stdout), PATIENCE_S, what="one leader is published")
-        self.assertEqual(published["additionalEndpoints"], {"http": {"host": successor.address, "port": 8081},
-                                                            "thrift": {"host": successor.address, "port": 8082}})
+        self.assertEqual(published["additionalEndpoints"], {"http": {"host": successor.address, "port": 8081}})
+        self.assertEqual(published["otherEndpoints"], {"thrift": {"host": successor.address, "port": 8082}})
         metrics = json.loads(self.type(successor, "curl -s http://127.0.0.1:8081/vars.json")[1])
         watched = re.findall(r"(?m)^\| `(\w+)` \|", read(FROM_ZIP).partition("| alert when |")[2].partition("\n\n")[0])
         self.assertEqual(len(set(watched) & set(metrics)), 5)

@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     assert(e.port > 0);
     assert(e.host[0]);
     for (const char *p = e.host; *p; p++) assert(isalnum((unsigned char)*p) || strchr("-._:[]%", *p));
-    zk_service_write(&b, &e, "http");
+    zk_service_write(&b, &e, "http", ZK_AURORAS_READERS);
     int err = zk_service_read((struct str){ buf_cstr(&b), (uint32_t)b.len }, &again);
     assert(!err);
     assert(strcmp(e.host, again.host) == 0);

@@ -49,7 +49,7 @@ int schedulers_new(struct zk_session *session, const char *path, const struct zk
 {
     struct schedulers *s = xcalloc(1, sizeof(*s));
     struct buf data = { 0 };
-    zk_service_write(&data, own, LABEL);
+    zk_service_write(&data, own, LABEL, ZK_OUR_READERS);
     s->own = *own;
     struct zk_group_config c = { .session = session,
                                  .path = path,

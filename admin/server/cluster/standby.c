@@ -258,7 +258,7 @@ static void init_leadership(struct standby *s)
     const struct flags *f = s->c.flags;
     struct zk_endpoint own = { .port = s->c.http_port, .https_port = s->c.https_port };
     (void)snprintf(own.host, sizeof(own.host), "%s", s->c.hostname);
-    zk_service_write(&s->service, &own, "http");
+    zk_service_write(&s->service, &own, "http", ZK_OUR_READERS);
 
     struct leadership_config c = { .process = zk_process_id(s->c.seed),
                                    .quorum = (unsigned)flag_int(f, FLAG_native_log_quorum_size),

@@ -448,7 +448,7 @@ static void services_have_the_form_that_clients_read(void **state)
     (void)state;
     struct buf b = { 0 };
     struct zk_endpoint e = { .host = "h1", .port = 8081 };
-    zk_service_write(&b, &e, "http");
+    zk_service_write(&b, &e, "http", ZK_AURORAS_READERS);
     assert_string_equal(buf_cstr(&b),
                         "{\"serviceEndpoint\":{\"host\":\"h1\",\"port\":8081},\"additionalEndpoints\":{\"http\":"
                         "{\"host\":\"h1\",\"port\":8081}},\"status\":\"ALIVE\"}");
@@ -458,7 +458,7 @@ static void services_have_the_form_that_clients_read(void **state)
     assert_int_equal(e.https_port, 0);
     e.https_port = 8443;
     buf_reset(&b);
-    zk_service_write(&b, &e, "https");
+    zk_service_write(&b, &e, "https", ZK_OUR_READERS);
     assert_string_equal(
         buf_cstr(&b), "{\"serviceEndpoint\":{\"host\":\"h1\",\"port\":8081},\"additionalEndpoints\":{\"https\":"
                       "{\"host\":\"h1\",\"port\":8443},\"tls\":{\"host\":\"h1\",\"port\":8443}},\"status\":\"ALIVE\"}");
@@ -466,10 +466,16 @@ static void services_have_the_form_that_clients_read(void **state)
     assert_int_equal(e.port, 8081);
     assert_int_equal(e.https_port, 8443);
 
-    /* Thrift's port does not take the name that the operator has given to the HTTP port. */
+    /* Aurora's node has exactly one additional endpoint, whatever ports are set. */
+    e.thrift_port = 8082;
     buf_reset(&b);
-    zk_service_write(&b, &(struct zk_endpoint){ .host = "h1", .port = 8081, .thrift_port = 8082 }, "thrift");
-    assert_null(strstr(buf_cstr(&b), "8082"));
+    zk_service_write(&b, &e, "http", ZK_AURORAS_READERS);
+    assert_string_equal(buf_cstr(&b),
+                        "{\"serviceEndpoint\":{\"host\":\"h1\",\"port\":8081},\"additionalEndpoints\":{\"http\":"
+                        "{\"host\":\"h1\",\"port\":8081}},\"otherEndpoints\":{\"tls\":{\"host\":\"h1\",\"port\":8443},"
+                        "\"thrift\":{\"host\":\"h1\",\"port\":8082}},\"status\":\"ALIVE\"}");
+    assert_int_equal(zk_service_read(str_c(buf_cstr(&b)), &e), 0);
+    assert_int_equal(e.https_port, 8443);
     assert_int_equal(zk_service_read(STR("{\"serviceEndpoint\":{\"host\":\"h\",\"port\":70000}}"), &e), ERR_MALFORMED);
     assert_int_equal(zk_service_read(STR("nonsense"), &e), ERR_MALFORMED);
     assert_int_equal(zk_service_read(STR("{\"serviceEndpoint\":{\"host\":\"h\\r\\nX:\",\"port\":1}}"), &e),
