@@ -15,6 +15,7 @@
 #include <ctype.h>
 
 static const char *chosen;
+static bool has_failed_call;
 
 const struct option rollback_options[] = {
     CHOICE("rollback-to", 0, "java," PREVIOUS_RELEASE, &chosen,
@@ -28,12 +29,13 @@ bool rollback_is_asked(void)
     return chosen != NULL;
 }
 
-/* The result is empty after a finding. */
+/* The result is empty once a call has failed. */
 static struct api_result ask(struct check *c, enum api_method method, const void *args)
 {
     struct api_response *r = NULL;
-    if (check_level(c) >= LEVEL_UNKNOWN) return (struct api_result){ 0 };
-    if (rpc_ask(c->cluster, method, args, RPC_REPEAT, &client.arena, &r))
+    if (has_failed_call) return (struct api_result){ 0 };
+    has_failed_call = rpc_ask(c->cluster, method, args, RPC_REPEAT, &client.arena, &r) != STATUS_OK;
+    if (has_failed_call)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler's state could not be read.");
     else if (r->result)
         return *r->result;
@@ -42,14 +44,13 @@ static struct api_result ask(struct check *c, enum api_method method, const void
 
 /* ---- records ---- */
 
-/* A login that may not list these things gets a note instead, so that the rest of the check still works. */
 static bool may_list(struct check *c, enum api_method method, const char *things)
 {
     const struct api_login *login = ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }).login;
     if (!login) return false;
     for (uint32_t i = 0; i < login->n_methods; i++)
         if (str_eq(login->methods[i], str_c(api_methods[method].name))) return true;
-    check_add_finding(c, LEVEL_NOTE, NULL, "%s would be lost, if there are any. You may not list them.", things);
+    check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s would be lost, if there are any. You may not list them.", things);
     return false;
 }
 
@@ -332,7 +333,7 @@ static void find_in_log(struct check *c)
                               s->address);
         else if (!*s->release)
             check_add_finding(
-                c, LEVEL_NOTE, NULL,
+                c, LEVEL_UNKNOWN, NULL,
                 "The flags of scheduler %s cannot be read from here. It must not have -dlog_config_references.",
                 s->address);
     }

@@ -127,27 +127,25 @@ static bool runs_elsewhere(const struct api_volumes_result *all, const struct ap
 }
 
 /* Those that a volume binds are judged with the volumes. */
-static void judge_pinned_instances(struct check *c, const char *host)
+static void judge_pinned_instances(struct check *c, const struct server *s)
 {
+    struct str hosts[MAX_NAMES];
+    for (uint32_t i = 0; i < s->n_names; i++) hosts[i] = str_c(s->names[i]);
+
     struct api_response *r;
-    struct str hosts[] = { str_c(host) };
-    struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = 1, .hosts = hosts };
-    if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) || !r->result)
+    struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = s->n_names, .hosts = hosts };
+    if (rpc_ask(c->cluster, API_METHOD_GET_PINNED_INSTANCES, &args, RPC_REPEAT, &client.arena, &r) || !r->result ||
+        !r->result->pinned_instances_result) {
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "instances: those that can run nowhere else cannot be read.");
         return;
+    }
 
     const struct api_pinned_instances_result *found = r->result->pinned_instances_result;
-    for (uint32_t i = 0; found && i < found->n_instances; i++) {
-        const struct api_pinned_instance *p = &found->instances[i];
+    for (const struct api_pinned_instance *p = found->instances; p < found->instances + found->n_instances; p++) {
         if (!p->blocks_drain || p->lacks_extra) continue;
-        check_add_finding(c, LEVEL_NOTE, NULL, "%s/%d can run nowhere else, and would be down: %s.",
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s/%d can run nowhere else, and would be down: %s.",
                           job_key_text(p->job, &client.arena).p, p->instance, one_line(p->reason));
     }
-}
-
-static void judge_agent(struct check *c, const char *host)
-{
-    check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", host);
-    judge_pinned_instances(c, host);
 }
 
 /* Each volume names its host, so this holds even if the master does not list its agents. */
@@ -190,8 +188,12 @@ static void judge_server(struct check *c, const struct node *report, const char 
     for (const struct node *group = check_first(report, "servers"); group; group = group->next)
         judge_group(c, &s, group);
 
-    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
-        if (has_name(&s, a->host)) judge_agent(c, a->host);
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
+        if (!has_name(&s, a->host)) continue;
+        check_add_finding(c, LEVEL_NOTE, NULL, "It is also the agent %s, which you should drain first.", a->host);
+        if (s.n_names < MAX_NAMES) s.names[s.n_names++] = a->host;
+    }
+    judge_pinned_instances(c, &s);
     judge_volumes(c, &s);
     check_zookeeper_repair(c, report);
 }
