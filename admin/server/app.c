@@ -5,6 +5,7 @@
 #include "admin/server/certificate_watch.h"
 #include "admin/server/certificates/issuer.h"
 #include "admin/server/cluster/census.h"
+#include "admin/server/earlier_framework.h"
 #include "admin/server/notifications.h"
 #include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
@@ -582,6 +583,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     err = open_standby(a, err_text);
     if (err) return err;
     open_census(a);
+    a->earlier_framework = earlier_framework_new(a->loop, a->agents, flag_str(a->flags, FLAG_framework_name));
     open_recovery(a);
     notifications_open(a);
     app_enter(a, PHASE_STANDBY);
@@ -690,6 +692,7 @@ static void close_parts(uv_timer_t *t)
     if (a->streams) ports_close_site(a, part_closed);
     dns_port_close(a->dns);
     census_close(a->census);
+    earlier_framework_close(a->earlier_framework);
     certificate_watch_close(a->certificate_watch);
     issuer_stop(a->issuer);
     http_poster_close(a->poster, part_closed, a);

@@ -77,6 +77,7 @@ struct app {
     struct driver *driver; /* from PHASE_LEADING on */
     struct master *master;
     struct census *census;
+    struct earlier_framework *earlier_framework;
     struct standby *standby;
     struct lead *lead;   /* the standby's; NULL: a single scheduler */
     struct peers *peers; /* the standby's; NULL: the only replica */

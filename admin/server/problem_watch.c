@@ -5,6 +5,7 @@
 #include "admin/server/cluster/heartbeats.h"
 #include "admin/server/cluster/servers.h"
 #include "admin/server/common_settings.h"
+#include "admin/server/earlier_framework.h"
 #include "admin/server/machine_problems.h"
 #include "admin/server/secret_calls.h"
 #include "admin/server/standby_problems.h"
@@ -60,6 +61,11 @@ static struct str find_no_master(const struct problem_watch *w, struct arena *a)
     if (app->phase == PHASE_LEADING && (uv_hrtime() - app->elected_ns) / 1000000 < REGISTRATION_MS) return NO_PROBLEM;
     return arena_strf(a, "The leader is not connected to a Mesos master. No task can start or stop, and it is "
                          "unknown which still run.");
+}
+
+static struct str find_earlier_framework(const struct problem_watch *w, struct arena *a)
+{
+    return earlier_framework_problem(w->app->earlier_framework, a);
 }
 
 static struct str find_dead_docker(const struct problem_watch *w, struct arena *a)
@@ -294,6 +300,7 @@ static void measure_disk(struct problem_watch *w)
 /* Each returns the reason. Only those about this scheduler work on a standby. */
 static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w, struct arena *a) = {
     [PROBLEM_NO_MASTER] = find_no_master,
+    [PROBLEM_EARLIER_FRAMEWORK] = find_earlier_framework,
     [PROBLEM_DOCKER_DOWN] = find_dead_docker,
     [PROBLEM_DATA_DISK_MISSING] = find_missing_data_disk,
     [PROBLEM_MASS_FAILURE] = find_mass_failure,
@@ -349,6 +356,7 @@ static void on_timer(uv_timer_t *t)
     }
     standby_problems_expire(w->standbys);
     census_tick(app->census);
+    if (driver_connected(app->driver)) earlier_framework_tick(app->earlier_framework, sched_framework_id(app->sched));
     if (store_volume_count(sched_store(app->sched))) survey_watch_volumes(app->survey);
     machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
     route_logins_look(app->sched, &app->settings->secret_keys, &w->next_routed_job, app_now_ms(NULL));

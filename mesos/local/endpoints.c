@@ -90,6 +90,12 @@ static int get_slaves(struct control *c)
     return 200;
 }
 
+static int get_state_summary(struct control *c)
+{
+    master_write_summary(c->w->m, &c->out);
+    return 200;
+}
+
 static int get_statistics(struct control *c)
 {
     long long with_machine;
@@ -234,6 +240,7 @@ static const struct endpoint endpoints[] = {
     { "GET", "/version", get_version },
     { "GET", "/state", get_state },
     { "GET", "/master/state", get_state },
+    { "GET", "/master/state-summary", get_state_summary },
     { "GET", "/slaves", get_slaves },
     { "GET", "/master/slaves", get_slaves },
     { "GET", "/monitor/statistics", get_statistics },

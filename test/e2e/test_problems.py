@@ -98,6 +98,26 @@ class Problems(CheckTest):
         self.expect("no_master", "no_usable_agent", status=2)
 
     @extended
+    def test_a_new_log_beside_the_tasks_of_a_lost_one(self):
+        c = self.cluster(simulate=False)
+        self.deploy("web")
+        self.expect(status=0)
+
+        log, lost = Path(c.dir, "log"), Path(c.dir, "log.lost")
+        c.scheduler.stop()
+        log.rename(lost)
+        c.scheduler.start()
+        problem, = self.expect("earlier_framework", status=2)
+        self.assertIn("Mesos runs 1 task of an earlier framework", problem["reason"])
+
+        c.scheduler.stop()
+        shutil.rmtree(log)
+        lost.rename(log)
+        c.scheduler.start()
+        self.assertEqual(len(c.tasks(statuses=["RUNNING"])), 1)
+        self.expect(status=0)
+
+    @extended
     def test_the_only_agent_launches_nothing(self):
         c = self.cluster(simulate=False)
         sandboxes = Path(c.dir, "mesos/slaves")

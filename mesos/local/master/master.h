@@ -199,6 +199,8 @@ void master_totals(const struct master *m, struct master_totals *ret);
 const char *task_state_name(Mesos__TaskState s);
 /* Appends the JSON of GET /slaves: the agents that are registered. */
 void master_write_agents(const struct master *m, struct buf *out);
+/* Appends the JSON of GET /master/state-summary, with only the frameworks. */
+void master_write_summary(const struct master *m, struct buf *out);
 /* Appends the JSON of GET /state: all frameworks, and up to n agents and n tasks, beginning with number `from`. */
 void master_write_state(const struct master *m, uint32_t from, uint32_t n, struct buf *out);
 

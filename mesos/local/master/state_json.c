@@ -210,3 +210,20 @@ void master_write_state(const struct master *m, uint32_t from, uint32_t n, struc
     write_tasks(m, from, n, out);
     buf_adds(out, "]}\n");
 }
+
+void master_write_summary(const struct master *m, struct buf *out)
+{
+    buf_adds(out, "{\"frameworks\":[");
+    for (const struct framework *f = m->frameworks; f; f = f->next) {
+        unsigned running = 0;
+        for (const struct task *t = f->tasks; t; t = t->hh.next)
+            running += t->at_master && t->state == MESOS__TASK_STATE__TASK_RUNNING;
+
+        buf_adds(out, f == m->frameworks ? "{" : ",{");
+        member(out, "id", f->id);
+        member(out, "name", f->name);
+        buf_addf(out, "\"connected\":%s,\"TASK_RUNNING\":%u}", f->state == FRAMEWORK_CONNECTED ? "true" : "false",
+                 running);
+    }
+    buf_adds(out, "]}\n");
+}

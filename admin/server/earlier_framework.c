@@ -1,0 +1,156 @@
+#include "admin/server/earlier_framework.h"
+
+#include "core/base/alloc.h"
+#include "core/base/limits.h"
+#include "core/json/tree.h"
+#include "net/http_client.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* Agents may report their tasks to a new master at any time, but its response is large. So each pause doubles. */
+enum { FIRST_PAUSE_TICKS = 5, LAST_PAUSE_TICKS = 3600 };
+
+struct finding {
+    struct buf id;
+    unsigned tasks; /* 0: there is no such framework */
+};
+
+struct earlier_framework {
+    uv_loop_t *loop;
+    const struct agents *master;
+    struct str name;
+    struct finding found;
+    unsigned pause_ticks, ticks_left;
+    unsigned references; /* the client, and the work in the pool */
+    bool is_asking, is_closing;
+
+    /* The question in progress. The last three belong to the pool while that reads the response. */
+    struct http_client *client;
+    struct http_call call;
+    struct arena address;
+    uv_work_t work;
+    struct buf own_id, response;
+    struct finding next;
+};
+
+static void drop_reference(void *earlier_framework)
+{
+    struct earlier_framework *e = earlier_framework;
+    assert(e->references > 0);
+    if (--e->references) return;
+    arena_release(&e->address);
+    buf_release(&e->own_id);
+    buf_release(&e->response);
+    buf_release(&e->found.id);
+    buf_release(&e->next.id);
+    free(e);
+}
+
+/* One with our name and a scheduler is another cluster's. Ours may have lost its connection since the question. */
+static bool is_abandoned(struct earlier_framework *e, const struct node *framework)
+{
+    const struct node *id = node_member(framework, "id"), *name = node_member(framework, "name");
+    const struct node *connected = node_member(framework, "connected");
+    if (!id || !name || !connected || connected->number > 0) return false;
+    return str_eq(name->string, e->name) && !str_eq(id->string, str_c(buf_cstr(&e->own_id)));
+}
+
+static void read_in_pool(uv_work_t *work)
+{
+    struct earlier_framework *e = work->data;
+    struct arena a = { 0 };
+    const char *at, *why;
+    const struct node *all = node_member(node_parse(str_c(buf_cstr(&e->response)), &a, &at, &why), "frameworks");
+    e->next.tasks = 0;
+    for (const struct node *f = all ? all->first : NULL; f && !e->next.tasks; f = f->next) {
+        const struct node *running = node_member(f, "TASK_RUNNING");
+        if (!running || running->number < 1 || running->number > UINT32_MAX || !is_abandoned(e, f)) continue;
+        e->next.tasks = (unsigned)running->number;
+        buf_reset(&e->next.id);
+        buf_addf(&e->next.id, "%.*s", STR_ARG(node_member(f, "id")->string));
+    }
+    arena_release(&a);
+}
+
+static void end_question(struct earlier_framework *e)
+{
+    e->is_asking = false;
+    e->pause_ticks = e->found.tasks || !e->pause_ticks ? FIRST_PAUSE_TICKS : 2 * e->pause_ticks;
+    if (e->pause_ticks > LAST_PAUSE_TICKS) e->pause_ticks = LAST_PAUSE_TICKS;
+    e->ticks_left = e->pause_ticks;
+    buf_release(&e->response);
+    arena_release(&e->address);
+}
+
+static void after_reading(uv_work_t *work, int status)
+{
+    (void)status;
+    struct earlier_framework *e = work->data;
+    struct finding previous = e->found;
+    e->found = e->next;
+    e->next = previous;
+    end_question(e);
+    drop_reference(e);
+}
+
+static void on_response(struct http_call *call, int err)
+{
+    struct earlier_framework *e = call->data;
+    if (e->is_closing) return;
+
+    /* Without a response, the last finding stands. */
+    if (err || call->status != 200) {
+        end_question(e);
+        return;
+    }
+
+    e->references++;
+    e->work.data = e;
+    int rv = uv_queue_work(e->loop, &e->work, read_in_pool, after_reading);
+    assert(rv == 0);
+}
+
+void earlier_framework_tick(struct earlier_framework *e, struct str own_id)
+{
+    if (e->is_asking || (e->ticks_left && --e->ticks_left)) return;
+
+    e->is_asking = true;
+    buf_reset(&e->own_id);
+    buf_addf(&e->own_id, "%.*s", STR_ARG(own_id));
+    e->call = (struct http_call){ .data = e,
+                                  .cb = on_response,
+                                  .method = "GET",
+                                  .target = "/master/state-summary",
+                                  .take_body = &e->response,
+                                  .max_body_bytes = LIMIT_AGENT_LIST_BYTES };
+    if (!agents_address_master(e->master, &e->call, &e->address) || http_client_call(e->client, &e->call) != 0)
+        end_question(e);
+}
+
+struct str earlier_framework_problem(const struct earlier_framework *e, struct arena *a)
+{
+    if (!e->found.tasks) return (struct str){ 0 };
+    return arena_strf(a,
+                      "Mesos runs %u task%s of an earlier framework %.*s (%.*s), which this log does not know. If "
+                      "that was this cluster, deploy nothing: correct -native_log_file_path, or see \"The log is "
+                      "lost\" in docs/log.md. Otherwise end that framework with the master's /teardown.",
+                      e->found.tasks, e->found.tasks == 1 ? "" : "s", STR_ARG(e->name), (int)e->found.id.len,
+                      (const char *)e->found.id.data);
+}
+
+struct earlier_framework *earlier_framework_new(uv_loop_t *loop, const struct agents *master, struct str name)
+{
+    struct earlier_framework *e = xcalloc(1, sizeof(*e));
+    *e = (struct earlier_framework){ .loop = loop, .master = master, .name = name, .references = 1 };
+    int err = http_client_new(loop, &e->client);
+    assert(err == 0);
+    return e;
+}
+
+void earlier_framework_close(struct earlier_framework *e)
+{
+    if (!e) return;
+    e->is_closing = true;
+    http_client_close(e->client, drop_reference, e);
+}
