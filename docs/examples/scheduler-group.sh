@@ -22,6 +22,6 @@ exec "$AURORA_SCHEDULER_HOME/bin/aurora-scheduler" \
   -serverset_path=/aurora/scheduler \
   -native_log_zk_group_path=/aurora/replicated-log \
   -native_log_quorum_size="$QUORUM" \
-  -native_log_file_path=/var/lib/aurora/db \
-  -backup_dir=/var/lib/aurora/backups \
+  -native_log_file_path=/var/lib/aurora/scheduler/db \
+  -backup_dir=/var/lib/aurora/scheduler/backups \
   -allowed_container_types=MESOS,DOCKER

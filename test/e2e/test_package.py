@@ -80,7 +80,8 @@ class PackageTest(unittest.TestCase):
         home, port = os.path.join(self.dir, "aurora-scheduler"), free_port()
         script = f"{home}/examples/scheduler/scheduler.sh"
         edited(script, ("-http_port=8081", f"-http_port={port}"), ("LIBPROCESS_PORT=8083", "LIBPROCESS_PORT=0"))
-        variables, libraries = self.serves(script, port, {"AURORA_SCHEDULER_HOME": home})
+        variables, libraries = self.serves(script, port, {"AURORA_SCHEDULER_HOME": home, "AURORA_HOME": self.dir})
+        self.assertTrue(os.path.isdir(f"{self.dir}/scheduler/db"))
         self.assertIn(f"{home}/lib/libuv.so.1", libraries)
         outside = {os.path.basename(path) for path in libraries if not path.startswith(home)}
         self.assertFalse([n for n in outside if not re.match(r"(ld-linux|lib(c|m|pthread|nss_\w+|resolv)\b)", n)])

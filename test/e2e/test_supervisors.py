@@ -80,7 +80,7 @@ exec {os.path.abspath(os.environ["BUILD"])}/aurora-scheduler -cluster_name=c -ip
 
     @extended
     def test_supervisord(self):
-        example = self.example("supervisord.conf", ("/var/log/aurora", self.dir))
+        example = self.example("supervisord.conf", ("/var/log", self.dir))
         conf = self.write("supervisord.conf", f"""[supervisord]
 nodaemon=true
 logfile={self.dir}/supervisord.log
@@ -96,7 +96,7 @@ supervisor.rpcinterface_factory = supervisor.rpcinterface:make_main_rpcinterface
         self.check_restarts()
         subprocess.run(["supervisorctl", "-c", conf, "stop", "aurora-scheduler"], check=True, stdout=subprocess.DEVNULL)
         self.assertTrue(self.gone())
-        with open(f"{self.dir}/scheduler.log", encoding="utf-8") as f:
+        with open(f"{self.dir}/aurora-scheduler.log", encoding="utf-8") as f:
             self.assertIn('stopping status=0 reason="SIGTERM"', f.read())
 
     @extended
