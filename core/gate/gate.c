@@ -192,6 +192,13 @@ static enum gate_verdict run_checks(struct sched *s, struct replacement *r, stru
     v = budget_check(s, w, &limits);
     if (v != GATE_ALLOWS) return v;
 
+    /* Collect no room behind other work: the hold would expire, and then preempt again. */
+    v = outage_check_holders(s, w, ret_why);
+    if (v != GATE_ALLOWS) {
+        room_wait_end(s, &r->room);
+        return v;
+    }
+
     /* An extra makes up for missing room only if the task is available; otherwise the extra may not be either. */
     bool has_stand_in = limits.surge.n && task_is_available(s, w->task);
     v = check_successor(s, r, has_stand_in, ret_why);

@@ -101,6 +101,8 @@ void image_bind_successor(struct sched *s, const struct wish *w);
 /* outages.c */
 /* The check LOCK. Sets *ret_why with GATE_WAITS_FOR_LOCK. */
 enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str *ret_why);
+/* The same, but it does not take a lock that is free. */
+enum gate_verdict outage_check_holders(struct sched *s, const struct wish *w, struct str *ret_why);
 
 /* waits.c */
 void wait_note(struct sched *s, struct replacement *r, enum gate_verdict v, struct str why);

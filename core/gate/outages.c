@@ -175,12 +175,18 @@ static const struct lock_claim *find_obstacle_to_update(struct sched *s, const s
     return NULL;
 }
 
+static struct lock_claim *claim_of_wish(struct sched *s, const struct wish *w)
+{
+    if (party_of(w) == PARTY_UPDATE || !has_claims(s, w->task)) return NULL;
+    return claim_of(s, w->task, party_of(w) == PARTY_DRAIN ? w->task->slave_host : (struct str){ 0 });
+}
+
 static const struct lock_claim *find_obstacle(struct sched *s, const struct wish *w)
 {
     const struct task *t = w->task;
+    struct lock_claim *own = claim_of_wish(s, w);
+    if (own) return lock_take(s, own);
     if (party_of(w) == PARTY_UPDATE) return find_obstacle_to_update(s, store_job_of(t));
-    if (has_claims(s, t))
-        return lock_take(s, claim_of(s, t, party_of(w) == PARTY_DRAIN ? t->slave_host : (struct str){ 0 }));
 
     /* Any other service might not start while a database is down. */
     const struct lock_claim *c = t->config->api->is_service ? lock_claims(s, task_job(t)) : NULL;
@@ -194,6 +200,12 @@ enum gate_verdict outage_check(struct sched *s, const struct wish *w, struct str
     if (!obstacle) return GATE_ALLOWS;
     *ret_why = lock_explain(s, obstacle);
     return GATE_WAITS_FOR_LOCK;
+}
+
+enum gate_verdict outage_check_holders(struct sched *s, const struct wish *w, struct str *ret_why)
+{
+    const struct lock_claim *own = gate_checks(w, CHECK_LOCK) ? claim_of_wish(s, w) : NULL;
+    return own && !lock_holder_against(s, own) ? GATE_ALLOWS : outage_check(s, w, ret_why);
 }
 
 struct str gate_lock_forecast(struct sched *s, const struct task *t, enum gate_cause cause)
