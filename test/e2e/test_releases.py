@@ -124,6 +124,7 @@ REMOVED = {
     "subcommand aurora-scheduler log set-quorum": "set-quorum",
     "subcommand aurora-scheduler log new-replica": "new-replica",
     "metric problems_data_outside_volume": "data_outside_volume",
+    "field aurora app history www/prod/store --json .releases[].jobs[].restartId str": "restartId",
 }
 
 
