@@ -7,7 +7,7 @@
 #include "core/update/engine.h"
 
 enum {
-    START_MS = 30 * 1000, /* for which a database waits for a task of another job that is on its way */
+    START_MS = 30 * 1000, /* for which a database waits for the launch of another job's task */
 };
 
 /* Of a job, in the release's present direction. */
@@ -132,7 +132,7 @@ static bool awaits_starting_clients(const struct plan *p, const struct api_relea
         const struct job *job = j == database ? NULL : store_job(p->s->store, j->key);
         if (!job || !job->record || job->record->state == API_JOB_STATE_FAILING) continue;
         for (const struct task *t = NULL; (t = store_job_previous(job, t)) && task_age_ms(p->s, t) < START_MS;)
-            if (!status_in(t->status, ST(RUNNING) | ST(THROTTLED))) return true;
+            if (!status_in(t->status, ST(STARTING) | ST(RUNNING) | ST(THROTTLED))) return true;
     }
     return false;
 }
