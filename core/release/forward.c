@@ -78,14 +78,15 @@ static struct str version_message(const struct api_release *r, struct arena *a)
     return arena_str(a, utf8_cut(text, LIMIT_AUDIT_MESSAGE));
 }
 
-/* The file of the newest release that has left the job with its version; NULL: there is none. */
+/* The file of the newest release that has left the job with this version; NULL: there is none. */
 static const struct api_release_request *last_file_of(struct sched *s, const struct api_stored_application *app,
-                                                      const struct api_job_key *job)
+                                                      const struct api_job_key *job, int32_t version)
 {
     for (uint32_t i = app->n_releases; i-- > 0;) {
         const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
         const struct api_release_job *j = r && release_has_ended(r->info) ? release_job(r->info, job) : NULL;
-        if (j && j->started_ms && (j->state == API_RELEASE_JOB_STATE_DONE || j->state == API_RELEASE_JOB_STATE_KEPT))
+        if (!j || !j->started_ms || j->version > version) continue;
+        if (j->state == API_RELEASE_JOB_STATE_DONE || j->state == API_RELEASE_JOB_STATE_KEPT)
             return request_find(s, app->key, app->releases[i]);
     }
     return NULL;
@@ -94,17 +95,19 @@ static const struct api_release_request *last_file_of(struct sched *s, const str
 /* Whether `job scale` or --keep-instances has chosen the job's present size, and not a file. */
 static bool revert_keeps_size(struct sched *s, const struct execution *x, const struct api_release_job *j)
 {
-    if (!j->previous_instances) return false;
-
-    const struct api_release_request *last = last_file_of(s, application_load(s, x->release->application), j->key);
-    if (execution_request(s, x)->keep_instances || (last && last->keep_instances)) return true;
-
-    /* Do not mistake the size that a failed update has left for a user's choice. */
     struct job_versions all = store_job_versions(s->store, j->key);
-    if (!all.n || (all.v[0]->info->has_failure && all.v[0]->replaced_instances != j->previous_instances)) return false;
+    if (!j->previous_instances || !all.n) return false;
+
+    /* Do not mistake the size that a failed or aborted update has left for a user's choice. */
+    const struct api_stored_job_version *failed = all.v[0]->info->has_failure ? all.v[0] : NULL;
+    int32_t version = failed ? failed->replaced : j->previous_version;
+    const struct api_release_request *last =
+        last_file_of(s, application_load(s, x->release->application), j->key, version);
+    if (execution_request(s, x)->keep_instances || (last && last->keep_instances)) return true;
+    if (failed && failed->replaced_instances != j->previous_instances) return false;
 
     /* The version that a revert or a rollback makes has the size that it has kept, and not that of a file. */
-    const struct api_stored_job_version *present = store_job_version(s->store, j->key, j->previous_version);
+    const struct api_stored_job_version *present = store_job_version(s->store, j->key, version);
     const struct api_deploy_request *in_file = request_job(last, j->key);
     if (present && present->origin == API_VERSION_ORIGIN_REVERT && in_file)
         return in_file->description->instance_count != j->previous_instances;

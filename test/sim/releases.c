@@ -958,7 +958,8 @@ static void an_application_is_released_as_one(void **state)
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 
     /* A restart, a drain or a failover meets a release. */
-    static const uint64_t once_failed[] = { 920620, 950287, 127000123, 14000063, 14000066, 14000129, 14001684 };
+    static const uint64_t once_failed[] = { 920620,   950287,   127000123, 14000063, 14000066,
+                                            14000129, 14001684, 15000190,  15001000 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
@@ -985,6 +986,10 @@ static void no_recovery_waits(void **state)
     print_message("%u seeds: %u incidents, %u of them beside another operation; %u repairs have begun\n",
                   (unsigned)seeds, t.played, t.contested, t.begun);
     assert_true(seeds < 50 || (2 * t.contested > seeds && 2 * t.begun > seeds));
+
+    /* A revert of the database meets a site that is slow to start. */
+    static const uint64_t once_failed[] = { 15001733 };
+    seeds_run_list(repairs_run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
 int main(int argc, char **argv)
