@@ -23,7 +23,7 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "usage", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
-             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "addresses", "release", "secrets", "certificates", "edges", "offsite",
+             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "addresses", "plan", "release", "secrets", "certificates", "edges", "offsite",
              "destruction"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["names", "output", "transfer", "local/master", "local/agent/process", "local/agent", "local"],

@@ -7,8 +7,55 @@
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/record/record.h"
+#include "core/sched/plan.h"
 #include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
+
+/* How the instances of a service become 0 to N-1. */
+struct resizing {
+    struct task_list removed;
+    uint32_t n_added;
+    bool needs_update;
+};
+
+static struct resizing resizing_of(struct sched *s, struct task_list present, int32_t count)
+{
+    uint32_t kept = 0;
+    while (kept < present.n && present.v[kept]->instance_id < count) kept++;
+    struct resizing r = { .n_added = (uint32_t)count - kept };
+    if (!present.n) return r;
+    r.removed = (struct task_list){ present.v + kept, present.n - kept };
+
+    /* To close a gap, an instance must change its number. An update starts the new one before it stops the old. It also
+     * takes over the extra instances that have the new numbers. */
+    r.needs_update = r.n_added && (r.removed.n || store_job(s->store, task_job(present.v[0]))->n_extra);
+    return r;
+}
+
+static void plan_resizing(struct command *c, struct plan *plan, struct task_list present, int32_t count)
+{
+    /* The command will reject a larger number, which must not cost memory here. */
+    if (!plan_is_needed(plan) || !job_size_ok(c, count ? count : 1)) return;
+
+    struct resizing r = resizing_of(c->s, present, count);
+    int32_t *added = ARENA_ARRAY(c->a, int32_t, (size_t)count);
+    uint32_t n = 0, at = 0;
+    for (int32_t id = 0; id < count; id++) {
+        while (at < present.n && present.v[at]->instance_id < id) at++;
+        if (at == present.n || present.v[at]->instance_id != id) added[n++] = id;
+    }
+    if (n) plan_add(plan, API_PLAN_STEP_KIND_START, "This starts %s.", plan_instances(plan, added, n));
+    plan_add_tasks(plan, API_PLAN_STEP_KIND_STOP, "stops", r.removed);
+
+    if (r.needs_update)
+        plan_add(
+            plan, API_PLAN_STEP_KIND_CHANGE,
+            "An update gives the instances the numbers from 0 on. The job cannot be changed until that has ended.");
+    if (!count)
+        plan_add(plan, API_PLAN_STEP_KIND_KEEP, "The job is then stopped. It can be started again as it was.");
+    else
+        plan_add(plan, API_PLAN_STEP_KIND_KEEP, "No instance is restarted.");
+}
 
 /* Kills the instances from `count` on. */
 static void remove_instances(struct command *c, struct task_list present, int32_t count, struct str message)
@@ -36,15 +83,10 @@ static void deploy_size(struct command *c, struct api_job_configuration job, int
 
 static void scale_running_service(struct command *c, struct task_list present, int32_t count, struct str message)
 {
-    uint32_t kept = 0;
-    while (kept < present.n && present.v[kept]->instance_id < count) kept++;
-    bool adds = kept < (uint32_t)count, removes = kept < present.n;
-
-    /* To close a gap, an instance must change its number. An update starts the new one before it stops the old. It also
-     * takes over the extra instances that have the new numbers. */
-    if (adds && (removes || store_job(c->s->store, task_job(present.v[0]))->n_extra))
+    struct resizing r = resizing_of(c->s, present, count);
+    if (r.needs_update)
         deploy_size(c, job_of_tasks(present.v[0]->config->api, count), count, message);
-    else if (adds)
+    else if (r.n_added)
         job_fill_instances(c, present.v[0]->config, count);
     else
         remove_instances(c, present, count, message);
@@ -116,11 +158,21 @@ void cmd_scale_job(struct command *c)
     bool is_cron = r->kind == API_JOB_KIND_CRON;
     int32_t before = is_cron ? r->instances : (int32_t)present.n;
     bool has_gaps = !is_cron && present.n && present.v[present.n - 1]->instance_id >= before;
+    struct plan plan = plan_begin(c, c->a);
     if (args->instances == before && !has_gaps) {
-        command_note(c, arena_strf(c->a, "The job already has %s.", command_count(c, (uint32_t)before, "instance")).p);
+        plan_note(c, &plan, API_PLAN_STEP_KIND_KEEP,
+                  arena_strf(c->a, "The job already has %s.", command_count(c, (uint32_t)before, "instance")));
+        if (!plan_settle(c, &plan)) return;
         if (!before && !c->is_dry) record_scaled_to_zero(c->s, args->job);
         return;
     }
+
+    if (is_cron)
+        plan_add(&plan, API_PLAN_STEP_KIND_CHANGE, "Future runs have %s.",
+                 command_count(c, (uint32_t)args->instances, "instance"));
+    else
+        plan_resizing(c, &plan, present, args->instances);
+    if (c->response->response_code != API_RESPONSE_CODE_OK || !plan_settle(c, &plan)) return;
 
     warn_of_renumbering(c, r, args->instances);
     struct str message = arena_strf(c->a, "Scaled from %d to %d", before, args->instances);

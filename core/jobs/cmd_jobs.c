@@ -9,6 +9,7 @@
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
+#include "core/sched/plan.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
@@ -282,11 +283,41 @@ void job_kill_instances(struct command *c, const struct api_job_key *key, const 
     long_command_start(c, &k->l, &kill_kind);
 }
 
+static bool kill_has_consent(struct command *c, const struct api_kill_tasks_args *args)
+{
+    struct plan plan = plan_begin(c, c->a);
+    if (!plan_is_needed(&plan)) return true;
+    if (!command_ready(c)) return false;
+
+    struct task_list named = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
+    struct task_list killed = { ARENA_ARRAY(c->a, const struct task *, named.n), 0 };
+    for (uint32_t i = 0; i < named.n; i++)
+        if (!task_is_leaving(named.v[i])) killed.v[killed.n++] = named.v[i];
+    if (!killed.n) {
+        plan_add(&plan, API_PLAN_STEP_KIND_KEEP, "No task is left to kill.");
+        return plan_settle(c, &plan);
+    }
+    plan_add_tasks(&plan, API_PLAN_STEP_KIND_STOP, "kills", killed);
+
+    const struct job *job = store_job(c->s->store, args->job);
+    if (killed.n < job_present(job))
+        plan_add(&plan, API_PLAN_STEP_KIND_KEEP, "Other instances of the job keep running.");
+    else if (killed.v[0]->config->api->is_service)
+        plan_add(&plan, API_PLAN_STEP_KIND_STOP, "%.*s no longer serves requests.", STR_ARG(job->text));
+
+    if (job->cron)
+        plan_add(&plan, API_PLAN_STEP_KIND_KEEP, "The next run of the schedule starts the job again.");
+    else
+        plan_add(&plan, API_PLAN_STEP_KIND_KEEP,
+                 "Killed instances are not replaced until you deploy or scale the job.");
+    return plan_settle(c, &plan);
+}
+
 void cmd_kill_tasks(struct command *c)
 {
     const struct api_kill_tasks_args *args = command_normal(c, &api_kill_tasks_args_desc, c->args);
     enum kill_scope scope = args->n_instances ? KILL_OF_INSTANCES : KILL_OF_JOB;
-    if (command_key_ok(c, args->job))
+    if (command_key_ok(c, args->job) && kill_has_consent(c, args))
         job_kill_instances(c, args->job, args->instances, args->n_instances, args->message, scope);
 }
 
@@ -348,6 +379,11 @@ void cmd_restart_shards(struct command *c)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Not all requested shards are active.");
         return;
     }
+
+    struct plan plan = plan_begin(c, c->a);
+    plan_add_tasks(&plan, API_PLAN_STEP_KIND_STOP, "stops", l);
+    plan_add(&plan, API_PLAN_STEP_KIND_START, "All stop now, and start again as soon as there is capacity.");
+    if (!plan_settle(c, &plan)) return;
     if (command_is_dry(c, "restart %s.", command_count(c, l.n, "task"))) {
         gate_warn(c, l, NULL, INT32_MAX);
         return;

@@ -49,6 +49,7 @@ void cmd_get_role_summary(struct command *c)
 struct job_answer {
     struct job_rows jobs;
     bool no_cron;
+    bool has_extras; /* fields that Aurora's encodings never have */
     struct api_get_jobs_result configs;
     struct api_job_summary_result summaries;
 };
@@ -114,6 +115,13 @@ struct job_details {
     struct api_job_stats stats;
 };
 
+static void add_extras(const struct job *j, struct api_job_summary *summary)
+{
+    int32_t n_killed = count_in(j, ST(KILLED));
+    if (n_killed) THRIFT_SET(summary, killed_task_count, n_killed);
+    if (job_is_stopped(j) && j->record->stopped) summary->stopped_schedule = j->record->stopped->cron_schedule;
+}
+
 static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct arena *a)
 {
     (void)tasks;
@@ -129,6 +137,7 @@ static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct are
         if (row->job.cron && !answer->no_cron && row->job.next_run_ms)
             THRIFT_SET(summary, next_cron_run_ms, row->job.next_run_ms);
         if (job_is_stopped(&row->job)) THRIFT_SET(summary, reason_code, API_JOB_REASON_STOPPED);
+        if (answer->has_extras) add_extras(&row->job, summary);
         details++;
     }
     return r->n_summaries;
@@ -166,6 +175,7 @@ void cmd_get_job_summary(struct command *c)
     const struct api_get_job_summary_args *args = c->args;
     if (!command_ready(c)) return;
     struct job_answer *answer = find_jobs(c, args->role, sizeof(struct job_details) + sizeof(struct api_job_summary));
+    answer->has_extras = c->explains_arguments;
     command_result(c)->job_summary_result = &answer->summaries;
     read_complete(c, fill_summaries, answer, true);
 }

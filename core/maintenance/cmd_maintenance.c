@@ -23,6 +23,7 @@ struct host_command {
     const struct host_method *method;
     const struct api_hosts *hosts;                /* in arena, in storage form */
     struct api_host_maintenance_request *request; /* to drain; for each host with its name */
+    const struct api_pinned_instances_result *consented; /* in arena; NULL: the call has no consent */
     struct api_host_status *statuses;             /* of the hosts so far, in arena */
     uint32_t at, n_statuses;
 };
@@ -41,9 +42,28 @@ static void end_host(struct sched *s, struct str host, const struct host_command
     maintenance_end(s, host, API_MAINTENANCE_MODE_NONE);
 }
 
+/* NULL: none on this host. */
+static struct api_instance_keys *consented_on(struct str host, const struct api_pinned_instances_result *all,
+                                              struct arena *a)
+{
+    struct api_instance_keys *keys = NULL;
+    for (uint32_t i = 0; all && i < all->n_instances; i++) {
+        const struct api_pinned_instance *p = &all->instances[i];
+        if (!p->blocks_drain || !str_eq(p->host, host)) continue;
+        if (!keys) {
+            keys = ARENA_NEW(a, struct api_instance_keys);
+            THRIFT_SET(keys, instances, ARENA_ARRAY(a, struct api_instance_key, all->n_instances - i));
+        }
+        keys->instances[keys->n_instances++] =
+            (struct api_instance_key){ .job_key = p->job, .has_instance_id = true, .instance_id = p->instance };
+    }
+    return keys;
+}
+
 static void sla_drain_host(struct sched *s, struct str host, const struct host_command *h)
 {
     h->request->host = host;
+    h->request->consented = consented_on(host, h->consented, &s->step.scratch);
 
     /* All hosts of the call get the same time, by which every leader knows that they are one drain. */
     if (!h->request->has_created_timestamp_ms) THRIFT_SET(h->request, created_timestamp_ms, s->wall_ms);
@@ -147,8 +167,9 @@ static void warn_of_directories(struct command *c, const struct api_hosts *hosts
     }
 }
 
-static void run(struct command *c, const struct host_method *m, const struct api_hosts *sent,
-                const struct api_host_maintenance_request *request)
+static void run_with_consent(struct command *c, const struct host_method *m, const struct api_hosts *sent,
+                             const struct api_host_maintenance_request *request,
+                             const struct api_pinned_instances_result *consented)
 {
     if (!sent) {
         command_fail_blank(c);
@@ -167,8 +188,15 @@ static void run(struct command *c, const struct host_method *m, const struct api
     h->method = m;
     h->hosts = hosts;
     if (request) h->request = thrift_clone(&api_host_maintenance_request_desc, request, &h->arena);
+    if (consented) h->consented = thrift_clone(&api_pinned_instances_result_desc, consented, &h->arena);
     h->statuses = ARENA_ARRAY(&h->arena, struct api_host_status, hosts->n_host_names);
     long_command_start(c, &h->l, &host_command_kind);
+}
+
+static void run(struct command *c, const struct host_method *m, const struct api_hosts *sent,
+                const struct api_host_maintenance_request *request)
+{
+    run_with_consent(c, m, sent, request, NULL);
 }
 
 /* ---------------- the methods ---------------- */
@@ -218,12 +246,20 @@ static bool drain_goes_ahead(const struct command *c, const struct api_sla_drain
     return c->ev->command.options.expects_aurora_drain;
 }
 
+static const struct host_method plain_drain = { .change = sla_drain_host, .answer = answer_drain_hosts_result };
+static const struct host_method warning_drain = { .change = sla_drain_host,
+                                                  .answer = answer_drain_hosts_result,
+                                                  .warns = true };
+
+static void drain_as_planned(struct command *c, const struct api_hosts *hosts,
+                             const struct api_host_maintenance_request *request,
+                             const struct api_pinned_instances_result *pinned)
+{
+    run_with_consent(c, request->has_when_blocked ? &warning_drain : &plain_drain, hosts, request, pinned);
+}
+
 void cmd_sla_drain_hosts(struct command *c)
 {
-    static const struct host_method plain = { .change = sla_drain_host, .answer = answer_drain_hosts_result };
-    static const struct host_method warning = { .change = sla_drain_host,
-                                                .answer = answer_drain_hosts_result,
-                                                .warns = true };
     const struct api_sla_drain_hosts_args *args = c->args;
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
@@ -232,7 +268,13 @@ void cmd_sla_drain_hosts(struct command *c)
     if (drain_goes_ahead(c, args)) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
 
+    struct plan plan = plan_begin(c, c->a);
+    if (args->hosts && plan_is_needed(&plan)) {
+        drain_preview(c, args->hosts, &request, drain_as_planned);
+        return;
+    }
+
     /* A drain that waits says why in its status. One that goes ahead by Aurora's default gets Aurora's response. */
     bool warns = request.has_when_blocked && (args->even_if_blocked || c->ev->command.options.is_by_aurora_admin);
-    run(c, warns ? &warning : &plain, args->hosts, &request);
+    run(c, warns ? &warning_drain : &plain_drain, args->hosts, &request);
 }

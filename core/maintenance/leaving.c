@@ -8,6 +8,7 @@
 #include "core/maintenance/maintenance_impl.h"
 #include "core/placement/agents/agent_roster.h"
 #include "core/tasks/kills.h"
+#include "core/thrift/job_key.h"
 
 enum {
     LATE_SURGE_MS = 2 * 60 * 1000,     /* for which extras are awaited by drainHosts, and after maintenance has begun */
@@ -76,6 +77,18 @@ static bool is_forced(const struct sched *s, const struct task *t, const struct 
     return t->config->is_per_agent && !t->config->api->sla_policy && !max_unavailable_of(t->config->api).amount;
 }
 
+/* A user's consent covers only the instances that the plan has named. */
+static bool may_stop_without_successor(const struct api_host_maintenance_request *request, const struct task *t)
+{
+    if (request->when_blocked == API_WHEN_BLOCKED_PROCEED) return true;
+
+    const struct api_instance_keys *named = request->consented;
+    for (uint32_t i = 0; named && i < named->n_instances; i++)
+        if (named->instances[i].instance_id == t->instance_id && job_key_eq(named->instances[i].job_key, task_job(t)))
+            return true;
+    return false;
+}
+
 static struct wish wish_for(struct sched *s, const struct task *t)
 {
     static const struct wish_hooks hooks = { .review = review_wish };
@@ -94,7 +107,7 @@ static struct wish wish_for(struct sched *s, const struct task *t)
     if (is_forced(s, t, &n)) {
         w.cause = GATE_FORCED_DRAIN;
         w.has_own_surge = n.request->timeout_secs > 0 || s->mono_ms - n.deadline_ms >= LATE_SURGE_MS;
-        w.even_if_blocked = n.request->when_blocked == API_WHEN_BLOCKED_PROCEED;
+        w.even_if_blocked = may_stop_without_successor(n.request, t);
         return w;
     }
 
@@ -109,7 +122,7 @@ static struct wish wish_for(struct sched *s, const struct task *t)
     if (!n.request) return w;
 
     if (n.deadline_ms < w.due_ms) w.due_ms = n.deadline_ms;
-    w.even_if_blocked = n.request->when_blocked == API_WHEN_BLOCKED_PROCEED;
+    w.even_if_blocked = may_stop_without_successor(n.request, t);
     w.default_policy = n.request->default_sla_policy;
     return w;
 }

@@ -4,6 +4,7 @@
 
 #include "core/gate/gate.h"
 #include "core/maintenance/maintenance.h"
+#include "core/sched/plan.h"
 
 /* Each of these changes the mode of a host, which must be known. */
 /* SCHEDULED: its offers are used last. Its tasks are left alone, also if it was being drained. */
@@ -26,6 +27,16 @@ bool drain_host_is_empty(const struct sched *s, struct str host);
 bool drain_deadline(struct sched *s, struct str host, int64_t *ret_ms);
 /* Whether a host of the same drain still has a task that can move, or has yet to be visited. */
 bool drain_has_movable_tasks(const struct sched *s, struct str host);
+
+/* ---- preview.c ---- */
+
+/* It may be called in a later step, and its arguments last only for the call. */
+typedef void drain_continuation(struct command *c, const struct api_hosts *hosts,
+                                const struct api_host_maintenance_request *request,
+                                const struct api_pinned_instances_result *pinned);
+/* Makes and settles the plan of a drain, and then goes on unless that has rejected the call. */
+void drain_preview(struct command *c, const struct api_hosts *hosts, const struct api_host_maintenance_request *request,
+                   drain_continuation *go_on);
 
 /* ---- leaving.c ---- */
 

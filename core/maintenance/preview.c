@@ -1,13 +1,14 @@
-/* getPinnedInstances: the plan of a drain (plan.h) in words. */
+/* The places of a drain (plan.h) in words: for getPinnedInstances, and as the plan of slaDrainHosts. */
 #include "core/base/limits.h"
 #include "core/gate/surge.h"
-#include "core/maintenance/maintenance.h"
+#include "core/maintenance/maintenance_impl.h"
 #include "core/maintenance/plan.h"
 #include "core/operation/migrations.h"
 #include "core/operation/operation.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/health.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
@@ -29,6 +30,13 @@ struct preview {
     const struct leaving_group *unsummed, *unreported; /* the next one of each kind; NULL: none */
     struct map roles;
     struct api_pinned_instances_result result;
+
+    /* Only for slaDrainHosts. */
+    struct plan steps;
+    struct api_host_maintenance_request *request;
+    drain_continuation *go_on;
+    struct api_hosts *hosts;
+    uint32_t n_tasks, n_moving;
 };
 
 static struct usage lasting_usage(const struct leaving_group *g)
@@ -66,6 +74,22 @@ static const char *why_unplaced(const struct leaving_group *g)
     return "no other agent can take it";
 }
 
+static void plan_pinned(struct preview *x, const struct leaving_group *g, const struct api_pinned_instance *p)
+{
+    /* plan_task() has named a batch job. */
+    if (!x->request || !g->config->api->is_service) return;
+    x->n_moving -= x->n_moving > 0;
+
+    /* --even-if-blocked states that instances stop without a successor. It says nothing about their data. */
+    bool is_stated = p->blocks_drain && x->request->when_blocked == API_WHEN_BLOCKED_PROCEED;
+    const char *instance = arena_strf(&x->arena, "%s/%d", job_key_text(p->job, &x->arena).p, p->instance).p;
+    const char *cure = p->blocks_drain ? "" : arena_strf(&x->arena, " 'aurora volume move %s' moves both.", instance).p;
+    plan_add(&x->steps, is_stated ? API_PLAN_STEP_KIND_STOP : API_PLAN_STEP_KIND_HARM,
+             "%s cannot move from %.*s%s: %s.%s", instance, STR_ARG(p->host),
+             p->lacks_extra ? " at full size, and will be down while it moves" : ", and will be down", p->reason.p,
+             cure);
+}
+
 /* Lists the instances without a place. If `without_extras` is set, it is the reason why the others cannot move. */
 static void list_pinned(struct preview *x, const struct leaving_group *g, const char *without_extras)
 {
@@ -79,6 +103,7 @@ static void list_pinned(struct preview *x, const struct leaving_group *g, const 
         p->reason = str_c(unplaced > 0 ? why_unplaced(g) : without_extras);
         if (!task_data_mb(g->config->api)) THRIFT_SET(p, blocks_drain, true);
         if (unplaced <= 0) THRIFT_SET(p, lacks_extra, true);
+        plan_pinned(x, g, p);
     }
 }
 
@@ -146,15 +171,40 @@ static const char *why_release_delays(struct sched *s, const struct task *t)
     return arena_strf(&s->step.scratch, "stays until the end of %s, or the drain's timeout.", release.p).p;
 }
 
+static void plan_task(struct sched *s, struct preview *x, const struct task *t)
+{
+    if (!status_in(t->status, TASKS_TO_DRAIN) || t->is_extra) return;
+    x->n_tasks++;
+
+    struct str job = store_job_of(t)->text;
+    if (t->config->is_per_agent) {
+        plan_add(&x->steps, API_PLAN_STEP_KIND_STOP, "%.*s/%d stops last, since the job has one instance per agent.",
+                 STR_ARG(job), t->instance_id);
+        return;
+    }
+    if (t->config->api->is_service) {
+        x->n_moving++;
+        return;
+    }
+
+    /* The drain waits for a migration, and why_release_delays() says so. */
+    if (task_is_migration(s, t)) return;
+    const char *fate = task_moves_if_drained(t) ? "begins again from its start" : "does not start again";
+    if (task_data_mb(t->config->api)) fate = "cannot run elsewhere until 'aurora volume move' has moved its volume";
+    plan_add(&x->steps, API_PLAN_STEP_KIND_HARM, "The running batch job %.*s/%d is killed, and %s.", STR_ARG(job),
+             t->instance_id, fate);
+}
+
 static void add_host(struct sched *s, struct preview *x, struct str host)
 {
     drain_plan_add_host(s, x->plan, host);
-    if (!s->operations->active) return;
+    if (!s->operations->active && !x->request) return;
 
     struct task_list l = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     s->step.sla_looks += l.n;
     for (uint32_t i = 0; i < l.n; i++) {
-        const char *predicate = why_release_delays(s, l.v[i]);
+        if (x->request) plan_task(s, x, l.v[i]);
+        const char *predicate = s->operations->active ? why_release_delays(s, l.v[i]) : NULL;
         if (predicate) add_sentence(x, store_job_of(l.v[i]), x->result.notes, &x->result.n_notes, predicate);
     }
 }
@@ -194,6 +244,22 @@ static void finish(struct command *c, struct long_command *l)
     command_result(c)->pinned_instances_result = thrift_clone(&api_pinned_instances_result_desc, r, c->a);
 }
 
+static void finish_drain(struct command *c, struct long_command *l)
+{
+    struct preview *x = container_of(l, struct preview, command);
+    const struct api_pinned_instances_result *r = &x->result;
+    if (x->n_moving)
+        plan_add(&x->steps, API_PLAN_STEP_KIND_CHANGE, "This moves %s to other agents.",
+                 command_count(c, x->n_moving, "task"));
+    if (!x->n_tasks) plan_add(&x->steps, API_PLAN_STEP_KIND_KEEP, "No task has to move.");
+    for (uint32_t i = 0; i < r->n_warnings; i++) plan_add(&x->steps, API_PLAN_STEP_KIND_WAIT, "%s", r->warnings[i].p);
+    for (uint32_t i = 0; i < r->n_notes; i++) plan_add(&x->steps, API_PLAN_STEP_KIND_WAIT, "%s", r->notes[i].p);
+    if (!plan_settle(c, &x->steps)) return;
+
+    c->is_dry = x->steps.is_shown;
+    x->go_on(c, x->hosts, x->request, r);
+}
+
 static void release(struct sched *s, struct long_command *l)
 {
     (void)s;
@@ -204,16 +270,35 @@ static void release(struct sched *s, struct long_command *l)
     free(x);
 }
 
-void cmd_get_pinned_instances(struct command *c)
+static struct preview *preview_new(const struct api_get_pinned_instances_args *args)
 {
-    static const struct long_command_kind kind = { next_slice, finish, release };
-    if (!command_ready(c) || !long_command_room(c)) return;
     struct preview *x = xcalloc(1, sizeof(*x));
-    x->args = thrift_clone(&api_get_pinned_instances_args_desc, c->args, &x->arena);
+    x->args = thrift_clone(&api_get_pinned_instances_args_desc, args, &x->arena);
     thrift_normalize(&api_get_pinned_instances_args_desc, x->args, &x->arena);
     x->plan = drain_plan_new();
     THRIFT_SET(&x->result, instances, ARENA_ARRAY(&x->arena, struct api_pinned_instance, LIMIT_PINNED_INSTANCES));
     x->result.warnings = ARENA_ARRAY(&x->arena, struct str, LIMIT_PINNED_INSTANCES);
     x->result.notes = ARENA_ARRAY(&x->arena, struct str, LIMIT_PINNED_INSTANCES);
+    return x;
+}
+
+void cmd_get_pinned_instances(struct command *c)
+{
+    static const struct long_command_kind kind = { next_slice, finish, release };
+    if (command_ready(c) && long_command_room(c)) long_command_start(c, &preview_new(c->args)->command, &kind);
+}
+
+void drain_preview(struct command *c, const struct api_hosts *hosts, const struct api_host_maintenance_request *request,
+                   drain_continuation *go_on)
+{
+    static const struct long_command_kind kind = { next_slice, finish_drain, release };
+    if (!command_ready(c) || !long_command_room(c)) return;
+
+    struct preview *x = preview_new(&(struct api_get_pinned_instances_args){
+        .has_hosts = true, .n_hosts = hosts->n_host_names, .hosts = hosts->host_names });
+    x->steps = plan_begin(c, &x->arena);
+    x->hosts = thrift_clone(&api_hosts_desc, hosts, &x->arena);
+    x->request = thrift_clone(&api_host_maintenance_request_desc, request, &x->arena);
+    x->go_on = go_on;
     long_command_start(c, &x->command, &kind);
 }

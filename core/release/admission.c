@@ -6,6 +6,7 @@
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
 #include "core/operation/migrations.h"
+#include "core/plan/releases.h"
 #include "core/record/undone_runs.h"
 #include "core/routes/routes.h"
 #include "core/sched/read.h"
@@ -23,7 +24,8 @@ struct admission {
     struct api_release_request *request; /* each job is replaced by its validated form */
     struct str user;
     int64_t digest;
-    bool is_plan, deploys_whole_role;
+    struct plan plan;
+    bool lists_jobs, deploys_whole_role;
     int32_t compared;         /* the application's release when the call began */
     struct api_release found; /* the jobs that have been checked */
     bool is_failing[LIMIT_RELEASE_JOBS];
@@ -32,8 +34,7 @@ struct admission {
     struct route_list routes[LIMIT_RELEASE_JOBS];
     struct str rejections[LIMIT_RELEASE_JOBS], warnings[LIMIT_RELEASE_JOBS];
     uint32_t n_rejections, n_warnings;
-    struct str stale;     /* a sentence on the first job that `force` might change; may be unset */
-    struct str restarted; /* the names of the unchanged services that it restarts; may be unset */
+    struct force_notes force;
 };
 
 /* ---------------- the form of the request ---------------- */
@@ -157,24 +158,19 @@ static void add_warning(struct admission *m, struct str job, const char *text)
         m->warnings[m->n_warnings++] = arena_strf(&m->read.arena, "%s: %s", job.p, text);
 }
 
-/* Notes what `force` does, or would do, to a job that the file leaves unchanged. */
-static void note_force(struct sched *s, struct admission *m, const struct api_job_configuration *job)
-{
-    struct arena *a = &m->read.arena;
-    if (m->request->force && job_is_restarted_by_force(s, job))
-        m->restarted =
-            arena_strf(a, "%.*s%s%.*s", STR_ARG(m->restarted), m->restarted.n ? ", " : "", STR_ARG(job->key->name));
-
-    const char *why = m->request->force || m->stale.p ? NULL : job_why_stale(s, job);
-    if (why)
-        m->stale =
-            arena_strf(a, "%s %s. 'aurora job run --force' makes a release anyway.", job_key_text(job->key, a).p, why);
-}
-
 static bool last_outcome_is_unknown(struct sched *s, const struct api_job_key *job)
 {
     const struct api_stored_run *run = run_last_effective(record_load(s, job, &s->step.scratch));
     return run && run->outcome == API_JOB_REASON_RUN_UNKNOWN;
+}
+
+/* What the active release has yet to give the job; NULL: nothing. */
+static const struct api_deploy_request *request_ahead(struct sched *s, const struct api_job_key *application,
+                                                      const struct api_job_key *job)
+{
+    const struct execution *x = execution_find(s, application);
+    const struct api_release_job *j = x && !x->release->failure ? release_job(x->release, job) : NULL;
+    return j && j->state == API_RELEASE_JOB_STATE_WAITING ? request_job(execution_request(s, x), job) : NULL;
 }
 
 static void note_deployment(struct command *c, struct admission *m, struct api_deploy_request *job,
@@ -191,11 +187,12 @@ static void note_deployment(struct command *c, struct admission *m, struct api_d
     const struct api_job_key *app = m->request->application;
     const struct api_deploy_request *released = request_job(request_find(c->s, app, m->compared), j->key);
     j->action = release_action_of(d->job, d->action, d->settings_version != NULL);
-    if (m->is_plan) requests_compare(j, released, job, &m->read.arena);
+    if (m->plan.is_shown) plan_compare_job(c->s, j, request_ahead(c->s, app, j->key), job, &m->read.arena);
     if (!job_is_as_released(released, job->description) || member_of_other(c->s, app, j->key)) m->has_changes = true;
 
     if (j->action == API_RELEASE_ACTION_NONE || j->action == API_RELEASE_ACTION_RUN)
-        note_force(c->s, m, job->description);
+        force_notes_add(&m->force, j->key, m->request->force && job_is_restarted_by_force(c->s, job->description),
+                        m->request->force ? NULL : job_why_stale(c->s, job->description), &m->read.arena);
     if (d->action == API_DEPLOY_ACTION_UPDATE && !d->is_in_place && job_is_as_released(released, job->description) &&
         job_is_database(c->s, j->key))
         command_warn(c, STR("the database has another version than its release, and this file takes it back"));
@@ -408,22 +405,16 @@ static void make_release(struct command *c, struct admission *m, const struct ap
     THRIFT_SET(draft, deploys_whole_role, m->deploys_whole_role);
     r->jobs = m->found.jobs;
     r->n_jobs = m->found.n_jobs;
-    if (app->queued)
-        command_note(c, arena_strf(c->a, "This %s release %d, which has not begun.",
-                                   m->is_plan ? "would replace" : "replaces", app->queued)
-                            .p);
-    if (m->restarted.p)
-        command_note(c, arena_strf(c->a, "--force %s these unchanged services: %s.",
-                                   m->is_plan ? "would restart" : "restarts", m->restarted.p)
-                            .p);
-    release_note_lock(c, r, m->request);
-    if (m->is_plan) {
-        release_add_stops(c->s, r, m->request, c->a);
-        r->addresses = request_addresses(c->s, m->request, &r->n_addresses, c->a);
-        release_respond_as(c, r, API_RELEASE_ORIGIN_NEW);
+    plan_force(c, &m->plan, &m->force);
+    if (!release_has_consent(c, &m->plan, *r, m->request)) return;
+    if (m->plan.is_shown) {
+        struct api_release_result *result = c->response->result->release_result;
+        result->release->addresses = request_addresses(c->s, m->request, &result->release->n_addresses, c->a);
+        if (m->lists_jobs) plan_list_changed_jobs(result, m->request, c->a);
         return;
     }
 
+    members_note_file(c->s, app, m->request);
     if (needs_place(c->s, app)) application_remove(c->s, find_empty_application(c->s)->key);
     release_enqueue(c->s, draft, m->request);
     execution_begin_next(c->s, app->key);
@@ -453,20 +444,21 @@ static void decide(struct command *c, struct batched_read *read)
     bool needs_release = check_left_jobs(c, app, m->request) || m->has_changes || m->request->force || !is_settled;
     if (needs_release && !is_within_limits(c, app, m->request)) return;
 
-    /* A destruction must know that a job has left the file, even if the file makes no release, or one that fails. */
-    if (!m->is_plan) members_note_file(c->s, app, m->request);
     if (needs_release) {
         make_release(c, m, app);
         return;
     }
 
+    /* A destruction must know that a job has left the file, even if the file makes no release, or one that fails. */
+    if (!m->plan.is_shown) members_note_file(c->s, app, m->request);
+
     /* Running the file of the present release again ends the problem of a later, failed release. */
-    if (!m->is_plan && (app->failed || app->is_mixed)) {
+    if (!m->plan.is_shown && (app->failed || app->is_mixed)) {
         app->failed = 0;
         app->is_mixed = false;
         application_save(c->s, app);
     }
-    if (m->stale.p) command_note(c, m->stale.p);
+    if (m->force.stale.p) command_note(c, m->force.stale.p);
     release_respond_as(c, current->info, API_RELEASE_ORIGIN_UNCHANGED);
     list_down_services(c, m);
 }
@@ -494,7 +486,9 @@ static void admit(struct command *c, const struct api_release_request *given, bo
     m->user = arena_str(a, command_author(c));
     m->digest = digest_of(request);
     m->deploys_whole_role = c->deploys_whole_role;
-    m->is_plan = is_plan || command_is_dry(c, "make a release if the file changes something.");
+    m->plan = plan_begin(c, a);
+    m->lists_jobs = is_plan && c->explains_arguments;
+    m->plan.is_shown = is_plan || command_is_dry(c, "make a release if the file changes something.");
     m->compared = application_load(c->s, request->application)->current;
     m->found.jobs = ARENA_ARRAY(a, struct api_release_job, request->n_jobs);
     batched_read_start(c, &m->read, &admission_kind);

@@ -226,9 +226,8 @@ static bool restore(struct sched *s, struct execution *x, struct api_release_job
     return order_postpone(s, x, j) ? false : backward_give_up(s, x, j);
 }
 
-/* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
-static const char *why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
-                            const struct api_job_update_details *d)
+const char *backward_why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
+                              const struct api_job_update_details *d)
 {
     bool has_version = j->version || j->action == API_RELEASE_ACTION_STOP;
     if (has_version && job_was_redeployed(s, j)) return REMARK_CHANGED;
@@ -268,7 +267,7 @@ static bool begin(struct sched *s, struct execution *x, struct api_release_job *
         return follow(s, x, j);
     }
 
-    const char *remark = why_kept(s, x, j, d);
+    const char *remark = backward_why_kept(s, x, j, d);
     if (remark) return execution_mark(s, x, j, API_RELEASE_JOB_STATE_KEPT, remark);
     return execution_may_change(s, x, j) && restore(s, x, j);
 }

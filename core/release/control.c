@@ -3,16 +3,51 @@
 
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
-#include "core/jobs/data_warnings.h"
 #include "core/jobs/kept_paths.h"
+#include "core/plan/releases.h"
 #include "core/record/images.h"
 #include "core/update/engine.h"
+
+bool release_has_consent(struct command *c, struct plan *plan, struct api_release draft,
+                         const struct api_release_request *request)
+{
+    const struct execution *x = execution_find(c->s, draft.application);
+    struct release_outlook o = { &draft, request, x ? x->release : NULL,
+                                 application_load(c->s, draft.application)->queued,
+                                 release_scope(c->s, &draft, request) };
+    release_add_stops(c->s, &draft, request, c->a);
+    for (struct api_release_job *j = draft.jobs; draft.reverts_to && j < draft.jobs + draft.n_jobs; j++)
+        if (!job_will_change(c->s, j, request)) j->action = API_RELEASE_ACTION_NONE;
+
+    plan_release(c, plan, &o);
+    if (plan->is_shown) release_respond_as(c, &draft, API_RELEASE_ORIGIN_NEW);
+    return plan_settle(c, plan);
+}
 
 static struct str abort_reason(struct command *c)
 {
     struct str user = command_author(c);
     if (!user.p) return STR("A user has asked for that.");
     return arena_strf(c->a, "User %.*s has asked for that.", STR_ARG(user));
+}
+
+static bool abort_has_consent(struct command *c, const struct api_stored_application *app, int32_t number)
+{
+    struct plan plan = plan_begin(c, c->a);
+    if (app->queued && (!((const struct api_abort_release_args *)c->args)->number || number == app->queued))
+        plan_add(&plan, API_PLAN_STEP_KIND_END, "This drops release %d, which has not begun.", app->queued);
+    else if (app->queued)
+        plan_add(&plan, API_PLAN_STEP_KIND_WAIT, "Release %d is queued, and begins afterwards.", app->queued);
+
+    const struct execution *x = number == app->active ? execution_find(c->s, app->key) : NULL;
+    if (x) plan_add(&plan, API_PLAN_STEP_KIND_END, "This ends release %d, and rolls it back.", number);
+
+    /* An abort changes nothing in a rollback that has begun. */
+    for (uint32_t i = 0; x && !x->release->failure && i < x->release->n_jobs; i++) {
+        const struct api_release_job *j = &x->release->jobs[i];
+        plan_rollback_of_job(c->s, &plan, j, backward_why_kept(c->s, x, j, job_update_of(c->s, j)));
+    }
+    return plan_settle(c, &plan);
 }
 
 void cmd_abort_release(struct command *c)
@@ -37,7 +72,7 @@ void cmd_abort_release(struct command *c)
                      number);
         return;
     }
-    if (command_is_dry(c, "abort release %d.", number)) return;
+    if (!abort_has_consent(c, app, number) || command_is_dry(c, "abort release %d.", number)) return;
 
     if (!args->number || number == app->queued) {
         release_drop_queued(c->s, app, 0);
@@ -138,14 +173,6 @@ static struct api_release_request revert_request(struct command *c, const struct
     return request;
 }
 
-/* Whether both configs run the same program, whatever their resources are. */
-static bool has_same_program(const struct api_task_config *a, const struct api_task_config *b)
-{
-    struct api_task_config x = { .container = a->container, .executor_config = a->executor_config };
-    struct api_task_config y = { .container = b->container, .executor_config = b->executor_config };
-    return thrift_compare(&api_task_config_desc, &x, &y) == 0;
-}
-
 /* Puts the job's present version into the revert, so that a later revert to this release restores what really ran. */
 static void record_present_version(struct command *c, struct api_release_job *j, struct api_release_request *request)
 {
@@ -161,14 +188,12 @@ static void record_present_version(struct command *c, struct api_release_job *j,
 }
 
 /* Marks the jobs with data that stay, and warns of the others. ret->dataJobs gets those whose program changes. */
-static void review_data_jobs(struct command *c, struct api_release *r, struct api_release_request *request,
-                             struct api_release_result *ret)
+static void settle_data_jobs(struct command *c, struct plan *plan, struct api_release *r,
+                             struct api_release_request *request, struct api_release_result *ret)
 {
     const struct api_revert_application_args *args = c->args;
     THRIFT_SET(ret, data_jobs, ARENA_ARRAY(c->a, struct api_job_key, r->n_jobs));
     for (struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        const struct api_deploy_request *wanted = request_job(request, j->key);
-        const struct api_task_config *present = job_config(c->s, j->key);
         if (!job_has_data(c->s, j->key) || !job_will_change(c->s, j, request)) continue;
 
         if (args->keep_data_jobs && job_is_live(c->s, j->key)) {
@@ -178,10 +203,8 @@ static void review_data_jobs(struct command *c, struct api_release *r, struct ap
             record_present_version(c, j, request);
             continue;
         }
-        command_warn(c, arena_strf(c->a, "job %.*s has data, which its version in release %d must be able to read",
-                                   STR_ARG(j->key->name), r->reverts_to));
-        data_warn_of_retention(c, wanted->description->task_config);
-        if (!has_same_program(present, wanted->description->task_config) || job_gets_other_image(c->s, j))
+        const struct api_task_config *restored = request_job(request, j->key)->description->task_config;
+        if (plan_data_job(c, plan, restored, r->reverts_to, job_gets_other_image(c->s, j)))
             ret->data_jobs[ret->n_data_jobs++] = *(struct api_job_key *)thrift_clone(&api_job_key_desc, j->key, c->a);
     }
 }
@@ -251,21 +274,18 @@ void cmd_revert_application(struct command *c)
 
     struct api_release_request request = revert_request(c, app, wanted);
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
-    struct api_release_result *preview = ARENA_NEW(c->a, struct api_release_result);
-    review_data_jobs(c, draft->info, &request, preview);
+    struct api_release_result preview = { 0 };
+    struct plan plan = plan_begin(c, c->a);
+    settle_data_jobs(c, &plan, draft->info, &request, &preview);
     for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++) {
         const struct api_task_config *restored = request_job(&request, j->key)->description->task_config;
         warn_of_openings(c, restored);
         if (j->state != API_RELEASE_JOB_STATE_KEPT && !kept_paths_admit(c, restored, PATHS_REVERT)) return;
     }
-    release_note_lock(c, draft->info, &request);
+    if (!release_has_consent(c, &plan, *draft->info, &request)) return;
     if (command_is_dry(c, "revert to release %d.", wanted)) {
-        for (struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++)
-            if (!job_will_change(c->s, j, &request)) j->action = API_RELEASE_ACTION_NONE;
-        release_add_stops(c->s, draft->info, &request, c->a);
-        preview->release = release_show(c->s, draft->info, true, c->a);
-        THRIFT_SET(preview, origin, API_RELEASE_ORIGIN_NEW);
-        command_result(c)->release_result = preview;
+        THRIFT_SET(c->response->result->release_result, data_jobs, preview.data_jobs);
+        c->response->result->release_result->n_data_jobs = preview.n_data_jobs;
         return;
     }
 

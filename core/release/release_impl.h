@@ -212,6 +212,11 @@ static inline bool execution_goes_back(const struct execution *x)
     return execution_is_turned_back(x) || x->release->reverts_to;
 }
 
+/* control.c: adds the steps of a draft, and settles the plan (core/sched/plan.h). */
+struct plan;
+bool release_has_consent(struct command *c, struct plan *plan, struct api_release draft,
+                         const struct api_release_request *request);
+
 /* ---------------- turns.c ---------------- */
 
 /* For a job that waits: whether the request would replace or stop its tasks. */
@@ -220,8 +225,7 @@ bool job_will_change(struct sched *s, const struct api_release_job *j, const str
 void execution_claim_lock(struct sched *s, struct execution *x);
 /* Takes the lock of the environment, which each change of a job needs. If that fails, it says what it waits for. */
 bool execution_has_lock(struct sched *s, struct execution *x);
-/* Adds a note to the response if the release would have to wait for the lock. */
-void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request);
+enum lock_scope release_scope(struct sched *s, const struct api_release *r, const struct api_release_request *request);
 /* Whether the job has waited beyond its deadline for room, or for a task that its grace no longer covers. */
 bool job_is_overdue(struct sched *s, struct execution *x, const struct api_release_job *j);
 /* The problem of a long wait: of any claim for the lock, and of a release for anything else. */
@@ -282,6 +286,9 @@ bool order_postpone(struct sched *s, struct execution *x, struct api_release_job
 /* Each advances the job as far as it can now, and returns whether the release is finished with it. */
 bool forward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
 bool backward_advance(struct sched *s, struct execution *x, struct api_release_job *j);
+/* Why the job is not rolled back; NULL: it is. `d` is its update, which has ended, or NULL. */
+const char *backward_why_kept(struct sched *s, const struct execution *x, const struct api_release_job *j,
+                              const struct api_job_update_details *d);
 /* Records that the job cannot return. Returns true. */
 bool backward_give_up(struct sched *s, struct execution *x, struct api_release_job *j);
 /* Aborts the active update of a job that a revert will come to, unless that takes a job with data back. */

@@ -19,7 +19,7 @@ bool job_will_change(struct sched *s, const struct api_release_job *j, const str
 }
 
 /* The action of a job that waits is only a prediction, which an earlier release may have outdated. */
-static enum lock_scope scope_of(struct sched *s, const struct api_release *r, const struct api_release_request *request)
+enum lock_scope release_scope(struct sched *s, const struct api_release *r, const struct api_release_request *request)
 {
     for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
         const struct job *job = store_job(s->store, j->key);
@@ -60,28 +60,13 @@ bool execution_has_lock(struct sched *s, struct execution *x)
     x->waits.all++;
     if (!records_are_checked(s)) return operation_wait(&x->op, "The scheduler has just taken over.");
 
-    claim->scope = scope_of(s, x->release, execution_request(s, x));
+    claim->scope = release_scope(s, x->release, execution_request(s, x));
     const struct lock_claim *obstacle = lock_take(s, claim);
     if (obstacle)
         return operation_wait(
             &x->op, arena_strf(&s->step.scratch, "It waits for the end of %s.", lock_explain(s, obstacle).p).p);
     x->waits.all--;
     return true;
-}
-
-void release_note_lock(struct command *c, const struct api_release *draft, const struct api_release_request *request)
-{
-    struct lock_claim claim = { .rank = draft->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
-                                .scope = scope_of(c->s, draft, request),
-                                .key = draft->application,
-                                .application = lock_application(draft->application),
-                                .since_ms = INT64_MAX };
-    const struct lock_claim *obstacle = lock_obstacle(c->s, &claim);
-    if (!obstacle || job_key_eq(obstacle->key, draft->application)) return;
-
-    const char *verb = draft->reverts_to ? "The revert waits for the end of" : "The release waits for the end of";
-    if (obstacle->rank < claim.rank) verb = draft->reverts_to ? "The revert ends" : "The release ends";
-    command_note(c, arena_strf(c->a, "%s %s.", verb, lock_explain(c->s, obstacle).p).p);
 }
 
 /* ---------------- long waits ---------------- */

@@ -10,6 +10,7 @@
 #include "core/operation/migrations.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
+#include "core/sched/plan.h"
 
 static void show_restart(struct command *c, const struct api_job_restart *r)
 {
@@ -118,6 +119,25 @@ static void begin_restart(struct command *c, const struct api_job_key *key, stru
     show_restart(c, r);
 }
 
+static bool restart_has_consent(struct command *c, const struct api_restart_job_args *args,
+                                const struct api_job_restart *r)
+{
+    /* A feature that restarts a job has no caller to ask. */
+    if (!c->ev) return true;
+    struct plan plan = plan_begin(c, c->a);
+    if (!plan_is_needed(&plan)) return true;
+
+    struct task_list active = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
+    struct task_list restarted = { ARENA_ARRAY(c->a, const struct task *, active.n), 0 };
+    for (uint32_t i = 0; i < active.n; i++)
+        if (!active.v[i]->is_extra || args->n_instances) restarted.v[restarted.n++] = active.v[i];
+    plan_add_tasks(&plan, API_PLAN_STEP_KIND_STOP, "restarts", restarted);
+    plan_add(&plan, API_PLAN_STEP_KIND_CHANGE, "They restart %d at a time.%s", r->settings->batch_size,
+             r->settings->max_failures ? "" : " The first failure ends the restart.");
+    if (r->uses_surge) plan_add(&plan, API_PLAN_STEP_KIND_START, "An extra instance stands in meanwhile.");
+    return plan_settle(c, &plan);
+}
+
 void restart_start(struct command *c, const struct api_restart_job_args *request)
 {
     struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, request, c->a);
@@ -148,6 +168,7 @@ void restart_start(struct command *c, const struct api_restart_job_args *request
     if (release.p && migration_awaits_itself(c, args->job)) return;
     if (release.p) command_warn(c, arena_strf(c->a, "the restart waits for the end of %s", release.p));
 
+    if (!restart_has_consent(c, args, &r)) return;
     if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
                        settings->batch_size)) {
         warn_of_obstacles(c, &r, job_active_tasks(c->s, args->job, args->instances, args->n_instances));

@@ -218,6 +218,13 @@ static bool revision_ok(struct command *c)
                         "The job has changed: its revision is %.*s. Read it again and retry.", STR_ARG(now));
 }
 
+static bool consent_is_expected(struct command *c)
+{
+    if (!c->ev->command.options.consent.p || c->method->has_plan) return true;
+    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s does not accept a consent, because it has no plan.",
+                        c->method->idl->name);
+}
+
 /* The state may be replaced by a snapshot before the answer is sent. An image keeps what it shows. */
 static void show_lag(struct command *c, const struct api_lag *lag)
 {
@@ -247,7 +254,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
     if (ev->command.options.wants_revision) c.revised = ev->command.options.job;
     if (ev->command.options.lag) show_lag(&c, ev->command.options.lag);
     uint32_t ops = s->step.update->n_ops;
-    if (!repeat_begin(&c) || !revision_ok(&c) || !method_suits_group(&c)) {
+    if (!repeat_begin(&c) || !revision_ok(&c) || !consent_is_expected(&c) || !method_suits_group(&c)) {
         command_answer(&c);
         return;
     }

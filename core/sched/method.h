@@ -27,6 +27,7 @@ struct method {
     bool for_all_users;
     bool checks_arguments; /* they are alternatives or filters, so the handler says what is missing */
     bool checks_in_steps;  /* a write that first reads in batches, so that a dry run may take several steps too */
+    bool has_plan;         /* core/sched/plan.h */
     const char *optional;  /* otherwise: the arguments that may be left out, besides "message", between spaces */
     const char *also_for;  /* another method, whose permission allows this one too; NULL: none */
     /* Not for ReadOnlyScheduler, whose methods need the permission to read their job. */

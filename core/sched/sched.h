@@ -122,6 +122,7 @@ struct call_options {
     struct str key;                /* core/sched/repeat.h; unset: the call has none */
     int64_t hash;                  /* with a key: repeat_hash() */
     struct str revision;           /* the job must still have this one; unset: any */
+    struct str consent;            /* core/sched/plan.h: the plan must still have this digest; unset: any */
     struct str caller;             /* role/environment/name of a job that makes the call, and waits for the outcome */
     bool explains_arguments;       /* an invalid one gets INVALID_REQUEST and a reason, not Aurora's ERROR */
     bool wants_revision;           /* in the answer */

@@ -4,7 +4,7 @@
 #include "core/placement/queue/secret_warnings.h"
 #include "core/release/release.h"
 #include "core/secrets/deleted.h"
-#include "core/secrets/users.h"
+#include "core/secrets/plans.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 
@@ -113,6 +113,40 @@ static void respond_with_comparison(struct command *c, const struct secret_input
     command_result(c)->secrets_result = r;
 }
 
+/* A change that first looks for the users of its secret. */
+struct change {
+    struct secret_search search; /* first member */
+    struct plan plan;
+    bool is_forced;
+};
+
+static void finish_preview(struct command *c, struct batched_read *read)
+{
+    struct change *x = (struct change *)read;
+    plan_new_value(c, &x->plan, &x->search);
+    (void)plan_settle(c, &x->plan);
+}
+
+static struct plan plan_setting(struct command *c, const struct api_stored_secret *old, const char *name,
+                                struct arena *a)
+{
+    struct plan plan = plan_begin(c, a);
+    if (old)
+        plan_add(&plan, API_PLAN_STEP_KIND_STOP, "This replaces the present value of %s.", name);
+    else
+        plan_add(&plan, API_PLAN_STEP_KIND_START, "This creates the secret %s.", name);
+    return plan;
+}
+
+static void preview_setting(struct command *c, const struct api_stored_secret *old, const char *name)
+{
+    static const struct batched_read_kind kind = { secret_search_continue, finish_preview };
+    struct change *x = xcalloc(1, sizeof(*x));
+    x->plan = plan_setting(c, old, name, &x->search.read.arena);
+    secret_search_init(&x->search, c->s->store, (struct stored_secrets){ &old, old != NULL });
+    batched_read_start(c, &x->search.read, &kind);
+}
+
 void cmd_set_secret(struct command *c)
 {
     const struct api_set_secret_args *args = c->args;
@@ -131,7 +165,14 @@ void cmd_set_secret(struct command *c)
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
     if (c->is_dry) respond_with_comparison(c, in);
-    if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) return;
+    if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) {
+        preview_setting(c, old, text);
+        return;
+    }
+
+    /* The users of the secret add no step that a consent covers, so the call does not look for them. */
+    struct plan plan = plan_setting(c, old, text, c->a);
+    if (!plan_settle(c, &plan)) return;
 
     store_value(c, (struct api_stored_secret){ .role = args->role,
                                                .name = args->name,
@@ -247,40 +288,21 @@ void cmd_copy_secrets(struct command *c)
 
 /* ---------------- deleteSecret ---------------- */
 
-struct deletion {
-    struct secret_search search; /* first member */
-    bool is_forced, is_dry;
-};
-
-static const char *users_text(struct command *c, const struct api_secret_summary *secret)
-{
-    const char *first = job_key_text(&secret->jobs[0], c->a).p;
-    if (secret->n_jobs == 1) return first;
-    return arena_strf(c->a, "%s and %s%s", first, secret->more_jobs ? "more than " : "",
-                      command_count(c, secret->n_jobs - 1, "other job"))
-        .p;
-}
-
 static void finish_deletion(struct command *c, struct batched_read *read)
 {
-    const struct deletion *d = (struct deletion *)read;
+    struct change *d = (struct change *)read;
     assert(d->search.n_secrets == 1);
     const struct api_secret_summary *secret = d->search.secrets;
     const char *name = secret_text(c, secret->role, secret->environment, secret->name);
 
     if (secret->n_jobs && !d->is_forced) {
-        REJECT(c, "Secret %s is used by %s. To delete it anyway, use --force.", name, users_text(c, secret));
+        REJECT(c, "Secret %s is used by %s. To delete it anyway, use --force.", name, secret_users_text(c, secret));
         return;
     }
-    if (secret->n_jobs && secret->environment.p)
-        command_warn(c,
-                     arena_strf(c->a, "new tasks of %s get the role's secret %s, or stay pending if it has none",
-                                users_text(c, secret), secret_text(c, secret->role, (struct str){ 0 }, secret->name)));
-    else if (secret->n_jobs)
-        command_warn(c, arena_strf(c->a, "new tasks of %s stay pending without %s, unless -secrets_dir has it",
-                                   users_text(c, secret), name));
+    plan_deletion(c, &d->plan, &d->search);
+    if (!plan_settle(c, &d->plan)) return;
 
-    if (d->is_dry)
+    if (d->plan.is_shown)
         command_note(c, arena_strf(c->a, "Dry run: this would delete the secret %s.", name).p);
     else
         secret_remove(c->s, secret->role, secret->environment, secret->name);
@@ -297,9 +319,9 @@ void cmd_delete_secret(struct command *c)
         return;
     }
 
-    struct deletion *d = xcalloc(1, sizeof(*d));
+    struct change *d = xcalloc(1, sizeof(*d));
     d->is_forced = args->force;
-    d->is_dry = c->ev->command.options.dry_run;
+    d->plan = plan_begin(c, &d->search.read.arena);
     secret_search_init(&d->search, c->s->store, (struct stored_secrets){ &stored, 1 });
     batched_read_start(c, &d->search.read, &kind);
 }

@@ -1,7 +1,8 @@
 #include "core/secrets/users.h"
 
 #include "core/launch/plan.h"
-#include "core/record/record.h"
+#include "core/record/facts.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/task_routes.h"
 
 /* The unit of work is a look at one task. */
@@ -65,13 +66,15 @@ static bool may_use_secrets(const struct secret_search *x, const struct api_task
     return str_cmp(first, task->job->role) <= 0 && str_cmp(task->job->role, last) <= 0;
 }
 
-static void add_use(struct secret_search *x, const struct api_job_key *job, struct str name)
+static void add_use(struct secret_search *x, const struct api_job_key *job, struct str name, enum secret_use use)
 {
     struct api_secret_summary wanted = { .role = job->role, .name = name };
     const struct api_stored_secret *used = store_job_secret(x->store, job, name);
     if (used) wanted.environment = used->environment;
     struct api_secret_summary *found = bsearch(&wanted, x->secrets, x->n_secrets, sizeof(wanted), by_name);
-    if (found) add_job(x, found, job);
+    if (!found) return;
+    add_job(x, found, job);
+    x->uses |= use;
 }
 
 static void add_config(struct secret_search *x, const struct api_task_config *task)
@@ -82,14 +85,14 @@ static void add_config(struct secret_search *x, const struct api_task_config *ta
 
     struct arena scratch = { 0 };
     struct secret_list named = launch_plan_make(task, &scratch)->secrets;
-    for (uint32_t i = 0; i < named.n; i++) add_use(x, task->job, named.v[i].name);
+    for (uint32_t i = 0; i < named.n; i++) add_use(x, task->job, named.v[i].name, USE_IN_TASK);
 
     struct route_list routes = task_routes(task, &scratch);
     x->work += (size_t)routes.n * PLAN_WORK;
     for (uint32_t i = 0; i < routes.n; i++) {
         struct str password = route_password_in(&routes.v[i], task->job->environment);
-        if (password.p) add_use(x, task->job, password);
-        if (routes.v[i].secret.p) add_use(x, task->job, routes.v[i].secret);
+        if (password.p) add_use(x, task->job, password, USE_AS_PASSWORD);
+        if (routes.v[i].secret.p) add_use(x, task->job, routes.v[i].secret, USE_AS_CERTIFICATE);
     }
     arena_release(&scratch);
 }
@@ -150,7 +153,9 @@ static bool visit_record(const struct sched *s, struct secret_search *x)
     /* A job with one instance per agent has no task while no agent is eligible. */
     const struct api_job_record *r = row->value;
     bool follows_agents = r->per_agent && r->goal == API_JOB_GOAL_RUNNING;
-    if (follows_agents || r->goal == API_JOB_GOAL_STOPPED) add_config(x, record_job(s, r).task_config);
+    bool runs_with_releases = r->kind == API_JOB_KIND_BATCH && job_membership(s, job_key_text(r->key, &x->read.arena));
+    if (follows_agents || runs_with_releases || r->goal == API_JOB_GOAL_STOPPED)
+        add_config(x, record_job(s, r).task_config);
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* Finds the jobs that use stored secrets, in batches on an image. A job uses the secrets in the launch plan of each
  * config that it runs, or will run without another deployment: those of its active tasks, of its schedule, of both
- * sides of its active update, and the one that it was stopped with. The certificates of their routes count too. */
+ * sides of its active update, and the one that it was stopped with. A batch job of an application runs again with
+ * the next release. The passwords and certificates of their routes count too. */
 #ifndef AURORA_CORE_SECRETS_USERS_H
 #define AURORA_CORE_SECRETS_USERS_H
 
@@ -10,6 +11,8 @@
 
 enum { SEEN_CONFIGS = 251 };
 
+enum secret_use { USE_IN_TASK = 1, USE_AS_PASSWORD = 2, USE_AS_CERTIFICATE = 4 };
+
 /* The first member of the caller's struct, which is malloc'ed and zeroed: see batched_read_start(). */
 struct secret_search {
     struct batched_read read;
@@ -17,6 +20,7 @@ struct secret_search {
     uint32_t n_keys;
     struct api_secret_summary *secrets; /* the result, in read.arena */
     uint32_t n_secrets;
+    unsigned uses; /* all kinds of enum secret_use that were found, for any of the secrets */
 
     const struct store *store;
     struct stored_secrets wanted; /* the image keeps them */

@@ -62,12 +62,36 @@ static int32_t version_of(const struct inquiry *q, const struct known_config *kn
     return number;
 }
 
+/* By the definition of core/tasks/availability.h, as far as the stored events show it. */
+static void add_available_periods(struct api_task_origin *out, const struct task *t, struct arena *a)
+{
+    enum { MAX_PERIODS = 20 };
+    struct api_period *periods = ARENA_ARRAY(a, struct api_period, t->n_events);
+    uint32_t n = 0;
+    bool was_available = false, is_unhealthy = false;
+    for (uint32_t i = 0; i < t->n_events; i++) {
+        enum api_task_event_note note = task_event_facts(&t->events[i])->note;
+        if (note_is_health(note)) is_unhealthy = note == API_TASK_EVENT_NOTE_UNHEALTHY;
+
+        bool is_available = t->events[i].status == API_SCHEDULE_STATUS_RUNNING && !is_unhealthy;
+        if (is_available && !was_available)
+            periods[n++] = (struct api_period){ .has_start_ms = true, .start_ms = t->events[i].timestamp_ms };
+        if (!is_available && was_available) THRIFT_SET(&periods[n - 1], end_ms, t->events[i].timestamp_ms);
+        was_available = is_available;
+    }
+    if (!n) return;
+
+    out->n_available = n < MAX_PERIODS ? n : MAX_PERIODS;
+    THRIFT_SET(out, available, periods + n - out->n_available);
+}
+
 static void add_task(struct inquiry *q, const struct task *t)
 {
     assert(q->result->n_tasks < 2 * MAX_TASKS);
     struct api_task_origin *out = &q->result->tasks[q->result->n_tasks++];
     out->task_id = step_pin(&q->c->s->step, t)->id;
     if (t->is_extra) THRIFT_SET(out, extra, true);
+    add_available_periods(out, t, q->c->a);
     if (status_in(t->status, TASKS_TERMINAL)) THRIFT_SET(out, failed, task_has_failed(t));
     for (uint32_t i = 0; i < t->n_events && !out->has_stopped_by; i++) {
         const struct api_planned_stop *stop = task_event_facts(&t->events[i])->stop;

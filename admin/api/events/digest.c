@@ -73,6 +73,9 @@ static bool is_notable(const struct event *e)
 
 static bool belongs_to(const struct event *e, const struct change *c)
 {
+    /* Each step of an update is news of its own, and the next one may be that of another update. */
+    if (e->kind == EVENT_UPDATE) return false;
+
     const struct event *last = c->last;
     return e->kind == last->kind && e->status == last->status && e->trust == last->trust &&
            e->at_ms - last->at_ms <= MINUTE_MS && (e->kind == EVENT_HOST || str_eq(e->subject, last->subject));

@@ -389,6 +389,7 @@ static void read_options(struct rpc_call *call, struct http_request *r)
     call->options = (struct call_options){ .dry_run = dry_run_of_query(r->query) == DRY_RUN_ON,
                                            .key = arena_str(a, http_request_header(r, "Idempotency-Key")),
                                            .revision = read_parameter(r, "revision", a),
+                                           .consent = read_parameter(r, "consent", a),
                                            .caller = arena_str(a, http_request_header(r, "Aurora-Caller")),
                                            .explains_arguments = call->request.form == RPC_V1,
                                            .wants_revision = call->request.form == RPC_V1 };

@@ -203,6 +203,8 @@ static const char options[] =
     "\"parameters\":[{\"name\":\"dryRun\",\"in\":\"query\",\"description\":\"Check everything, change nothing\","
     "\"schema\":{\"type\":\"boolean\"}},{\"name\":\"revision\",\"in\":\"query\",\"description\":\"The revision that "
     "the job must still "
+    "have\",\"schema\":{\"type\":\"string\"}},{\"name\":\"consent\",\"in\":\"query\",\"description\":\"The digest that "
+    "the call's plan must still "
     "have\",\"schema\":{\"type\":\"string\"}},{\"name\":\"Idempotency-Key\",\"in\":\"header\",\"description\":"
     "\"A retry with the same key returns the first response\",\"schema\":{\"type\":\"string\",\"maxLength\":255}}],";
 

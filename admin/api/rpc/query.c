@@ -21,7 +21,8 @@ struct params {
 
 bool query_is_option(struct str name)
 {
-    return str_eq(name, STR("dryRun")) || str_eq(name, STR("revision")) || str_eq(name, STR("stale"));
+    return str_eq(name, STR("dryRun")) || str_eq(name, STR("revision")) || str_eq(name, STR("stale")) ||
+           str_eq(name, STR("consent"));
 }
 
 /* ---------------- parameters ---------------- */

@@ -343,6 +343,10 @@ struct JobSummary {
   3: optional i64 nextCronRunMs
   /** STOPPED for a job that stopJob has stopped; otherwise unset. Not in Aurora. */
   20: optional JobReason reasonCode
+  /** Only in /api/v1: those of stats.finishedTaskCount that were killed. Unset if there are none. */
+  140: optional i32 killedTaskCount
+  /** Only in /api/v1: the schedule to which a stopped cron job returns. */
+  141: optional string stoppedSchedule
 }
 
 /** A range that includes first and last. */
@@ -1374,6 +1378,12 @@ struct JobHistoryResult {
   3: optional i32 previous
 }
 
+struct Period {
+  1: i64 startMs
+  /** Unset while it lasts. */
+  2: optional i64 endMs
+}
+
 struct TaskOrigin {
   1: string taskId
   /** The version of the job that it ran, if that is still stored. */
@@ -1383,6 +1393,8 @@ struct TaskOrigin {
   /** Of a terminal task: whether it failed by its own fault. */
   4: optional bool failed
   5: optional StopCause stoppedBy
+  /** When it was available, the oldest first; at most the last 20. Unset if it never was. */
+  140: optional list<Period> available
 }
 
 struct TaskHistoryResult {
@@ -1884,7 +1896,7 @@ struct ReleaseJob {
   10: i64 finishedMs
   /** Why it is FAILED or KEPT. Completes a sentence that begins with the job. */
   11: optional string remark
-  /** Against the release in `replaces`. Only in a plan, and from getRelease with withChanges. */
+  /** In a plan: against the job as it is now. From getRelease with withChanges: against the release in `replaces`. */
   12: optional list<FieldDiff> changes
   /** Of the restart that it gets in place of an update, with ReleaseRequest.force. */
   30: optional string restartId
@@ -1970,6 +1982,8 @@ struct ReleaseResult {
   60: optional string fileText
   /** From getRelease with withFile: a job file that is written from the release's jobs, and needs no values. */
   61: optional string exportedFile
+  /** From planRelease in /api/v1: the services and cron jobs that would change, as requests for planJob. */
+  140: optional list<DeployRequest> changedJobs
 }
 
 enum ApplicationState {
@@ -2123,6 +2137,10 @@ struct ClusterStatusResult {
 
 // ---------------------------------------------------------------- administration
 
+struct InstanceKeys {
+  1: list<InstanceKey> instances
+}
+
 /** Kept in storage while a host is being drained. */
 struct HostMaintenanceRequest {
   1: string host
@@ -2131,6 +2149,8 @@ struct HostMaintenanceRequest {
   4: i64 createdTimestampMs
   /** By default WAIT, until the timeout. Not in Aurora. */
   100: optional WhenBlocked whenBlocked
+  /** The instances that may stop without a successor, because the user has agreed to that. Not in Aurora. */
+  140: optional InstanceKeys consented
 }
 
 struct ExplicitReconciliationSettings {
@@ -2755,6 +2775,38 @@ struct Lag {
   2: i64 changedMs
 }
 
+/** Later releases may add values. */
+enum PlanStepKind {
+  /** Neither the call nor its file states it, so it needs the user's consent. */
+  HARM = 0,
+  /** Something stops or is removed, as the call has asked. */
+  STOP = 1,
+  /** Work in progress ends, or is replaced. */
+  END = 2,
+  START = 3,
+  CHANGE = 4,
+  /** The action waits for something, or cannot succeed without it. */
+  WAIT = 5,
+  /** Something stays as it is. */
+  KEEP = 6
+}
+
+struct PlanStep {
+  1: PlanStepKind kind
+  /** One or two sentences. */
+  2: string text
+}
+
+/** What a call would do now. Not in Aurora. */
+struct Plan {
+  /** At most 1,000, and as many further harms. */
+  1: list<PlanStep> steps
+  /** Further steps. */
+  2: i32 omitted
+  /** A digest of all steps of the kinds HARM, STOP and END. A call with ?consent= is rejected unless its plan has that one. */
+  3: string consent
+}
+
 /** The response of every method. */
 struct Response {
   1: ResponseCode responseCode
@@ -2766,6 +2818,8 @@ struct Response {
   7: optional string revision
   /** Set if a standby served the request. Not in Aurora. */
   8: optional Lag lag
+  /** From a dry run of a method that has a plan, and from planRelease. Not in Aurora. */
+  140: optional Plan plan
 }
 
 // ---------------------------------------------------------------- services
