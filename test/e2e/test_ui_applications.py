@@ -310,8 +310,8 @@ class LoginTest(Case):
         self.b.open("/scheduler", "was revoked")
         self.log_in("owner")
         self.b.open("/scheduler", "was revoked")
-        self.b.press("Log out")  # the login of the form goes before that of the browser
-        self.b.wait("User owner")
+        self.b.press("Log out")  # it ends the login of the form and that of the browser
+        self.b.wait("Log in to Aurora")
 
     def test_single_permissions(self):
         self.release(1)

@@ -108,9 +108,9 @@ class DailyTest(unittest.TestCase):
         self.b.open("/scheduler?view=agents&host=node1")
         self.b.press("Drain")
         self.b.wait("stays pending until the maintenance ends")
-        self.b.wait("The drain waits")
+        self.b.wait("www/prod/tied/0 cannot move from node1")
         self.b.find("dialog input[type=checkbox]").click()
-        self.b.wait("agent drain --even-if-blocked")
+        self.b.wait("agent drain --yes --even-if-blocked")
         self.look("drain-blocked")
 
     def test_a_rolling_restart_continues_when_the_page_is_closed(self):

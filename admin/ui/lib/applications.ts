@@ -3,9 +3,10 @@ import { call, callFull } from "./api.js";
 import type { JobDiff, JobKey } from "./deploy";
 import { jobKey, jobName } from "./jobs.js";
 import { useEvents, usePoll, useRead } from "./live.js";
+import type { CallPlan } from "./plan";
 import type { TaskExit } from "./status";
 
-/** A step of a release that changes no task has no event. */
+/** Neither a step of a release that changes no task nor the end of a destruction has an event. */
 const ACTIVE_POLL_MS = 1000;
 
 export interface ReleaseJob {
@@ -68,6 +69,9 @@ export interface ReleasePlan {
     release: Release;
     origin: "NEW" | "UNDER_WAY" | "UNCHANGED";
     warnings: string[];
+    plan?: CallPlan;
+    /** Requests for planJob. */
+    changedJobs?: { description: { key: JobKey } }[];
 }
 
 export const hasEnded = ({ state }: Release) => !["QUEUED", "DEPLOYING", "ROLLING_BACK"].includes(state);
@@ -90,7 +94,8 @@ export const revertOffer = (app: Application) => (app.isMixed || app.activeRelea
 /** What runs after a failed release. */
 export function runningSentence(app: Application & Partial<ApplicationDetails>, status: Status) {
     if (!app.release) return "No release has succeeded yet.";
-    if (app.isMixed) return `Some jobs have not returned to release ${app.release}.`;
+    const hasOtherRelease = app.jobs?.some((job) => job.state === "RUNNING" && job.release !== app.release) ?? true;
+    if (app.isMixed && hasOtherRelease) return `Some jobs have not returned to release ${app.release}.`;
 
     const isIdle = app.jobs?.every((job) => job.state !== "RUNNING");
     if (isIdle || servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
@@ -127,13 +132,27 @@ export function useApplication(key: JobKey, number: number) {
     const read = useRead(ask, [jobName(key), number]);
     const data = read.data as Awaited<ReturnType<typeof ask>> | null;
     useEvents({ role: key.role }, read.reload);
-    usePoll(read.reload, data?.app.activeRelease ? ACTIVE_POLL_MS : undefined);
+    usePoll(read.reload, ACTIVE_POLL_MS);
     return { ...read, data };
 }
 
 export async function planRelease(request: ReleaseRequest): Promise<ReleasePlan> {
-    const { result, details } = await callFull("planRelease", { request });
-    return { ...result.releaseResult, warnings: details.map((detail: { message: string }) => detail.message) };
+    const { result, details, plan } = await callFull("planRelease", { request });
+    const said = new Set((plan as CallPlan | undefined)?.steps.map(({ text }) => text));
+    const messages: string[] = details.map((detail: { message: string }) => detail.message);
+    return { ...result.releaseResult, plan, warnings: messages.filter((message) => !said.has(message)) };
+}
+
+/** The jobs of the plan for which the cluster has no room now. */
+export async function findShortages({ changedJobs = [] }: ReleasePlan): Promise<string[]> {
+    const found: string[] = [];
+    for (const request of changedJobs) {
+        const placement = (await call("planJob", { request }).catch(() => null))?.placement;
+        const placeable = placement?.placeableWithSecrets ?? placement?.placeable;
+        if (placement && placeable < placement.needed)
+            found.push(`${request.description.key.name}: there is capacity for ${placeable} of ${placement.needed} instances.`);
+    }
+    return found;
 }
 
 // These two only choose the form and its fields. The scheduler reads the file.

@@ -8,6 +8,7 @@ let state = { live: false, since: Date.now(), hello: null, gap: 0 };
 const watchers = new Set(); // of the state
 const listeners = new Set(); // of events: {want, onEvents}
 let port = null;
+let isLoggedInAnew = false;
 
 function open() {
     if (typeof SharedWorker === "undefined") return new Worker(WORKER_URL);
@@ -55,6 +56,11 @@ function followLeader() {
 export function readAllAgain() {
     state = { ...state, gap: state.gap + 1 };
     for (const w of watchers) w();
+}
+
+/** What another login has read does not stay on the page. */
+export function noteLogin() {
+    isLoggedInAnew = true;
 }
 
 export function startLive() {
@@ -109,10 +115,14 @@ export function useEvents(want, onEvents) {
     }, [key]);
 }
 
+/** A login that has ended leaves the page as it is, so that the user can log in again and keep what was typed. */
+const isFinal = (error) => error.code === "INVALID_REQUEST" || (error.code === "AUTH_FAILED" && isLoggedInAnew);
+
 /**
  * Reads something and keeps it: {data, error, isRead, reload}. It is read again when the stream says that events were
  * missed, and
- * by reload(), at most every `pauseMs`. A failed reading keeps the data of the last one.
+ * by reload(), at most every `pauseMs`. A failed reading keeps the data of the last one, unless the scheduler has
+ * said that it is gone, or that the user may not read it.
  */
 export function useRead(read, deps, pauseMs = 1000) {
     const [result, setResult] = useState({ data: null, error: null, isRead: false });
@@ -136,6 +146,7 @@ export function useRead(read, deps, pauseMs = 1000) {
                 next = { data: mine.changes.reduce((d, change) => change(d), data), error: null, isRead: true };
             } catch (error) {
                 next = { error: error instanceof TypeError ? new Error("The response is not valid.") : error };
+                if (isFinal(error)) next.data = null;
             }
             mine.busy = false;
             mine.changes = null;

@@ -8,12 +8,13 @@ import {
     watchAuthorization,
 } from "./credentials";
 import type { JobKey } from "./deploy";
-import { readAllAgain, sendWants, useRead } from "./live.js";
+import { noteLogin, readAllAgain, sendWants, useRead } from "./live.js";
 
 export interface Login {
     user?: string;
     loginsRequired: boolean;
-    token?: { expiresMs?: number };
+    token?: { expiresMs?: number; grants: { kind: string; value?: string }[] };
+    mayRead: boolean;
     methods: string[];
     mayDeploySome: boolean;
     maySetSomeSecret: boolean;
@@ -51,6 +52,7 @@ export function useLogin(scope: Scope = {}, method?: string) {
 
 function onLogin() {
     calls.clear();
+    noteLogin();
     sendWants();
     readAllAgain();
 }
@@ -69,14 +71,37 @@ export async function logIn(name: string, password: string) {
     onLogin();
 }
 
+/** A browser forgets the login of its own password box only when the scheduler rejects another one for the same realm. */
+function endLoginOfBrowser() {
+    return new Promise((resolve) => {
+        const request = new XMLHttpRequest();
+        request.open("POST", "/api/v1/getLogin", true, "logout", "logout");
+        request.setRequestHeader("Authorization", authorizationOf("logout", "logout"));
+        request.timeout = 5000;
+        request.onloadend = resolve;
+        request.send("{}");
+    });
+}
+
 /** Loads the page again, so that it no longer shows what only that user may read. */
-export function logOut() {
+export async function logOut() {
     forgetAuthorization();
+    const left: Login | null = await call("getLogin", {}).catch(() => null);
+    if (left?.user && !left.usesKerberos) await endLoginOfBrowser();
     location.reload();
 }
 
 export const followLoginOfOtherTabs = () =>
     watchAuthorization((isLoggedIn) => (isLoggedIn ? onLogin() : location.reload()));
+
+/** The first role or environment that the login's token may deploy, within `role` unless that is "". */
+export function deployedScope({ token }: Login, role: string): Scope | undefined {
+    return token?.grants
+        .filter(({ kind }) => kind === "DEPLOY")
+        .map(({ value = "" }) => value.split("/"))
+        .map(([own, environment]) => ({ role: own, environment: environment?.includes("*") ? undefined : environment }))
+        .find((scope) => !scope.role.includes("*") && (!role || scope.role === role));
+}
 
 /** Not with Kerberos: browsers send a ticket only when a call demands it, so an unknown user may well have one. */
 export const mustLogIn = (login: Login) => login.loginsRequired && !login.user && !login.usesKerberos;

@@ -125,14 +125,23 @@ export async function firstStream(taskId, { folder, sidecar }) {
     return "executor";
 }
 
+const LONGEST_LINE = 1000; // of a tail, in characters
+
 /** The last lines of each output file of a task, without the executor's log. */
 export async function readTail(taskId, linesPerFile, sidecar = "") {
     const outputs = sidecar ? [{ name: sidecar, folder: "" }] : await findOutputs(taskId);
     const files = outputs.flatMap(({ name, folder }) => STREAMS.map((file) => [name, folder + file]));
     const tails = files.map(async ([name, file]) => {
-        const args = { ...sandboxOf(taskId, sidecar), file, length: 3000, own: 1 };
-        const { data, removedBefore } = await get(outputUrl("output", args));
-        const lines = data.trim() ? data.trimEnd().split("\n").slice(-linesPerFile) : [];
+        const args = { ...sandboxOf(taskId, sidecar), file, own: 1 };
+        let { data, removedBefore, offset } = await get(outputUrl("output", args));
+
+        // A tail begins with a whole line, so it is empty if the last line is longer than the piece. Read that line's end.
+        if (!data.trim() && offset > LONGEST_LINE && file.endsWith("stdout")) {
+            const end = { ...sandboxOf(taskId, sidecar), file, offset: offset - LONGEST_LINE, length: LONGEST_LINE };
+            ({ data, removedBefore } = await get(outputUrl("output", end)));
+        }
+        const shorten = (line) => (line.length > LONGEST_LINE ? `${line.slice(0, LONGEST_LINE)}…` : line);
+        const lines = data.trim() ? data.trimEnd().split("\n").slice(-linesPerFile).map(shorten) : [];
         if (removedBefore) lines.unshift(`(${file}: ${removedText(removedBefore)})`);
         return lines.map((line) => (name ? `${name}: ${line}` : line));
     });

@@ -1,6 +1,6 @@
 // The file from which a new release starts.
-import { callFull } from "./api.js";
-import { planRelease, type ReleasePlan, type ReleaseRequest } from "./applications";
+import { callFull, type ApiError } from "./api.js";
+import { planRelease, type Release, type ReleasePlan, type ReleaseRequest } from "./applications";
 import type { JobKey } from "./deploy";
 import { jobKey } from "./jobs.js";
 
@@ -10,10 +10,12 @@ export interface PresentFile extends ReleaseRequest {
     warnings: string[];
 }
 
-const tryPlan = (request: ReleaseRequest) => planRelease(request).catch(() => null);
-
-const changesSettings = ({ release }: ReleasePlan) =>
-    release.jobs.some(({ changes = [] }) => changes.some(({ field }) => field !== "instances"));
+/** null: the scheduler rejects the file. Any other failure says nothing about it, and is thrown. */
+const tryPlan = (request: ReleaseRequest) =>
+    planRelease(request).catch((error: ApiError) => {
+        if (error.code !== "INVALID_REQUEST") throw error;
+        return null;
+    });
 
 const countUnchanged = ({ release }: ReleasePlan) => release.jobs.filter(({ action }) => action === "NONE").length;
 
@@ -27,7 +29,7 @@ export async function readPresentFile(application: JobKey, number: number, isCur
     // Take the user's own text only if it describes what runs. It may name local files, or a revert may have left a
     // database on its later version.
     let plan = fileText ? await tryPlan(request) : null;
-    const isExported = !plan || (isCurrent && changesSettings(plan));
+    const isExported = !plan || (isCurrent && (release as Release).jobs.some(({ state }) => state === "KEPT"));
     if (isExported) {
         request.file = exportedFile;
         plan = await tryPlan(request);

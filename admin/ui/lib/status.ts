@@ -36,6 +36,7 @@ export interface InstanceStatus {
     sidecars?: SidecarStatus[];
     healthy?: boolean;
     problem?: string;
+    olderSecrets?: string[];
     lastExit?: TaskExit;
 }
 
@@ -78,7 +79,7 @@ export interface JobHistory {
 export function useJobStatus(job: JobKey, isWanted: boolean, instances?: number[]) {
     const selection = instances ? { instances } : {};
     const read = () => (isWanted ? call("getJobStatus", { job: jobKey(job), ...selection }) : null);
-    const status = useRead(read, [jobName(job), isWanted, instances], 2000);
+    const status = useRead(read, [jobName(job), isWanted, instances], 1000);
     useEvents({ job: jobName(job) }, status.reload);
     usePoll(status.reload);
     return status;

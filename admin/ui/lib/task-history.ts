@@ -22,6 +22,7 @@ interface Origin {
     version?: number;
     failed?: boolean;
     stoppedBy?: string;
+    available?: { startMs: number; endMs?: number }[];
 }
 
 export interface TaskHistory {
@@ -32,7 +33,7 @@ export interface TaskHistory {
 /** `isWanted` is false for an unknown job, which the scheduler would reject. */
 export function useTaskHistory(job: JobKey, isWanted: boolean): TaskHistory {
     const ask = () => (isWanted ? call("getTaskHistory", { job: jobKey(job) }) : null);
-    const read = useRead(ask, [jobName(job), isWanted], 5000);
+    const read = useRead(ask, [jobName(job), isWanted], 1000);
     useEvents({ job: jobName(job), kinds: ["task"] }, read.reload);
     const data = read.data as { tasks: Origin[]; completeSinceMs?: number } | null;
     return useMemo(

@@ -8,11 +8,11 @@ const spans = ({ events }, now) => events.map((e, i) => [e.status, e.timestamp, 
 const median = (numbers) => numbers.sort((a, b) => a - b)[numbers.length >> 1];
 
 /**
- * {part, since, wait}: how much of the time since then the instances have run, and how many milliseconds their tasks
+ * {part, since, wait}: how much of the time since then the instances were available, and how many milliseconds their tasks
  * usually waited for a place. An instance counts from its first task on. Null if nothing is known. For services, whose
- * instances are active tasks.
+ * instances are active tasks. `origins` is that of useTaskHistory(), and only its tasks count.
  */
-export function lately(instances, ended, now = Date.now()) {
+export function lately(instances, ended, origins, now = Date.now()) {
     const since = Math.max(now - DAY_MS, ended.length >= KEPT ? ended[ended.length - 1].at : 0);
     const tasks = [...ended, ...instances.map((i) => i.task)];
     const counted = new Set(instances.map((i) => i.number));
@@ -20,12 +20,11 @@ export function lately(instances, ended, now = Date.now()) {
     const waits = [];
     let up = 0;
     for (const t of tasks) {
-        if (!t.events.length || !counted.has(t.instance)) continue;
+        if (!t.events.length || !counted.has(t.instance) || !origins.has(t.id)) continue;
         first.set(t.instance, Math.min(first.get(t.instance) ?? now, t.events[0].timestamp));
-        for (const [status, begin, end] of spans(t, now)) {
-            if (status === "RUNNING") up += Math.max(0, end - Math.max(begin, since));
-            if (status === "PENDING" && end > since) waits.push(end - begin);
-        }
+        for (const { startMs, endMs = now } of origins.get(t.id).available ?? [])
+            up += Math.max(0, endMs - Math.max(startMs, since));
+        for (const [status, begin, end] of spans(t, now)) if (status === "PENDING" && end > since) waits.push(end - begin);
     }
     const begins = [...first.values()].map((at) => Math.max(at, since));
     const whole = begins.reduce((sum, at) => sum + now - at, 0);

@@ -4,13 +4,14 @@ import { hasUnlimitedCpus } from "../lib/agents";
 import { call, get } from "../lib/api.js";
 import { count, megabytes, moment, number, percent } from "../lib/format.js";
 import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useCluster, useEvents, useRead } from "../lib/live.js";
+import { useCluster, useEvents, usePoll, useRead } from "../lib/live.js";
 import { ACTIVE, family, word } from "../lib/states.js";
 import { shellWord } from "../lib/commands";
+import { hasStep, usePlan } from "../lib/plan";
 import { useClusterStatus } from "../lib/status";
 import { useDialog } from "../parts/actions.jsx";
 import { Bar, Facts, Name, Note, Panel, ReadError } from "../parts/basics.jsx";
-import { useBlocked } from "../parts/blocked";
+import { useEvenIfBlocked } from "../parts/blocked";
 import { Confirm } from "../parts/dialog.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
@@ -19,6 +20,7 @@ import { HistoryPanel } from "../parts/history";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
 import { IfAllowed } from "../parts/login";
+import { ConfirmPlan, yesOption } from "../parts/planned";
 
 // The defaults of `aurora agent drain`.
 const DRAIN_LIMITS = {
@@ -29,63 +31,31 @@ const DRAIN_LIMITS = {
 const hostCommand = (name, host, cluster) => `aurora_admin ${name} --hosts=${shellWord(host)} ${shellWord(cluster)}`;
 
 /** The scheduler ignores a host that it does not know, and still responds with OK. */
-async function changeHost(method, host, args) {
-    const { statuses } = await call(method, { hosts: { hostNames: [host] }, ...args });
+function requireHost(host, { statuses }) {
     if (!statuses?.length) throw new Error(`Nothing changed: the scheduler has had no offer from ${host}.`);
 }
 
-const Pinned = ({ instances }) => (
-    <ul className="pinned refused" tabIndex={0} aria-label="Instances that cannot move">
-        {instances.map(({ job, instance, reason }) => (
-            <li key={`${jobName(job)} ${instance}`}>
-                <b>
-                    {jobName(job)}/{instance}
-                </b>
-                : {reason}
-            </li>
-        ))}
-    </ul>
-);
-
-function Drain({ host, cluster, tasks, onClose }) {
-    const read = useRead(() => call("getPinnedInstances", { hosts: [host] }), [host]);
-    const pinned = read.data?.instances ?? [];
-    const moving = Math.max(0, tasks - pinned.length);
-    const stay = pinned.length === 1 ? "It stays" : "They stay";
-    const hasObstacle = pinned.some((p) => p.blocksDrain);
-    const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS }, { hasObstacle });
-    const waits = hasObstacle && !blocked.option;
-    const outcome = waits
-        ? "The drain waits for those that have no volume; any others stay down."
-        : `${stay} down until the agent is back in service.`;
+function Drain({ host, cluster, onClose }) {
+    const blocked = useEvenIfBlocked();
+    const planned = usePlan("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS, ...blocked.fields });
+    const options = `${yesOption(planned)}${blocked.option} --detach --cluster=${shellWord(cluster)}`;
     return (
-        <Confirm
+        <ConfirmPlan
             title={`Drain ${host}?`}
+            planned={planned}
             steps={[
-                pinned.length > 0 && [
-                    "failed",
-                    <b>
-                        {count(pinned.length, "instance")} cannot move. {outcome}
-                    </b>,
-                ],
-                read.error && ["waiting", `It is not known whether all instances can move. ${read.error.message}`],
-                moving > 0 && ["stopping", <b>This moves {count(moving, "task")} to other agents.</b>],
-                !tasks && !pinned.length && ["stopping", <b>It has no tasks.</b>],
                 ["waiting", "Each service moves as fast as its SLA policy allows, or one instance at a time."],
                 ["killed", "It gets no new tasks until it is back in service."],
-                ["done", <span className="dim">Other agents stay as they are.</span>],
             ]}
-            command={`aurora agent drain${blocked.option} --detach --cluster=${shellWord(cluster)} ${shellWord(host)}`}
+            command={`aurora agent drain${options} ${shellWord(host)}`}
             keep="Keep it in service"
-            action={`Drain ${tasks ? count(tasks, "task") : "it"}`}
-            isDanger={tasks > 0}
-            isReady={read.isRead || !!read.error}
-            run={() => changeHost("slaDrainHosts", host, { ...DRAIN_LIMITS, ...blocked.fields })}
+            action="Drain the agent"
+            isDanger={hasStep(planned.plan, "HARM", "STOP", "CHANGE")}
+            run={async () => requireHost(host, (await planned.run()).result.drainHostsResult)}
             onClose={onClose}
         >
-            {pinned.length > 0 && <Pinned instances={pinned} />}
-            {blocked.notice}
-        </Confirm>
+            {blocked.choice(planned.warnings.length > 0)}
+        </ConfirmPlan>
     );
 }
 
@@ -99,7 +69,7 @@ const EndMaintenance = ({ host, cluster, onClose }) => (
         command={hostCommand("host_activate", host, cluster)}
         keep="Leave it in maintenance"
         action="Put it back"
-        run={() => changeHost("endMaintenance", host)}
+        run={async () => requireHost(host, await call("endMaintenance", { hosts: { hostNames: [host] } }))}
         onClose={onClose}
     />
 );
@@ -110,7 +80,7 @@ const isInService = (a) => (a.mode ?? "NONE") === "NONE";
 const mayDrain = ({ methods }) => methods.includes("slaDrainHosts") || methods.includes("drainHosts");
 
 function ModeButton({ a, open, className }) {
-    const props = { host: a.host, tasks: a.tasks, cluster: useCluster() };
+    const props = { host: a.host, cluster: useCluster() };
     return (
         <IfAllowed method={isInService(a) ? mayDrain : "endMaintenance"}>
             <button className={className} onClick={() => open(isInService(a) ? Drain : EndMaintenance, props)}>
@@ -144,7 +114,8 @@ const freeCpus = (a) =>
     hasUnlimitedCpus(a) ? "no limit" : `${number(a.total.cpus - a.used.cpus)} of ${number(a.total.cpus)}`;
 
 const State = ({ a }) => {
-    const [, icon, words] = special(a) ?? ["", "running", "in service"];
+    const usual = a.problems.length ? ["", "waiting", a.problems[0].title] : ["", "running", "in service"];
+    const [, icon, words] = special(a) ?? usual;
     return (
         <>
             <Icon name={icon} /> {words}
@@ -152,9 +123,20 @@ const State = ({ a }) => {
     );
 };
 
+const LEAST_PAUSE_MS = 500;
+const MANY_AGENTS = 200;
+const LARGE_PAUSE_MS = 5000;
+
 function useAgents() {
-    const cluster = useRead(() => get("/api/v1/cluster"), [], 10000);
-    // The overview is costly and read rarely, so a new mode is taken from its event.
+    // The overview costs more with each agent, so a large cluster reads it less often.
+    const [pauseMs, setPauseMs] = useState(LEAST_PAUSE_MS);
+    const readOverview = async () => {
+        const overview = await get("/api/v1/cluster");
+        setPauseMs(overview.agents.length > MANY_AGENTS ? LARGE_PAUSE_MS : LEAST_PAUSE_MS);
+        return overview;
+    };
+    const cluster = useRead(readOverview, [pauseMs], pauseMs);
+    // The overview may be some seconds old, so a new mode is taken from its event.
     const [modes, setModes] = useState(new Map());
     useEvents({ kinds: ["host"] }, (events) => {
         setModes((old) => new Map([...old, ...events.filter((e) => e.mode).map((e) => [e.host, e])]));
@@ -162,8 +144,14 @@ function useAgents() {
     });
     const modeOf = (a) => (modes.get(a.host)?.at >= cluster.data.now ? modes.get(a.host).mode : a.mode);
     useEvents({ kinds: ["task"] }, cluster.reload);
-    const starts = new Map(useClusterStatus()?.maintenance.map((m) => [m.host, m.startMs]));
-    const agents = cluster.data?.agents.map((a) => ({ ...a, mode: modeOf(a), maintenanceMs: starts.get(a.host) }));
+    const status = useClusterStatus();
+    const starts = new Map(status?.maintenance.map((m) => [m.host, m.startMs]));
+    const agents = cluster.data?.agents.map((a) => ({
+        ...a,
+        mode: modeOf(a),
+        maintenanceMs: starts.get(a.host),
+        problems: status?.problems?.filter((p) => p.host === a.host) ?? [],
+    }));
     return { ...cluster, data: agents && { agents } };
 }
 
@@ -236,12 +224,27 @@ export function AgentTable({ first = "" }) {
     );
 }
 
+/** What the drain of the agent waits for. Only an operator may ask. */
+function DrainWait({ host }) {
+    const read = useRead(() => call("maintenanceStatus", { hosts: { hostNames: [host] } }), [host]);
+    usePoll(read.reload, 1000);
+    const why = read.data?.statuses?.[0]?.waitingFor;
+    if (!why) return null;
+    return (
+        <Panel>
+            <Note icon="waiting" title="The drain is waiting">
+                {why}
+            </Note>
+        </Panel>
+    );
+}
+
 function Agent({ host }) {
     const cluster = useAgents();
     const tasks = useRead(
         () => call("getTasksWithoutConfigs", { query: { slaveHosts: [host], statuses: ACTIVE } }),
         [host],
-        2000,
+        LEAST_PAUSE_MS,
     );
     useEvents({ kinds: ["task"] }, (events) => events.some((e) => e.host === host) && tasks.reload());
     const [open, dialog] = useDialog();
@@ -264,6 +267,18 @@ function Agent({ host }) {
                 )}
             </Head>
             <ReadError of={cluster} what="the agent" />
+            {a?.problems.map((p) => (
+                <Panel key={p.id}>
+                    <Note icon="waiting" title={p.title}>
+                        {p.reason}
+                    </Note>
+                </Panel>
+            ))}
+            {a?.mode === "DRAINING" && (
+                <IfAllowed method="maintenanceStatus">
+                    <DrainWait host={host} />
+                </IfAllowed>
+            )}
             {cluster.data && !a && (
                 <Panel>
                     <Note icon="waiting" title="No agent has this name">

@@ -141,6 +141,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
         <>
             {down.length > 0 && <b className="t-failed">{downSentence(down)}</b>}{" "}
             <b>{hasFailed ? runningSentence(app, status) : app.summary}</b> {hasFailed && app.summary}
+            {!offersRevert && " To go further back, open an earlier release in the list."}
         </>
     );
     return (
@@ -178,6 +179,13 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
             )}
             <div className="cols">
                 <div className="stack">
+                    {wanted === release.number && canRevertTo(release) && may("revertApplication") && (
+                        <div className="acts">
+                            <button className="btn" onClick={ask(RevertApplication, release)}>
+                                Go back to this release…
+                            </button>
+                        </div>
+                    )}
                     <Progress release={release} />
                     {app.jobs.length > 0 && <HistoryPanel jobs={app.jobs.map((job) => job.key)} />}
                     <Panel title="Releases">

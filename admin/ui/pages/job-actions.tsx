@@ -96,7 +96,7 @@ export function JobActions(props: Props) {
                     title: "Removes some or all instances",
                     className: "warn",
                     obstacle: updating,
-                    onClick: () => open(Kill, { ...common, isService, isCron: !!cron, isWholeJob: perAgent }),
+                    onClick: () => open(Kill, { ...common, follows: true, isWholeJob: perAgent }),
                 },
                 (isStopped || hasEnded) && {
                     label: "Start…",

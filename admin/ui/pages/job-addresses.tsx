@@ -31,7 +31,7 @@ export function AddressPanel({ job, status }: { job: JobKey; status: JobStatus }
     if (!available.length && !urls.length) return null;
     const listed = available.slice(0, FEW);
     const names = [...new Set(listed.flatMap((i) => Object.keys(i.ports)))].sort();
-    const note = available.length > FEW && `${FEW} of ${count(status.available, "available instance")}`;
+    const note = available.length > FEW && `The first ${FEW} of ${count(status.available, "instance")} are listed`;
     return (
         <Panel title="Addresses" note={note}>
             <div className="pb">

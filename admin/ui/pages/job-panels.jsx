@@ -158,8 +158,11 @@ export function Configurations({ job, groups, isUpdating }) {
 }
 
 /** The rows about a service's last day. */
-function useLately(instances, ended, isService) {
-    const past = useMemo(() => (isService ? lately(instances, ended) : null), [instances, ended, isService]);
+function useLately(instances, ended, { origins }, isService) {
+    const past = useMemo(
+        () => (isService ? lately(instances, ended, origins) : null),
+        [instances, ended, origins, isService],
+    );
     if (!past) return [];
     const isWholeDay = past.since < Date.now() - DAY_MS + 60000;
     return [
@@ -177,7 +180,7 @@ export function ServiceLevel({ job, instances, ended, config, summary, status, t
         ...taskLinks(config?.taskLinks).map(([name, url]) => [url, name]),
     ].filter(([url]) => url);
     const cron = summary?.job.cronSchedule;
-    const past = useLately(instances, ended, !!config?.isService && !cron);
+    const past = useLately(instances, ended, taskHistory, !!config?.isService && !cron);
     return (
         <Panel title={cron ? "Schedule" : config.isService ? "Service level" : "Batch job"}>
             <div className="pb">

@@ -19,6 +19,7 @@ import { IfAllowed } from "../parts/login";
 import { Drawer } from "../parts/output.jsx";
 import { Restart, RestartProgress } from "../parts/restart";
 import { SettingsTable } from "../parts/settings";
+import { FailedUpdate, OlderSecrets } from "./job-notes";
 import { JobActions, restartProps } from "./job-actions";
 import { AddressPanel } from "./job-addresses";
 import { ApplicationPanel } from "./job-application";
@@ -155,7 +156,6 @@ export function JobPage({ job, query }) {
     const { tasks, summary, configs, reasons, updates, status, history } = useJob(job);
     const taskHistory = useTaskHistory(job, tasks.data?.size > 0);
     const [shown, setShown] = useState(null); // the instance whose output is open
-    const [open, dialog] = useDialog();
     const groups = configs.data?.summary?.groups ?? [];
     const config = groups[0]?.config ?? summary.data?.job.taskConfig;
     const keepsEnded = !!config && !config.isService && !summary.data?.job.cronSchedule;
@@ -163,6 +163,8 @@ export function JobPage({ job, query }) {
         () => instancesOf(tasks.data ?? new Map(), { keepsEnded, status: status.data }),
         [tasks.data, keepsEnded, status.data],
     );
+    const active = instances.filter((i) => !ENDED.has(i.task.status));
+    const [open, dialog] = useDialog({ all: active.map((i) => i.number) });
     const counts = useMemo(() => countStates(instances), [instances]);
     const troubles = useTroubles(instances, reasons);
     useEffect(() => setShown(null), [jobName(job)]);
@@ -195,6 +197,8 @@ export function JobPage({ job, query }) {
             </Head>
             <ReadError of={tasks} what="the job" />
             {status.data?.updateId && <ActiveUpdate job={job} status={status.data} />}
+            <FailedUpdate job={job} updates={updates.data} ended={ended} history={taskHistory} />
+            <OlderSecrets status={status.data} />
             <RestartProgress job={job} status={status.data} onDone={onDone} />
             {failedRun && (
                 <Panel className="red" title="The last run failed" note={failedRun.message}>

@@ -1,11 +1,10 @@
 // The dialogs that abort a release and revert an application.
-import { call } from "../lib/api.js";
 import { applicationUrl, type Application, type Release } from "../lib/applications";
 import { jobArgument } from "../lib/commands";
 import { FROM_THE_UI } from "../lib/messages";
+import { usePlan } from "../lib/plan";
 import { go } from "../lib/route.js";
-import { useBlocked } from "../parts/blocked";
-import { Confirm } from "../parts/dialog.jsx";
+import { ConfirmPlan, yesOption } from "../parts/planned";
 import { originText, valuesText } from "./release-panels";
 
 interface Props {
@@ -20,51 +19,40 @@ const argumentsFor = ({ application, number }: Release) => ({ application, numbe
 
 export function RevertApplication({ app, release, cluster, onClose }: Props) {
     const { number } = release;
-    const { notice } = useBlocked("revertApplication", argumentsFor(release), { canWait: false });
+    const planned = usePlan("revertApplication", argumentsFor(release));
     const run = async () => {
-        await call("revertApplication", argumentsFor(release));
+        await planned.run();
         go(applicationUrl(app.key));
     };
     return (
-        <Confirm
+        <ConfirmPlan
+            planned={planned}
             title={`Revert ${app.key.name} to release ${number}?`}
             steps={[
-                ["starting", <b key="what">Services and cron jobs return to release {number}, as a new release.</b>],
                 ["done", `Release ${number}: ${[originText(release), valuesText(release)].filter(Boolean).join(" · ")}`],
-                app.activeRelease && ["stopping", `This ends release ${app.activeRelease}, which is in progress.`],
                 ["killed", "No batch job runs, so migrations are not undone."],
             ]}
-            command={`aurora app revert --to ${number} ${jobArgument(cluster, app.key)}`}
+            command={`aurora app revert${yesOption(planned)} --to ${number} ${jobArgument(cluster, app.key)}`}
             keep="Change nothing"
             action={`Revert to release ${number}`}
             run={run}
             onClose={onClose}
-        >
-            {notice}
-        </Confirm>
+        />
     );
 }
 
-function abortEffect({ state }: Release) {
-    if (state === "QUEUED") return "It has not begun, so no job changes.";
-    return "A batch job that it runs is stopped, and the services and cron jobs that it has changed are rolled back.";
-}
-
 export function AbortRelease({ app, release, cluster, onClose }: Props) {
+    const planned = usePlan("abortRelease", argumentsFor(release));
     const run = async () => {
-        const after: Release = (await call("abortRelease", argumentsFor(release))).release;
+        const after: Release = (await planned.run()).result.releaseResult.release;
         if (after.state === "SUCCEEDED") throw new Error("Nothing changed: the release has already succeeded.");
     };
-    const hasNext = app.queuedRelease && app.queuedRelease !== release.number;
     return (
-        <Confirm
+        <ConfirmPlan
+            planned={planned}
             title={`Abort release ${release.number} of ${app.key.name}?`}
-            steps={[
-                ["stopping", <b key="what">{abortEffect(release)}</b>],
-                hasNext && ["waiting", `Release ${app.queuedRelease} is queued, and begins afterwards.`],
-            ]}
             // The command would abort both the active and the queued release.
-            command={!app.queuedRelease && `aurora app abort ${jobArgument(cluster, app.key)}`}
+            command={!app.queuedRelease && `aurora app abort${yesOption(planned)} ${jobArgument(cluster, app.key)}`}
             keep="Let it go on"
             action={`Abort release ${release.number}`}
             isDanger

@@ -1,19 +1,23 @@
 // The form that starts a release: what would it change, and in which order?
 import { useState, type ReactNode } from "react";
 import { call } from "../lib/api.js";
-import { applicationUrl, placeholdersOf, planRelease } from "../lib/applications";
+import { applicationUrl, findShortages, placeholdersOf, planRelease } from "../lib/applications";
 import type { ApplicationDetails, ReleasePlan, ReleaseRequest } from "../lib/applications";
+import { useDraft } from "../lib/draft";
 import { count } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
-import { useRead } from "../lib/live.js";
+import { usePoll, useRead } from "../lib/live.js";
 import { useDenial } from "../lib/login";
 import { STARTED_FROM_THE_UI } from "../lib/messages";
+import { useFollowing, withConsent } from "../lib/plan";
 import { readPresentFile, type PresentFile } from "../lib/present-file";
 import { go } from "../lib/route.js";
 import { useSettled } from "../lib/settled";
 import { Panel, ReadError } from "../parts/basics.jsx";
 import { Editor, OpenFile, Verdict, Warnings } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
+import { Icon } from "../parts/icons.jsx";
+import { planRows } from "../parts/planned";
 import { Differences, Steps } from "./release-panels";
 
 const OPTIONS = [
@@ -33,10 +37,12 @@ function usePlan(current: ReleaseRequest): Partial<Outcome> {
     const request = useSettled(current);
     const ask = () =>
         planRelease(request).then(
-            (plan) => ({ request, plan }),
-            (error: Error) => ({ request, error: error.message }),
+            async (plan) => ({ request, plan: { ...plan, warnings: [...plan.warnings, ...(await findShortages(plan))] } }),
+            (error: Error) => ({ request, error: error.message.replace(/Add --bind (\S+)=VALUE/, "Give $1 a value") }),
         );
-    const outcome = useRead(() => (request.file.trim() ? ask() : null), [request]).data as Outcome | null;
+    const read = useRead(() => (request.file.trim() ? ask() : null), [request]);
+    useFollowing(read.reload);
+    const outcome = read.data as Outcome | null;
     return outcome && JSON.stringify(outcome.request) === JSON.stringify(current) ? outcome : {};
 }
 
@@ -46,11 +52,26 @@ function planSentence({ origin, release }: ReleasePlan) {
     return `This changes or runs ${count(release.jobs.filter((job) => job.action !== "NONE").length, "job")}.`;
 }
 
+/** The table of steps has the jobs, so this lists only what else the release ends or needs. */
+function PlanNotes({ plan: { plan } }: { plan: ReleasePlan }) {
+    const steps = plan?.steps.filter(({ kind }) => ["HARM", "END", "WAIT"].includes(kind)) ?? [];
+    if (!plan || !steps.length) return null;
+    return (
+        <div className="pb">
+            {planRows({ ...plan, steps }).map(([icon, what], i) => (
+                <p className="hint" key={i}>
+                    <Icon name={icon} /> <span>{what}</span>
+                </p>
+            ))}
+        </div>
+    );
+}
+
 /** `children` say where the file comes from. */
 type FormProps = Partial<ReleaseRequest> & { children?: ReactNode };
 
 export function ReleaseForm({ file = "", values = {}, keepInstances = false, children }: FormProps) {
-    const [request, setRequest] = useState({ file, values, prune: false, adopt: false, keepInstances });
+    const [request, setRequest] = useDraft("release", { file, values, prune: false, adopt: false, keepInstances });
     const [message, setMessage] = useState("");
     const [sent, setSent] = useState<{ isBusy?: boolean; error?: string }>({});
     const { plan, error } = usePlan(request);
@@ -64,7 +85,7 @@ export function ReleaseForm({ file = "", values = {}, keepInstances = false, chi
         setSent({ isBusy: true });
         try {
             const args = { request: { ...request, message: message || STARTED_FROM_THE_UI } };
-            const { release } = await call("startRelease", args);
+            const { release } = await call(withConsent("startRelease", plan?.plan), args);
             go(applicationUrl(release.application, release.number));
         } catch (failure) {
             setSent({ error: (failure as Error).message });
@@ -73,6 +94,7 @@ export function ReleaseForm({ file = "", values = {}, keepInstances = false, chi
     const answer = (
         <>
             {plan && <b>{planSentence(plan)} </b>}
+            {plan?.origin === "UNCHANGED" && request.keepInstances && "Its numbers of instances are ignored. "}
             Nothing has been changed yet.
         </>
     );
@@ -141,6 +163,7 @@ export function ReleaseForm({ file = "", values = {}, keepInstances = false, chi
                         <>
                             <Panel title="In this order">
                                 <Steps release={plan.release} />
+                                <PlanNotes plan={plan} />
                             </Panel>
                             <Panel title="What would change" className="plan">
                                 <Differences release={plan.release} heads={["Now", "After"]} />
@@ -159,6 +182,7 @@ export function NextRelease({ app }: { app: ApplicationDetails }) {
     const [number] = useState(running ?? app.releases[0].number);
     const read = useRead(() => readPresentFile(app.key, number, !!running), []);
     const present = read.data as PresentFile | null;
+    usePoll(() => present || read.reload(), 2000);
     if (!present) {
         return (
             <>

@@ -3,6 +3,7 @@ import { useState, type ReactNode } from "react";
 import { count, fullTime, moment, number } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
 import { useCluster } from "../lib/live.js";
+import { deployedScope, useLogin } from "../lib/login";
 import { secretName, useSecrets, type Secret, type Secrets } from "../lib/secrets";
 import { useDialog } from "../parts/actions.jsx";
 import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
@@ -169,9 +170,18 @@ function Advice({ all: { secrets, keyId } }: { all: Secrets }) {
 
 type Open = (dialog: unknown, props: object) => void;
 
+/** Without a filter that it may read, a token sees the secrets of the first role or environment that it may deploy. */
 export function SecretsPage({ query }: { query: URLSearchParams }) {
     const role = query.get("role") ?? "";
     const environment = query.get("environment") ?? undefined;
+    const { login, error } = useLogin({ role: role || undefined, environment });
+    if (!login && !error) return <Head title="Secrets" answer={"\u00a0"} />;
+
+    const own = login && !login.mayRead && !environment ? deployedScope(login, role) : undefined;
+    return <SecretList role={own?.role ?? role} environment={own?.environment ?? environment} />;
+}
+
+function SecretList({ role, environment }: { role: string; environment?: string }) {
     const cluster = useCluster();
     const read = useSecrets(role, environment);
     const all = read.data as Secrets | null;
@@ -179,8 +189,12 @@ export function SecretsPage({ query }: { query: URLSearchParams }) {
     const [open, dialog] = useDialog() as [Open, ReactNode];
 
     const common = { cluster, onDone: read.reloadNow };
+    const remove = (secret: Secret) => {
+        setNotes([]);
+        open(DeleteSecret, { ...common, secret });
+    };
     const set = (path: Partial<Secret>) =>
-        open(SetSecret, { ...common, ...path, stored: all?.secrets, onNotes: setNotes });
+        open(SetSecret, { ...common, ...path, onNotes: setNotes });
 
     return (
         <>
@@ -212,7 +226,7 @@ export function SecretsPage({ query }: { query: URLSearchParams }) {
                 <SecretTable
                     secrets={all.secrets}
                     onReplace={all.keyId ? set : undefined}
-                    onDelete={(secret) => open(DeleteSecret, { ...common, secret })}
+                    onDelete={remove}
                 />
             )}
             {dialog}

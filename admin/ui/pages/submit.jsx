@@ -2,6 +2,7 @@
 import { useEffect, useState } from "react";
 import { looksLikeApplication } from "../lib/applications";
 import { applyJob, changesNothing, exportJob, planJob } from "../lib/deploy";
+import { useDraft } from "../lib/draft";
 import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
 import { useDenial } from "../lib/login";
@@ -21,6 +22,9 @@ export const EXAMPLE = `{
   "cpus": 0.1,
   "ram": "32 MB"
 }`;
+
+/** The trial already runs the job of the example. */
+const NEW_JOB = EXAMPLE.replace("prod/hello", "prod/example");
 
 /**
  * Has the scheduler plan the text as it is typed. send() applies it with the revision of that plan, so it fails if the
@@ -75,7 +79,11 @@ export function usePlan(text) {
 export function SubmitPage({ query }) {
     const name = query.get("job");
     const [loads, setLoads] = useState(0);
-    return name ? <ChangePage key={`${name} ${loads}`} name={name} reload={() => setLoads(loads + 1)} /> : <Form />;
+    const reload = () => {
+        history.replaceState(null, ""); // the draft
+        setLoads(loads + 1);
+    };
+    return name ? <ChangePage key={`${name} ${loads}`} name={name} reload={reload} /> : <Form />;
 }
 
 function ChangePage({ name, reload }) {
@@ -85,8 +93,10 @@ function ChangePage({ name, reload }) {
 }
 
 function Form({ exported, reload }) {
-    const [text, setText] = useState(exported?.file ?? EXAMPLE);
-    const [base, setBase] = useState(exported); // the state of the job that the user has seen
+    // `base` is the state of the job that the user has seen.
+    const [{ text, base }, setDraft] = useDraft("job", { text: exported?.file ?? NEW_JOB, base: exported });
+    const setText = (next) => setDraft({ text: next, base });
+    const setBase = (next) => setDraft({ text, base: next });
     const { plan, error, isInvalid, canSend, send, again } = usePlan(text);
     const key = plan?.description.key;
     const exists = plan ? changesExistingJob(plan) : !!exported;

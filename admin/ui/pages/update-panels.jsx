@@ -11,12 +11,20 @@ import { SettingsTable } from "../parts/settings";
 export const ACTIONS = {
     INSTANCE_UPDATING: ["starting", "is being changed"],
     INSTANCE_UPDATED: ["running", "runs and is healthy"],
+    INSTANCE_REMOVED: ["done", "was removed"],
     INSTANCE_UPDATE_FAILED: ["failed", "failed"],
     INSTANCE_ROLLING_BACK: ["stopping", "is being rolled back"],
     INSTANCE_ROLLED_BACK: ["killed", "was rolled back"],
     INSTANCE_ROLLBACK_FAILED: ["failed", "failed while it was rolled back"],
 };
+/** The scheduler calls an instance updated also when the update has removed it. */
+export function actionOf({ instructions: { desiredState } }, { action, instanceId }) {
+    const stays = desiredState?.instances.some(({ first, last }) => first <= instanceId && instanceId <= last);
+    return action === "INSTANCE_UPDATED" && !stays ? "INSTANCE_REMOVED" : action;
+}
+
 const WORDS = {
+    done: "removed",
     running: "updated",
     starting: "changing now",
     failed: "failed",
@@ -56,7 +64,7 @@ function strategyOf(s) {
 }
 
 export function Progress({ counts, total, settings, status, events, now }) {
-    const done = counts.running + counts.failed;
+    const done = counts.running + counts.done + counts.failed;
     const shown = done + counts.killed; // the bar and its percentage
     const changing = counts.starting + counts.stopping;
     const { size } = strategyOf(settings);
@@ -76,7 +84,7 @@ export function Progress({ counts, total, settings, status, events, now }) {
                         parts={[
                             { value: counts.running, className: "f-running" },
                             { value: counts.failed, className: "f-failed" },
-                            { value: counts.killed, className: "f-done" },
+                            { value: counts.killed + counts.done, className: "f-done" },
                         ]}
                     />
                     <div className="ticks">
@@ -109,13 +117,14 @@ function eventsOf({ update, updateEvents, instanceEvents }) {
     for (const e of instanceEvents) {
         const last = out[out.length - 1];
         const message = instanceEventMessage(e.message, update.instructions.settings.slaAware);
-        if (last?.action === e.action && last.message === message && e.timestampMs - last.at < 3000)
+        const action = actionOf(update, e);
+        if (last?.action === action && last.message === message && e.timestampMs - last.at < 3000)
             last.numbers.push(e.instanceId);
         else
             out.push({
                 at: e.timestampMs,
-                icon: ACTIONS[e.action][0],
-                action: e.action,
+                icon: ACTIONS[action][0],
+                action,
                 message,
                 numbers: [e.instanceId],
             });
@@ -153,11 +162,11 @@ export function Events({ job, details }) {
                             <UpdateEvent e={e} />
                         ) : e.numbers.length === 1 ? (
                             <>
-                                <a href={instanceUrl(job, e.numbers[0])}>{e.numbers[0]}</a> {ACTIONS[e.action][1]}
+                                Instance <a href={instanceUrl(job, e.numbers[0])}>{e.numbers[0]}</a> {ACTIONS[e.action][1]}
                             </>
                         ) : (
                             <>
-                                <b>{ranges(new Set(e.numbers))}</b> {plural(ACTIONS[e.action][1])}
+                                Instances <b>{ranges(new Set(e.numbers))}</b> {plural(ACTIONS[e.action][1])}
                             </>
                         )}
                     </FeedItem>

@@ -1,7 +1,7 @@
 // The page of an update: does it go well, or must I stop it?
 import { call } from "../lib/api.js";
 import { count, expand, number } from "../lib/format.js";
-import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
+import { instanceUrl, jobKey, jobName, jobUrl } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { updateEnded, updatePaused, updateWord } from "../lib/states.js";
 import { useJobStatus } from "../lib/status";
@@ -12,7 +12,16 @@ import { InstanceGrid } from "../parts/cells.jsx";
 import { Extras } from "../parts/extras";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Buttons } from "./update-actions.jsx";
-import { ACTIONS, Events, failuresAllowed, HowItProceeds, Progress, WhatChanges, wordsFor } from "./update-panels.jsx";
+import {
+    actionOf,
+    ACTIONS,
+    Events,
+    failuresAllowed,
+    HowItProceeds,
+    Progress,
+    WhatChanges,
+    wordsFor,
+} from "./update-panels.jsx";
 
 async function readUpdate(job, id) {
     const { detailsList } = await call("getJobUpdateDetails", { query: { key: { job: jobKey(job), id } } });
@@ -50,11 +59,11 @@ function instancesOf({ update, instanceEvents }) {
         if (!(last.get(e.instanceId)?.timestampMs > e.timestampMs)) last.set(e.instanceId, e);
     return [...numbers]
         .sort((a, b) => a - b)
-        .map((n) => ({ number: n, state: last.has(n) ? ACTIONS[last.get(n).action][0] : "next" }));
+        .map((n) => ({ number: n, state: last.has(n) ? ACTIONS[actionOf(update, last.get(n))][0] : "next" }));
 }
 
 function progressOf(items) {
-    const counts = { running: 0, starting: 0, failed: 0, stopping: 0, killed: 0, next: 0 };
+    const counts = { running: 0, done: 0, starting: 0, failed: 0, stopping: 0, killed: 0, next: 0 };
     for (const i of items) counts[i.state]++;
     return counts;
 }
@@ -70,6 +79,10 @@ function titleOf({ instructions }, job) {
 function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion, waitingFor }) {
     const done = `${number(counts.running)} of ${count(total, "instance")} ${counts.running === 1 || total === 1 ? "is" : "are"} updated`;
     const failed = counts.failed ? `, ${number(counts.failed)} ${counts.failed === 1 ? "has" : "have"} failed` : "";
+    if (status === "ROLLED_FORWARD" && counts.done) {
+        const removed = `${count(counts.done, "instance")} ${counts.done === 1 ? "was" : "were"} removed`;
+        return <b>It is done: {counts.running ? `${number(counts.running)} updated, and ${removed}` : removed}.</b>;
+    }
     if (status === "ROLLED_FORWARD")
         return (
             <>
@@ -168,6 +181,11 @@ export function UpdatePage({ job, id }) {
             >
                 <Buttons {...common} updateKey={summary.key} open={open} reload={details.reload} />
             </Head>
+            {counts.failed + counts.killed > 0 && updateEnded(status) && (
+                <p className="hint">
+                    <a href={jobUrl(job)}>The job's page</a> shows why its last update has failed.
+                </p>
+            )}
             <Progress {...common} events={d.updateEvents} now={now} />
             <div className="cols">
                 <div className="stack">

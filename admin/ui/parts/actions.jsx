@@ -5,7 +5,9 @@ import { count, parseRanges, ranges } from "../lib/format.js";
 import { jobKey, jobName } from "../lib/jobs.js";
 import { jobArgument, shellWord } from "../lib/commands";
 import { FROM_THE_UI } from "../lib/messages";
+import { hasStep, usePlan } from "../lib/plan";
 import { Confirm } from "./dialog.jsx";
+import { ConfirmPlan } from "./planned";
 
 /** A field for instance numbers. value and onChange carry the text; all: the numbers that exist. */
 export const Numbers = ({ value, onChange, hint }) => (
@@ -18,44 +20,30 @@ export const Numbers = ({ value, onChange, hint }) => (
 
 /** isPartial: the job has instances besides `all`, so no action may address the whole job. */
 export function useNumbers(all, isPartial, first = all) {
-    const [text, setText] = useState(ranges(first));
+    // Until the user types, the field follows the job.
+    const [typed, setText] = useState(null);
+    const text = typed ?? ranges(first);
     const known = new Set(all);
-    const chosen = (parseRanges(text) ?? []).filter((n) => known.has(n));
-    return { text, setText, chosen, isAll: !isPartial && chosen.length === all.length };
+    const parsed = parseRanges(text);
+    const chosen = (parsed ?? []).filter((n) => known.has(n));
+    let problem = "";
+    if (!chosen.length) problem = "Enter the numbers of active instances.";
+    if (!parsed && text.trim()) problem = "Enter numbers or ranges with commas between them, as in 1, 3–5.";
+    return { text, setText, chosen, problem, isAll: !isPartial && chosen.length === all.length };
 }
 
 export const subject = (chosen, isAll) =>
     chosen.length === 1 ? `instance ${chosen[0]}` : `${isAll ? "all " : ""}${count(chosen.length, "instance")}`;
 
-export function Kill({ job, cluster, all, first, isPartial, isService, isCron, isWholeJob, onClose }) {
-    const { text, setText, chosen, isAll } = useNumbers(all, isPartial, first);
-    const what = count(chosen.length, "instance");
+export function Kill({ job, cluster, all, first, isPartial, isWholeJob, onClose }) {
+    const { text, setText, chosen, isAll, problem } = useNumbers(all, isPartial, first);
+    const args = { job: jobKey(job), ...(!isAll && { instances: chosen }), message: FROM_THE_UI };
+    const planned = usePlan("killTasks", problem ? null : args);
     return (
-        <Confirm
-            title={`Kill ${subject(chosen, isAll)} of ${job.name}?`}
-            steps={[
-                [
-                    "stopping",
-                    <>
-                        <b>{`${what} ${chosen.length === 1 ? "stops" : "stop"} now.`}</b>{" "}
-                        {isAll && isService && `${jobName(job)} no longer serves requests.`}
-                    </>,
-                ],
-                [
-                    "killed",
-                    isCron
-                        ? "The next run of the schedule starts the job again."
-                        : "Killed instances are not replaced until you deploy or scale the job.",
-                ],
-                [
-                    "done",
-                    <span className="dim">
-                        {isAll
-                            ? "Other jobs, and the role's quota, stay as they are."
-                            : "Other instances of the job keep running."}
-                    </span>,
-                ],
-            ]}
+        <ConfirmPlan
+            title={problem ? `Kill instances of ${job.name}?` : `Kill ${subject(chosen, isAll)} of ${job.name}?`}
+            planned={planned}
+            problem={problem}
             typed={isAll && all.length > 1 ? job.name : null}
             command={
                 isAll
@@ -63,55 +51,40 @@ export function Kill({ job, cluster, all, first, isPartial, isService, isCron, i
                     : `aurora job kill --no-batching ${jobArgument(cluster, job, chosen)}`
             }
             keep={chosen.length === 1 ? "Keep it running" : "Keep them running"}
-            action={`Kill ${what}`}
+            action={problem ? "Kill" : `Kill ${count(chosen.length, "instance")}`}
             isDanger
-            isReady={chosen.length > 0}
-            run={() =>
-                change("killTasks", { job: jobKey(job), ...(!isAll && { instances: chosen }), message: FROM_THE_UI })
-            }
+            isReady={hasStep(planned.plan, "STOP")}
             onClose={onClose}
         >
             {all.length > 1 && !isWholeJob && (
                 <Numbers value={text} onChange={setText} hint="To kill only some, write 17, 44, 80–85" />
             )}
-        </Confirm>
+        </ConfirmPlan>
     );
-}
-
-function scaleEffect(current, wanted, isCron) {
-    const n = Math.abs(wanted - current);
-    if (wanted < 0) return `Enter a number of ${isCron ? 1 : 0} or more.`;
-    if (!n) return `The job already has ${count(current, "instance")}.`;
-    if (!wanted) return `This stops the job and its ${count(n, "instance")}. It can be started again as it was.`;
-    if (isCron) return `Future runs have ${count(wanted, "instance")}.`;
-    return `This ${wanted > current ? "starts" : "stops"} ${count(n, "instance")}.`;
 }
 
 export function Scale({ job, cluster, current, isCron, onClose }) {
     const [text, setText] = useState(String(current + 1));
     const least = isCron ? 1 : 0;
     const n = /^\d{1,6}$/.test(text.trim()) && +text >= least ? +text : -1;
+    const planned = usePlan("scaleJob", n < 0 ? null : { job: jobKey(job), instances: n });
     return (
-        <Confirm
+        <ConfirmPlan
             title={`Scale ${job.name}?`}
-            steps={[
-                [n < current ? "stopping" : "starting", <b>{scaleEffect(current, n, isCron)}</b>],
-                ["done", <span className="dim">No instance is restarted.</span>],
-            ]}
+            planned={planned}
+            problem={n < 0 ? `Enter a number of ${least} or more.` : ""}
             command={`aurora job scale ${jobArgument(cluster, job)} ${n}`}
             typed={n === 0 && current > 0 ? job.name : null}
             keep="Cancel"
             action={n < 0 ? "Scale" : `Scale to ${count(n, "instance")}`}
-            isDanger={n < current}
-            isReady={n >= 0 && n !== current}
-            run={() => call("scaleJob", { job: jobKey(job), instances: n })}
+            isReady={hasStep(planned.plan, "START", "STOP", "CHANGE")}
             onClose={onClose}
         >
             <label>
                 Instances
                 <input type="number" min={least} value={text} onChange={(e) => setText(e.target.value)} data-first />
             </label>
-        </Confirm>
+        </ConfirmPlan>
     );
 }
 
@@ -173,13 +146,13 @@ export const ConfirmFailure = ({ failures, onClose }) => (
     />
 );
 
-/** Buttons that open a dialog: [open, dialog]. open(Dialog, props). */
-export function useDialog() {
+/** Buttons that open a dialog: [open, dialog]. open(Dialog, props). `latest` replaces props that have changed since. */
+export function useDialog(latest = {}) {
     const [dialog, setDialog] = useState(null);
     const open = (Which, props) => setDialog({ Which, props });
     const onClose = (done) => {
         setDialog(null);
         dialog.props.onDone?.(done);
     };
-    return [open, dialog && <dialog.Which {...dialog.props} onClose={onClose} />];
+    return [open, dialog && <dialog.Which {...dialog.props} {...(dialog.props.follows && latest)} onClose={onClose} />];
 }

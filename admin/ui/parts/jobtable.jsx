@@ -22,7 +22,8 @@ const WORDS = {
     killed: "Terminated",
 };
 
-export const kindOf = (s) => (s.job.cronSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "batch");
+export const kindOf = (s) =>
+    s.job.cronSchedule || s.stoppedSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "batch";
 
 /** failing: the jobs whose instances keep failing. updates: the summaries of active updates.
  * attention: the entry of getClusterStatus for this job, if any. */
@@ -45,9 +46,11 @@ export function describeJob(s, failing, updates, attention) {
         kind,
         total,
         pending,
+        placed: active,
         bad,
         running: Math.max(0, total - Math.max(bad, pending)), // a throttled instance is both
-        finished,
+        finished: finished - (s.killedTaskCount ?? 0),
+        killed: s.killedTaskCount ?? 0,
         state,
         failing: f,
         attention,
@@ -67,11 +70,15 @@ function noteOf(j, now) {
         return <b className="t-waiting">{`${number(j.pending)} ${j.pending === 1 ? "waits" : "wait"} for an agent`}</b>;
     if (j.update) return `Update ${updateWord(j.update.state.status)}`;
     if (j.attention) return <b className="t-waiting">{plainMessage(j.attention.reason)}</b>;
-    if (j.s.reasonCode === "STOPPED") return "Stopped";
+    if (j.s.reasonCode === "STOPPED") return j.s.stoppedSchedule ? `Stopped; its schedule is ${j.s.stoppedSchedule}` : "Stopped";
     if (j.s.reasonCode === "RUN_FAILED") return "The last run failed";
     const next = j.s.nextCronRunMs;
     if (next) return `Runs next at ${moment(next)}, in ${duration(next - now, true)}`;
-    if (j.kind === "batch" && j.finished) return `${number(j.finished)} ${j.finished === 1 ? "has" : "have"} finished`;
+    const outcomes = [
+        j.finished && `${number(j.finished)} ${j.finished === 1 ? "has" : "have"} finished`,
+        j.killed && `${number(j.killed)} ${j.killed === 1 ? "was" : "were"} killed`,
+    ].filter(Boolean);
+    if (j.kind === "batch" && outcomes.length) return outcomes.join(", ");
     return j.total ? "" : "No active instances";
 }
 
@@ -131,8 +138,8 @@ const Row = ({ j, now, hasRole }) => {
                 </span>
                 {note}
             </td>
-            <td className="num opt mid">{j.total ? number(j.needs.cpus * j.total) : "–"}</td>
-            <td className="num opt mid">{j.total ? megabytes(j.needs.ramMb * j.total) : "–"}</td>
+            <td className="num opt mid">{j.placed ? number(j.needs.cpus * j.placed) : "–"}</td>
+            <td className="num opt mid">{j.placed ? megabytes(j.needs.ramMb * j.placed) : "–"}</td>
         </tr>
     );
 };

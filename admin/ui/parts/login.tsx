@@ -19,9 +19,9 @@ export const SubmitButton = () => (
     </IfAllowed>
 );
 
-/** A login that the browser itself holds, from /login or Kerberos, cannot be ended by a page. */
-export const LogoutButton = ({ className = "" }) =>
-    savedAuthorization() && (
+/** No page can end a login with Kerberos. `isOfBrowser`: the browser's own password box may hold the login. */
+export const LogoutButton = ({ className = "", isOfBrowser = false }) =>
+    (savedAuthorization() || isOfBrowser) && (
         <button className={`link ${className}`} onClick={logOut}>
             Log out
         </button>
@@ -40,7 +40,7 @@ export function User() {
             <span className="user one" title={expiresMs ? `The token expires on ${fullTime(expiresMs)}` : login.user}>
                 <span className="dim opt">{login.token ? "Token" : "User"}</span> <b>{login.user}</b>
             </span>
-            <LogoutButton className="user" />
+            <LogoutButton className="user" isOfBrowser={!login.usesKerberos} />
         </>
     );
 }

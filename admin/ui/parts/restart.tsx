@@ -3,16 +3,17 @@ import { useState } from "react";
 import { call } from "../lib/api.js";
 import { jobArgument } from "../lib/commands";
 import type { JobKey } from "../lib/deploy";
-import { count, number } from "../lib/format.js";
+import { count } from "../lib/format.js";
 import { jobKey } from "../lib/jobs.js";
 import { useDenial } from "../lib/login";
 import { plainMessage } from "../lib/messages";
+import { usePlan } from "../lib/plan";
 import type { JobStatus } from "../lib/status";
 import { Numbers, subject, useNumbers } from "./actions.jsx";
 import { Note, Panel } from "./basics.jsx";
-import { useBlocked } from "./blocked";
-import { Confirm } from "./dialog.jsx";
+import { useEvenIfBlocked } from "./blocked";
 import { IfAllowed } from "./login";
+import { ConfirmPlan } from "./planned";
 
 interface Props {
     job: JobKey;
@@ -62,7 +63,7 @@ export function RestartProgress({ job, status, onDone }: { job: JobKey; status?:
 }
 
 export function Restart({ job, cluster, all, first, isPartial, isService, watchMs = 30000, onClose }: Props) {
-    const { text, setText, chosen, isAll } = useNumbers(all, isPartial, first);
+    const { text, setText, chosen, isAll, problem: numbersProblem } = useNumbers(all, isPartial, first);
     const [batchText, setBatchText] = useState(String(first?.length ?? (isService ? 1 : all.length)));
     const [watchText, setWatchText] = useState(String(Math.ceil(watchMs / 1000)));
 
@@ -72,12 +73,7 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     let problem = "";
     if (isRolling && Number.isNaN(watch)) problem = "Enter the watch time in whole seconds.";
     if (!(batch > 0)) problem = "Enter how many instances restart at a time: 1 or more.";
-    if (!chosen.length) problem = "Enter the numbers of active instances.";
-
-    const together = chosen.length === 1 ? "It stops now, and starts" : `All ${chosen.length} stop now, and start`;
-    const what = isRolling
-        ? `They restart ${number(batch)} at a time. The first failure ends the restart.`
-        : `${together} again as soon as there is capacity.`;
+    problem = numbersProblem || problem;
 
     // An explicit batch size would override max_unavailable.
     const keepsBudget = isRolling && batch === 1;
@@ -86,25 +82,27 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     const args = { job: jobKey(job), ...(isRolling ? { instances: chosen } : { shardIds: chosen }) };
     const denial = useDenial(method, job);
     problem ||= denial ?? "";
-    const blocked = useBlocked(method, problem ? null : args, { canWait: isRolling });
-    const run = () => call(method, isRolling ? { ...args, settings: { ...settings, ...blocked.fields } } : args);
+    const blocked = useEvenIfBlocked();
+    const request = isRolling ? { ...args, settings: { ...settings, ...blocked.fields } } : args;
+    const planned = usePlan(method, problem ? null : request);
+    const goesAhead = isRolling ? blocked.option : planned.warnings.length > 0 && " --even-if-blocked";
 
     let options = keepsBudget ? "" : ` --batch-size=${batch}`;
     if (isRolling) options += ` --watch-secs=${watch}`;
     return (
-        <Confirm
+        <ConfirmPlan
             title={`Restart ${subject(chosen, isAll)} of ${job.name}?`}
+            planned={planned}
+            problem={problem}
             steps={[
-                ["stopping", <b key="what">{problem || what}</b>],
                 isRolling && ["waiting", "The restart continues if you close this page."],
                 ["done", "The configuration stays as it is."],
             ]}
             typed={isAll && all.length > 1 && !isRolling && !problem ? job.name : ""}
-            command={`aurora job restart${options}${blocked.option} ${jobArgument(cluster, job, chosen)}`}
+            command={`aurora job restart${options}${goesAhead || ""} ${jobArgument(cluster, job, chosen)}`}
             keep={chosen.length === 1 ? "Leave it running" : "Leave them running"}
             action={`Restart ${count(chosen.length, "instance")}`}
-            isReady={!problem}
-            run={run}
+            isDanger={false}
             onClose={onClose}
         >
             {all.length > 1 && (
@@ -133,7 +131,7 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
                     </div>
                 </>
             )}
-            {blocked.notice}
-        </Confirm>
+            {isRolling && blocked.choice(planned.warnings.length > 0)}
+        </ConfirmPlan>
     );
 }
