@@ -354,6 +354,7 @@ def task_problems(r: Removal, move: Move | None) -> Iterator[str]:
 def drain(r: Removal) -> None:
     """The client writes to the terminal, since it says what the drain waits for."""
     words = ["--even-if-blocked"] if r.options.even_if_blocked or r.options.dead else []
+    words.append("--yes")  # the removal has made its own checks, and the client has no terminal to ask at
     if r.options.dead:
         words.append("--detach")
     command = r.cluster.here.command_line(tuple(bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name)))

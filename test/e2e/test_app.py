@@ -145,7 +145,7 @@ class AppTest(unittest.TestCase):
             self.assertIn("would replace release 2", self.release(3, how="plan"))
             self.assertIn("replaces release 2", self.release(3, "--detach"))
             self.assertEqual(second.wait(60), 11)
-        self.assertIn("was aborted at job migrate", self.aurora(f"app abort {APP}"))
+        self.assertIn("was aborted at job migrate", self.aurora(f"app abort --yes {APP}"))
         self.assertEqual(self.state(3), "ABORTED")
         self.assertEqual([t["status"] for t in self.c.tasks()], ["KILLED"])
 

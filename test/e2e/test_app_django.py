@@ -125,7 +125,7 @@ class ShopTest(unittest.TestCase):
         self.assertEqual(client.wait(DEADLINE_S), 4)
         self.assert_runs(2, [1, 2, 3])
 
-        self.aurora("app", "revert", "--to", "1", "--detach", APP)
+        self.aurora("app", "revert", "--yes", "--to", "1", "--detach", APP)
         self.kill_leader_at("web", "IN_PROGRESS", "DONE")
         wait_until(lambda: self.newest()["state"] == "SUCCEEDED", DEADLINE_S)
         self.assert_runs(1, [1, 2, 3])

@@ -95,7 +95,7 @@ class ImageCase(Case):
         return (done.stdout + done.stderr).decode()
 
     def revert(self, *options, status=0):
-        done = self.aurora("app", "revert", *options, self.application, status=status)
+        done = self.aurora("app", "revert", "--yes", *options, self.application, status=status)
         return (done.stdout + done.stderr).decode()
 
     def push(self, edition):
@@ -380,7 +380,7 @@ class Move(TransferCase):
         c = self.prepare(flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"],
                          master_flags=["--agent-hostname=host%d"])
         c.start()
-        self.aurora("agent drain host2")
+        self.aurora("agent drain --yes host2")
         self.aurora("job run @db", service())
         with Registry(Path(c.dir), private=False) as registry:
             self.aurora("job run @web", {"docker": {"image": registry.push("web", "only")}, "pull": "always",
@@ -420,7 +420,7 @@ class InCluster(TransferCase):
 
         ENGINE.run("container", "prune", "--force")
         ENGINE.run("rmi", "--force", first)
-        self.aurora("app revert www-data/prod/shop")
+        self.aurora("app revert --yes www-data/prod/shop")
         self.await_edition("first")
 
     def test_a_failed_pull_stops_nothing(self):

@@ -99,7 +99,7 @@ class AppReportsTest(unittest.TestCase):
         # A revert to that release restores the database that ran in it, and not the one that it has declined.
         kept = self.aurora("job export www/prod/db")
         self.release([job("db", 3, data={"size": 8}), job("web", 3)])
-        self.aurora(f"app revert {APP}")
+        self.aurora(f"app revert --yes {APP}")
         self.assertEqual(self.aurora("job export www/prod/db"), kept)
 
     @in_ci

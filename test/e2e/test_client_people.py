@@ -172,7 +172,7 @@ class OnACluster(unittest.TestCase):
         self.assertIn("terminated at", self.aurora("job status @web"))
         self.aurora("job run @web", SERVICE)
         hosts = re.findall(r"^(\S+) +ACTIVE", self.aurora("agent list"), re.M)
-        self.aurora(f"agent drain --even-if-blocked {' '.join(hosts)}")
+        self.aurora(f"agent drain --yes --even-if-blocked {' '.join(hosts)}")
         self.assertNotIn("terminated at", self.aurora("job status @web"))
 
     @extended

@@ -132,8 +132,9 @@ class ClientWaitsTest(unittest.TestCase):
         agent = self.aurora("agent list --json")[0]
         self.aurora("job run KEY", SERVICE | {"instances": 2, "cpus": agent["total"]["cpus"] * 0.6})
         self.addCleanup(self.aurora, f"agent activate {agent['host']}")
-        self.aurora(f"agent drain --detach {agent['host']}")
-        wait_until(lambda: "--even-if-blocked" in self.aurora("job status KEY"), 60, what="the drain is blocked")
+        self.assertRegex(self.aurora(f"agent drain --detach {agent['host']}", status=4),
+                         rf"(?s){self.name}/\d cannot move.*Nothing was drained. Without a terminal, --yes")
+        self.assertEqual({a["mode"] for a in self.aurora("agent list --json")}, {"NONE"})
         self.assertRegex(self.aurora(f"agent drain --even-if-blocked {agent['host']}"),
                          f"{self.name} has a pending instance. .*CPU")
 

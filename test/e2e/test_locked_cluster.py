@@ -171,7 +171,7 @@ class LockedClusterTest(Attempts):
         for name in VICTIMS:
             self.aurora(f"job stop daemon/prod/{name}")
         for agent in self.agents:
-            self.aurora(f"agent drain {agent.address}")
+            self.aurora(f"agent drain --yes {agent.address}")
             self.restart_agent(agent, change)
             self.aurora(f"agent activate {agent.address}")
         for name in VICTIMS:

@@ -68,13 +68,13 @@ class Problems(CheckTest):
             job = {"job": "www/prod/web", "command": command, "instances": 2, "update": {"watch": "1s"}}
             self.aurora("job", "run", write(c.dir, "job.json", json.dumps(job)))
         self.aurora("job", "restart", "www/prod/web")
-        self.aurora("agent", "drain", c.tasks(statuses=["RUNNING"])[0]["assignedTask"]["slaveHost"])
+        self.aurora("agent", "drain", "--yes", c.tasks(statuses=["RUNNING"])[0]["assignedTask"]["slaveHost"])
         self.expect(status=0)
         self.assertNotIn("problem-began", c.scheduler.log)
 
     def test_drained_and_lost_agents_failing_backups_and_no_master(self):
         c = self.cluster(master_flags=["--agent-hostname=h%d"])
-        self.aurora("agent", "drain", "h1")
+        self.aurora("agent", "drain", "--yes", "h1")
         self.expect("no_usable_agent", status=2)
         self.check("--hosts=h1")
         self.aurora("agent", "activate", "h1")
@@ -92,7 +92,7 @@ class Problems(CheckTest):
 
         c.master.post("/control/agents/lose", {"agent": "S0", "how": "unreachable"})
         wait_until(lambda: c.scheduler.var("host_problem_agent_lost/h1"), DEADLINE_S)
-        self.aurora("agent", "drain", "h1")
+        self.aurora("agent", "drain", "--yes", "h1")
         self.expect("no_usable_agent", status=2)
         c.master.stop()
         self.expect("no_master", "no_usable_agent", status=2)

@@ -207,7 +207,7 @@ class StopsTest(TaskClientTest):
         sharing = json.dumps(job | {"command": f"touch up/started; {IDLE}", "storage": {"up": "up"}}).encode()
         assert_waits_for_the_mount("job", "run", "www/prod/web", "-", stdin=sharing)
         assert_waits_for_the_mount("job", "restart", "--watch-secs=1", "www/prod/web")
-        assert_waits_for_the_mount("agent", "drain", running()[0]["slaveHost"])
+        assert_waits_for_the_mount("agent", "drain", "--yes", running()[0]["slaveHost"])
 
 
 @extended

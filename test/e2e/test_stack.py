@@ -137,7 +137,7 @@ class Stack(unittest.TestCase):
     def drain_an_agent_of_the_app(self):
         hosts = {job: {task["slaveHost"] for task in self.running(job).values()} for job in ("app", "redis")}
         host = min(hosts["app"] - hosts["redis"])
-        self.aurora("agent", "drain", host)
+        self.aurora("agent", "drain", "--yes", host)
         wait_until(lambda: len(self.running("app")) == 2, DEADLINE_S, what="the app has its size")
         for job in ("app", "proxy"):
             self.assertNotIn(AGENTS[host], self.addresses(job))

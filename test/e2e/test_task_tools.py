@@ -295,7 +295,7 @@ class RunOnceTest(TaskClientTest):
         client = self.spawn("run", "www/test", "--keep", "sh", "-c", "echo began; exec sleep 999")
         self.assertEqual(client.stdout.readline(), b"began\n")
         host = self.c.tasks(environment="test")[0]["assignedTask"]["slaveHost"]
-        self.aurora("agent", "drain", host)
+        self.aurora("agent", "drain", "--yes", host)
         stdout, stderr = client.communicate(timeout=DEADLINE_S)
         self.assertEqual((client.returncode, stdout), (4, b""))
         self.assertRegex(stderr.decode(), f"Agent {host} was drained.* not started again")

@@ -28,7 +28,7 @@ class FaultsTest(TransferCase):
         Path(self.c.dir, "new.tar").write_bytes(archive(("new", self.imported)))
 
         self.wait(lambda: b"host2" in self.c.scheduler.get("/agents"), "both agents")
-        self.aurora("agent drain host2")
+        self.aurora("agent drain --yes host2")
         jobs = [service(WRITER, job=KEYS[name], stop="10m",
                         env={"HOLD": str(self.hold) * name.endswith("STOPPING")}) for name in NAMES]
         self.aurora("job run --detach", jobs)

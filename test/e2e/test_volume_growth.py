@@ -283,7 +283,7 @@ class WarningTest(GrowthCase):
         self.run_client("job run www-data/prod/dump", {"command": "true", "cron": NOT_DUE, "data": {"size": 1}})
         self.run_client("cron start --wait www-data/prod/dump")
 
-        for option in "--dry-run", "--detach":
+        for option in "--dry-run", "--yes --detach":
             lines = self.run_client(f"agent drain {option} {self.volumes()[0]['host']}").splitlines()
             for instance in "db.v1/0", "db.v1/1", "dump/0", "web/0":
                 self.assertEqual(["aurora volume move" in line for line in lines if instance in line],

@@ -175,7 +175,7 @@ class VolumesTest(VolumeCase):
         self.run_client("job run www-data/prod/tied", {"command": "exec sleep 999", "where": {"host": host}})
         pinned = self.c.rpc("getPinnedInstances", hosts=[host])["result"]["pinnedInstancesResult"]["instances"]
         self.assertEqual(sorted(p["job"]["name"] for p in pinned), ["db.v1", "tied"])
-        self.assertEqual(self.run_client(f"agent drain --detach {host}").count("its volume"), 1)
+        self.assertEqual(self.run_client(f"agent drain --yes --detach {host}").count("its volume"), 1)
         self.assertIn("cannot move", str(self.c.rpc("drainHosts", hosts={"hostNames": [host]})["details"]))
         reason = f"Waiting for its volume on {host}: Host drain"
         wait_until(lambda: reason in self.run_client("job status KEY"), 60, pause=0.3, what=reason)

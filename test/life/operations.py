@@ -157,13 +157,13 @@ class Team:
         return a
 
     def revert(self) -> Action:
-        return Action("revert", f"aurora app revert {self.shop.key('store')}", Kind.REVERT)
+        return Action("revert", f"aurora app revert --yes {self.shop.key('store')}", Kind.REVERT)
 
     def revert_to(self) -> Action:
         """To one of the two newest releases that have succeeded."""
         history = json.loads(self.server.type(f"aurora app history --json {self.shop.key('store')}"))
         number = self.rng.choice(sorted(r["number"] for r in history["releases"] if r["state"] == "SUCCEEDED")[-2:])
-        return Action(f"revert to release {number}", f"aurora app revert --to={number} {self.shop.key('store')}",
+        return Action(f"revert to release {number}", f"aurora app revert --yes --to={number} {self.shop.key('store')}",
                       Kind.REVERT, target=number)
 
     def dump(self) -> Action:

@@ -39,12 +39,12 @@ static enum status compare(const struct project *p, struct cluster *c, const str
     struct api_set_secret_args args = request_for(owner, secret);
     if (!args.bytes.p) return STATUS_OK;
 
-    struct api_response r;
-    enum status st = rpc_try_for_result(c, API_METHOD_SET_SECRET, &args, &r);
+    struct api_response *r;
+    enum status st = rpc_dry_run(c, API_METHOD_SET_SECRET, &args, &r);
     if (st) return fail(st, "The secret %s cannot be compared with its stored value.", secret->name.p);
 
     /* A scheduler that does not say is no evidence that the values are equal. */
-    const struct api_secrets_result *result = r.result ? r.result->secrets_result : NULL;
+    const struct api_secrets_result *result = r->result ? r->result->secrets_result : NULL;
     if (!result || !result->has_replaces_other_value || result->replaces_other_value)
         buf_addf(commands, "\n  %s", secret_command(p, secret).p);
     return STATUS_OK;

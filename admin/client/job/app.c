@@ -4,6 +4,7 @@
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -244,6 +245,8 @@ const struct verb app_history = {
 static const struct option abort_options[] = {
     GROUP(key_options),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, which is kept with the release"),
+    GROUP(consent_options),
+    GROUP(plan_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
@@ -253,8 +256,6 @@ static const struct option revert_options[] = {
     VALUE("to", 0, "RELEASE", parse_count, &o.revert.number,
           "default: the one before the newest, if that has succeeded"),
     FLAG("keep-data-jobs", 0, &o.revert.keep_data_jobs, "leave jobs with \"data\" on their present version"),
-    FLAG("yes", 'y', &o.revert.yes, "do not ask before a job with \"data\" gets an earlier image"),
-    FLAG("dry-run", 0, &o.revert.dry_run, "only list what would change"),
     GROUP(full_watch_options),
     GROUP(blocked_options),
     OPTIONS_END,
@@ -294,6 +295,11 @@ static enum status abort_release(void)
     struct api_abort_release_args args = { .application = &o.key.job, .message = str_c(o.message) };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_wait_ready(c);
+    if (!st && only_plans()) return status_of_call(plan_show(c, API_METHOD_ABORT_RELEASE, &args));
+
+    struct api_response *dry = NULL;
+    if (!st) st = rpc_dry_run(c, API_METHOD_ABORT_RELEASE, &args, &dry);
+    if (!st) st = consent_obtain(dry->plan, API_METHOD_ABORT_RELEASE, "The release goes on.");
     if (!st) st = release_call(c, API_METHOD_ABORT_RELEASE, &args, RPC_ONCE, &result);
     return st ? status_of_call(st) : release_follow(c, result, GOAL_ROLLBACK);
 }
@@ -301,7 +307,7 @@ static enum status abort_release(void)
 const struct verb app_abort = {
     .name = "abort",
     .summary = "Roll the release in progress back, and drop the one that waits",
-    .description = "A batch job that is running is stopped. A revert cannot be aborted.",
+    .description = "It asks before it kills a batch job that is running. A revert cannot be aborted.",
     .options = abort_options,
     .run = abort_release,
 };

@@ -3,6 +3,7 @@
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
@@ -72,6 +73,7 @@ static const struct option revert_options[] = {
     GROUP(job_options),
     OPTIONAL_ARGUMENT("VERSION", parse_count, &o.version, "default: the last other one that became available"),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
+    GROUP(consent_options),
     GROUP(blocked_options),
     GROUP(rollout_options),
     OPTIONS_END,
@@ -120,9 +122,8 @@ const struct verb job_revert = {
 };
 
 static const struct option scale_options[] = {
-    GROUP(job_options),
-    ARGUMENT("N", parse_int, &o.instances, "the number of instances"),
-    GROUP(rollout_options),
+    GROUP(job_options),  ARGUMENT("N", parse_int, &o.instances, "the number of instances"),
+    GROUP(plan_options), GROUP(rollout_options),
     OPTIONS_END,
 };
 
@@ -131,6 +132,12 @@ static enum status scale(void)
     enum status st = only_key_of_file(job_is_lasting, &o.key);
     if (st) return st;
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
+    if (only_plans()) {
+        struct cluster *c;
+        st = cluster_find(o.key.cluster, &c);
+        return st ? st : plan_show(c, API_METHOD_SCALE_JOB, &args);
+    }
+
     struct rollout rollout = { .key = &o.key, .stops_job = o.instances == 0, .is_scaling = true, .action = "SCALE" };
     return rollout_call(&rollout, API_METHOD_SCALE_JOB, &args);
 }

@@ -3,6 +3,7 @@
 #include "admin/client/job/outcome.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
@@ -312,47 +313,19 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     return st ? st : show_outcome(c, &result, goal);
 }
 
-/* Asks the user about each job with data whose image would go back. */
-static enum status confirm_data_jobs(struct cluster *c, struct api_revert_application_args *args)
+static enum status preview_revert(struct api_response *dry)
 {
-    const struct api_release_result *plan =
-        diagnosis_try_dry_run(c, API_METHOD_REVERT_APPLICATION, args, &client.arena).release_result;
-    if (!plan || !plan->release || !plan->n_data_jobs) return STATUS_OK;
-
-    /* The answer holds for this release, even if another one succeeds meanwhile. */
-    THRIFT_SET(args, number, plan->release->reverts_to);
-    for (uint32_t i = 0; i < plan->n_data_jobs; i++) {
-        struct str question = arena_strf(
-            &client.arena,
-            "%s has data, which its version in release %d may be unable to read. Take it back to that version?",
-            job_key_text(&plan->data_jobs[i], &client.arena).p, args->number);
-        if (!user_agrees(question.p))
-            return fail(STATUS_FAILED,
-                        "Nothing was changed. 'aurora app revert --keep-data-jobs' reverts only the other jobs.");
-    }
-    return STATUS_OK;
-}
-
-static enum status preview_revert(struct cluster *c, const struct api_revert_application_args *args)
-{
-    enum status st = rpc_try(c, API_METHOD_REVERT_APPLICATION, args);
+    const struct api_release_result *result;
+    enum status st = take_release(dry, &result);
     if (st) return st;
-    rpc_preview(c, API_METHOD_REVERT_APPLICATION, args);
-    const struct api_release_result *plan =
-        diagnosis_try_dry_run(c, API_METHOD_REVERT_APPLICATION, args, &client.arena).release_result;
-    if (!plan || !plan->release) return fail(STATUS_NETWORK, "The scheduler cannot do a dry run at the moment.");
+
+    rpc_print_warnings(dry);
     if (client.json) {
-        print_json(&api_release_result_desc, plan);
+        print_json(&api_release_result_desc, result);
         return STATUS_OK;
     }
-
-    const struct api_release *r = plan->release;
-    printf("Would revert to release %d.\n", r->reverts_to);
-    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
-        bool stays = j->action == API_RELEASE_ACTION_NONE || j->state == API_RELEASE_JOB_STATE_KEPT;
-        const char *change = j->action == API_RELEASE_ACTION_STOP ? "stop" : "change";
-        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : change);
-    }
+    printf("Would revert to release %d.\n", result->release->reverts_to);
+    plan_print(dry->plan);
     return STATUS_OK;
 }
 
@@ -366,11 +339,23 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
 
     struct cluster *c;
+    struct api_response *dry = NULL;
     const struct api_release_result *started;
     enum status st = cluster_find(application->cluster, &c);
     if (!st) st = rpc_wait_ready(c);
-    if (!st && options.dry_run) return preview_revert(c, &args);
-    if (!st && !options.yes && !options.keep_data_jobs && user_can_be_asked()) st = confirm_data_jobs(c, &args);
+    if (!st) st = rpc_dry_run(c, API_METHOD_REVERT_APPLICATION, &args, &dry);
+    if (st) return st;
+    if (only_plans()) return preview_revert(dry);
+
+    /* The answer holds for this release, even if another one succeeds meanwhile. */
+    const struct api_release_result *planned = dry->result ? dry->result->release_result : NULL;
+    if (planned && planned->release) THRIFT_SET(&args, number, planned->release->reverts_to);
+
+    bool has_data_jobs = planned && planned->n_data_jobs;
+    st = consent_obtain(dry->plan, API_METHOD_REVERT_APPLICATION,
+                        has_data_jobs
+                            ? "Nothing was changed. 'aurora app revert --keep-data-jobs' reverts only the other jobs."
+                            : "Nothing was changed.");
     if (!st) st = release_call(c, API_METHOD_REVERT_APPLICATION, &args, RPC_ONCE, &started);
     if (st) return st;
 

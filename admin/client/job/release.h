@@ -17,9 +17,9 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
 struct revert_options {
     int number; /* 0 lets the scheduler choose the release */
     const char *message;
-    bool keep_data_jobs, yes, dry_run;
+    bool keep_data_jobs;
 };
-/* `app revert`. At a terminal, it asks before a job with data gets an earlier image. */
+/* `app revert`. It follows the options of consent.h. */
 enum status release_revert(const struct job_key *application, struct revert_options options);
 
 /* NULL: none. */

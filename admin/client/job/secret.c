@@ -1,5 +1,6 @@
 /* aurora secret set, list, copy and delete */
 #include "admin/client/job/secret_value.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -84,6 +85,7 @@ static enum status set(void)
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
+    if (!st && only_plans()) return plan_show(c, API_METHOD_SET_SECRET, &args);
     if (!st) st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
 
@@ -101,6 +103,7 @@ static const struct option set_options[] = {
     VALUE("environment", 0, "ENV", parse_text, &o.environment,
           "only for the jobs of this environment, where it hides the role's secret of that name"),
     VALUE("file", 'f', "FILE", parse_text, &o.file, "read the value from this file"),
+    GROUP(plan_options),
     OPTIONS_END,
 };
 
@@ -336,6 +339,7 @@ static enum status delete_secret(void)
     enum status st = settle_environment(&secret_delete);
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
+    if (!st && only_plans()) return plan_show(c, API_METHOD_DELETE_SECRET, &args);
     if (!st) st = rpc_ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
 
@@ -351,6 +355,7 @@ static const struct option delete_options[] = {
              "the secret of one environment, or without ENV that of the whole role"),
     VALUE("environment", 0, "ENV", parse_text, &o.environment, "the secret that was set for this environment"),
     FLAG("force", 0, &o.force, "also if a job uses it"),
+    GROUP(plan_options),
     OPTIONS_END,
 };
 

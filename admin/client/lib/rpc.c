@@ -211,7 +211,7 @@ static void hold_warning(const char *text)
 
 /* Prints the warnings of a response and removes them from it. A subcommand may send one job in several calls, so only
  * the first response with warnings is shown. */
-static void take_warnings(struct api_response *r)
+void rpc_print_warnings(struct api_response *r)
 {
     size_t prefix = strlen(JOBSPEC_WARNING);
     uint32_t kept = 0;
@@ -225,6 +225,20 @@ static void take_warnings(struct api_response *r)
     if (!holds_warnings) rpc_print_held_warnings();
     warnings_shown |= kept < r->n_details;
     r->n_details = kept;
+}
+
+static struct {
+    enum api_method method;
+    const char *path; /* NULL: no call is bound to a plan */
+} bound;
+
+void rpc_bind_to_plan(enum api_method method, struct str consent)
+{
+    struct buf digest = { 0 };
+    for (uint32_t i = 0; i < consent.n; i++) buf_addf(&digest, "%%%02X", (unsigned char)consent.p[i]);
+    bound.method = method;
+    bound.path = arena_strf(&client.arena, "/api?consent=%s", buf_cstr(&digest)).p;
+    buf_release(&digest);
 }
 
 static bool may_write(const struct tmethod *m)
@@ -252,7 +266,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
     enum outcome o = AWAY;
     for (struct wait w = retries; !st && o != ANSWERED && wait_round(&w);) {
         struct http_exchange x = { .cluster = c,
-                                   .path = "/api",
+                                   .path = bound.path && bound.method == method ? bound.path : "/api",
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .is_once = repeat == RPC_ONCE,
@@ -273,7 +287,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
     buf_release(&body);
     if (!st && o != ANSWERED)
         st = fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
-    if (!st) take_warnings(*ret);
+    if (!st) rpc_print_warnings(*ret);
     return st;
 }
 
@@ -406,7 +420,7 @@ static enum status read_verdict(struct http_exchange *x, struct api_response *r)
 static enum status read_warnings(struct http_exchange *x, struct api_response *r)
 {
     if (!json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, r, &client.arena, 0, NULL))
-        take_warnings(r);
+        rpc_print_warnings(r);
     return STATUS_OK;
 }
 
@@ -425,7 +439,8 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
     struct http_exchange x = { .cluster = c,
                                .path = arena_strf(&client.arena, "/api/v1/%s?dryRun", m->name).p,
                                .body = { buf_cstr(&body), (uint32_t)body.len },
-                               .content_type = "application/json" };
+                               .content_type = "application/json",
+                               .has_secret = method == API_METHOD_SET_SECRET };
     http_run(&x);
     st = read_response(&x, ret);
     http_release(&x);
@@ -435,13 +450,13 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
 
 enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
 {
-    return rpc_try_for_result(c, method, args, &(struct api_response){ 0 });
+    return dry_run(c, method, args, read_verdict, &(struct api_response){ 0 });
 }
 
-enum status rpc_try_for_result(struct cluster *c, enum api_method method, const void *args, struct api_response *ret)
+enum status rpc_dry_run(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
 {
-    *ret = (struct api_response){ 0 };
-    return dry_run(c, method, args, read_verdict, ret);
+    *ret = ARENA_NEW(&client.arena, struct api_response);
+    return dry_run(c, method, args, read_verdict, *ret);
 }
 
 void rpc_preview(struct cluster *c, enum api_method method, const void *args)

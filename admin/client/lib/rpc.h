@@ -39,8 +39,12 @@ enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *ar
 /* Asks whether the scheduler would accept this call, for --dry-run. Nothing changes. If it would not, prints the reason
  * and returns STATUS_REFUSED. A Java scheduler cannot say, which counts as a yes. */
 enum status rpc_try(struct cluster *c, enum api_method method, const void *args);
-/* The same, with the response in client.arena. It may have no result. */
-enum status rpc_try_for_result(struct cluster *c, enum api_method method, const void *args, struct api_response *ret);
+/* The same with the response, which lives in client.arena and still has its warnings. Java Aurora's is empty. */
+enum status rpc_dry_run(struct cluster *c, enum api_method method, const void *args, struct api_response **ret);
+/* Prints the warnings of such a response, and removes them from it. */
+void rpc_print_warnings(struct api_response *r);
+/* The scheduler will reject later calls of the method unless their plan has this digest. */
+void rpc_bind_to_plan(enum api_method method, struct str consent);
 /* Only prints the warnings that the call would get. It is no error if the scheduler would reject it or
  * does not know it. */
 void rpc_preview(struct cluster *c, enum api_method method, const void *args);

@@ -56,9 +56,9 @@ static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, st
     return thrift_clone(&api_sla_drain_hosts_args_desc, &args, &client.arena);
 }
 
-void maintenance_preview_drain(struct cluster *c, struct hosts *hosts)
+enum status maintenance_plan_drain(struct cluster *c, struct hosts *hosts, struct api_response **ret)
 {
-    rpc_preview(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS));
+    return rpc_dry_run(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS), ret);
 }
 
 enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
@@ -95,37 +95,38 @@ enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group
     return st;
 }
 
-struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
+const struct api_pinned_instances_result *maintenance_find_pinned(struct cluster *c, const struct hosts *hosts)
 {
+    static const struct api_pinned_instances_result none;
     struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = hosts->n, .hosts = hosts->v };
     const struct api_pinned_instances_result *found =
         diagnosis_try(c, API_METHOD_GET_PINNED_INSTANCES, &args, &client.arena).pinned_instances_result;
-    uint32_t n_down = 0, n_placed = 0;
-    bool needs_consent = false;
     for (uint32_t i = 0; found && i < found->n_instances; i++) {
         const struct api_pinned_instance *p = &found->instances[i];
+        rpc_skip_warnings_about(
+            arena_strf(&client.arena, "%s/%d", job_key_text(p->job, &client.arena).p, p->instance).p);
+    }
+    return found ? found : &none;
+}
+
+void maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
+{
+    const struct api_pinned_instances_result *found = maintenance_find_pinned(c, hosts);
+    for (uint32_t i = 0; i < found->n_instances; i++) {
+        const struct api_pinned_instance *p = &found->instances[i];
         bool waits = p->blocks_drain && !goes_ahead_if_blocked();
-        n_down += !waits && !p->lacks_extra;
-        n_placed += p->lacks_extra;
-        needs_consent |= waits;
         const char *outcome = p->lacks_extra ? "and will be down while it moves" : "and will be down";
         const char *instance = arena_strf(&client.arena, "%s/%d", job_text(c->name, p->job), p->instance).p;
         const char *cure = "";
         if (!p->blocks_drain) cure = arena_strf(&client.arena, " 'aurora volume move %s' moves both.", instance).p;
         warn("%s cannot move from %s%s, %s: %s.%s", instance, one_line(p->host), p->lacks_extra ? " at full size" : "",
-             waits ? "so without your consent or --even-if-blocked the drain waits" : outcome, one_line(p->reason),
-             cure);
-        rpc_skip_warnings_about(
-            arena_strf(&client.arena, "%s/%d", job_key_text(p->job, &client.arena).p, p->instance).p);
+             waits ? "so without --even-if-blocked the drain waits" : outcome, one_line(p->reason), cure);
     }
-    for (uint32_t i = 0; found && i < found->n_warnings; i++) warn("%s/%s", c->name, one_line(found->warnings[i]));
-    for (uint32_t i = 0; found && i < found->n_notes; i++) say("%s/%s", c->name, one_line(found->notes[i]));
+    for (uint32_t i = 0; i < found->n_warnings; i++) warn("%s/%s", c->name, one_line(found->warnings[i]));
+    for (uint32_t i = 0; i < found->n_notes; i++) say("%s/%s", c->name, one_line(found->notes[i]));
 
     /* The response to each drain names the other volumes of its hosts. */
     rpc_resume_warnings(NULL);
-    if (!found) return (struct pinned_count){ 0 };
-    return (struct pinned_count){ found->n_instances, n_down, found->n_instances - n_placed, found->instances,
-                                  needs_consent };
 }
 
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)

@@ -1,5 +1,6 @@
 /* aurora agent drain and activate */
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
@@ -19,7 +20,7 @@ enum { POLL_MS = 1000 };
 static struct {
     struct texts hosts;
     const char *cluster;
-    bool detach, dry_run, yes;
+    bool detach;
 } o = { .cluster = DEFAULT_CLUSTER };
 
 static const struct option options[] = {
@@ -51,11 +52,7 @@ static enum status find_hosts(struct cluster **ret_cluster, struct hosts *ret)
 /* ---- drain ---- */
 
 static const struct option drain_options[] = {
-    GROUP(options),
-    FLAG("dry-run", 0, &o.dry_run, "only print what would move, and what cannot"),
-    FLAG("yes", 'y', &o.yes, "stop the instances that cannot move, without asking"),
-    GROUP(blocked_options),
-    OPTIONS_END,
+    GROUP(options), GROUP(plan_options), GROUP(consent_options), GROUP(blocked_options), OPTIONS_END,
 };
 
 static enum status wait_until_drained(struct cluster *c, struct hosts *hosts)
@@ -123,18 +120,11 @@ static void print_result(const struct hosts *hosts, const char *state, const cha
     print_buf(&out);
 }
 
-/* The pinned instances have had a warning each. */
-static void name_other_tasks(const struct cluster *c, const struct tasks *tasks, struct pinned_count pinned)
+static uint32_t count_staying_down(const struct api_pinned_instances_result *pinned)
 {
-    for (uint32_t i = 0; i < tasks->n; i++) {
-        const struct api_assigned_task *t = tasks->v[i].assigned_task;
-        bool is_pinned = false;
-        for (uint32_t k = 0; k < pinned.all && !is_pinned; k++)
-            is_pinned =
-                pinned.instances[k].instance == t->instance_id && job_key_eq(pinned.instances[k].job, t->task->job);
-        if (!is_pinned)
-            say("%s/%d would leave %s.", job_text(c->name, t->task->job), t->instance_id, one_line(t->slave_host));
-    }
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < pinned->n_instances; i++) n += !pinned->instances[i].lacks_extra;
+    return n;
 }
 
 static enum status drain(void)
@@ -146,39 +136,36 @@ static enum status drain(void)
     enum status st = find_hosts(&c, &hosts);
     if (!st) st = maintenance_find_tasks(c, &hosts, &client.arena, &moving);
     if (st) return st;
-    struct pinned_count pinned = maintenance_warn_pinned(c, &hosts);
-    if (o.dry_run) {
-        maintenance_preview_drain(c, &hosts);
-        name_other_tasks(c, &moving, pinned);
+
+    struct api_response *dry;
+    uint32_t n_down = count_staying_down(maintenance_find_pinned(c, &hosts));
+    st = maintenance_plan_drain(c, &hosts, &dry);
+    if (st) return st;
+    if (!dry->plan) maintenance_warn_pinned(c, &hosts);
+    rpc_print_warnings(dry);
+    if (only_plans()) {
+        if (!client.json) plan_print(dry->plan);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
-        print_result(&hosts, "UNCHANGED", words, o.yes ? pinned.down_with_consent : pinned.down);
+        print_result(&hosts, "UNCHANGED", words, n_down);
         return STATUS_OK;
     }
 
-    /* A user who agrees to stop the instances that cannot move does not want to wait for them. One with data stops in
-     * any case, so it is no reason to give up the protection of the others. */
-    if (pinned.all && (o.yes || user_can_be_asked())) {
-        if (pinned.needs_consent)
-            warn("with your consent, every task stops even if its replacement cannot start, as with --even-if-blocked");
-        if (!o.yes) maintenance_preview_drain(c, &hosts);
-        if (!o.yes && !user_agrees("Drain anyway?")) return fail(STATUS_FAILED, "Nothing was drained.");
-        if (pinned.needs_consent) go_ahead_if_blocked();
-        pinned.down = pinned.down_with_consent;
-    }
+    st = consent_obtain(dry->plan, API_METHOD_SLA_DRAIN_HOSTS, "Nothing was drained.");
+    if (st) return st;
 
     st = maintenance_sla_drain(c, &hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS, &statuses);
     if (!st && !o.detach) st = wait_until_drained(c, &hosts);
     if (!st && !o.detach) warn_of_unplaced(c, &moving);
-    if (!st)
-        print_result(&hosts, o.detach ? "DRAINING" : "DRAINED", o.detach ? "is draining" : "is drained", pinned.down);
+    if (!st) print_result(&hosts, o.detach ? "DRAINING" : "DRAINED", o.detach ? "is draining" : "is drained", n_down);
     return st;
 }
 
 const struct verb agent_drain = {
     .name = "drain",
     .summary = "Move all tasks off agents, and wait until they are empty",
-    .description = "It first warns of instances that no other agent can run. Services move as their availability "
+    .description = "It asks before it stops an instance that no other agent can run, or kills a batch job. Services "
+                   "move as their availability "
                    "settings allow. The exit status is 6 for an unknown host.",
     .options = drain_options,
     .run = drain,

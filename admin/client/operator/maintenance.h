@@ -18,21 +18,17 @@ enum status maintenance_change(struct cluster *c, enum api_method method, struct
 /* Calls slaDrainHosts with a default policy. */
 enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
                                   struct host_statuses *ret);
-/* Prints the warnings that such a drain would get. */
-void maintenance_preview_drain(struct cluster *c, struct hosts *hosts);
+/* Makes a dry run of such a drain, with the defaults of `aurora agent drain`. */
+enum status maintenance_plan_drain(struct cluster *c, struct hosts *hosts, struct api_response **ret);
 /* For jobs without an SLA policy. */
 #define DEFAULT_DRAIN_SLA ((struct sla){ 95, INT64_C(30) * 60 })
 /* The active tasks on these hosts. */
 enum status maintenance_find_tasks(struct cluster *c, const struct hosts *group, struct arena *a, struct tasks *ret);
 enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group, uint32_t *ret);
-struct pinned_count {
-    uint32_t all, down;                          /* the drain waits for the rest */
-    uint32_t down_with_consent;                  /* the rest lack only an extra instance */
-    const struct api_pinned_instance *instances; /* all */
-    bool needs_consent;                          /* the drain would wait for one of them */
-};
-/* Warns of the instances that no other host can run. Java Aurora reports none. */
-struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
+/* The instances that no other host can run; Java Aurora reports none. Later warnings about them are not printed. */
+const struct api_pinned_instances_result *maintenance_find_pinned(struct cluster *c, const struct hosts *hosts);
+/* Warns of these instances, for a drain without a plan. */
+void maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
 /* NULL if the host is unknown. */
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);
 /* Prints why drains are blocked to standard error, except for reasons that are in `before`, which may be NULL. */

@@ -1,0 +1,68 @@
+#include "admin/client/lib/consent.h"
+
+#include "admin/client/lib/output.h"
+
+#include <stdio.h>
+
+static bool agrees_in_advance, is_dry_run;
+
+const struct option consent_options[] = {
+    FLAG("yes", 'y', &agrees_in_advance, "agree to the harms that the plan lists, without being asked"),
+    OPTIONS_END,
+};
+
+const struct option plan_options[] = {
+    FLAG("dry-run", 0, &is_dry_run, "only print the plan"),
+    OPTIONS_END,
+};
+
+bool only_plans(void)
+{
+    return is_dry_run;
+}
+
+void plan_print(const struct api_plan *plan)
+{
+    if (client.json) {
+        print_json(&api_plan_desc, plan ? plan : &(struct api_plan){ 0 });
+        return;
+    }
+    if (!plan) {
+        say("The scheduler has no plan to show.");
+        return;
+    }
+    for (const struct api_plan_step *step = plan->steps; step < plan->steps + plan->n_steps; step++)
+        printf("%s%s\n", step->kind == API_PLAN_STEP_KIND_HARM ? "Needs consent: " : "", one_line(step->text));
+    if (plan->omitted) printf("%s not shown.\n", plural(plan->omitted, "further step"));
+}
+
+enum status plan_show(struct cluster *c, enum api_method method, const void *args)
+{
+    struct api_response *r;
+    enum status st = rpc_dry_run(c, method, args, &r);
+    if (st) return st;
+    rpc_print_warnings(r);
+    plan_print(r->plan);
+    return STATUS_OK;
+}
+
+enum status consent_obtain(const struct api_plan *plan, enum api_method method, const char *refusal)
+{
+    /* A scheduler without plans names no harm. */
+    if (!plan) return STATUS_OK;
+
+    uint32_t n_harms = 0;
+    for (const struct api_plan_step *step = plan->steps; step < plan->steps + plan->n_steps; step++) {
+        bool is_harm = step->kind == API_PLAN_STEP_KIND_HARM;
+        if (is_harm || step->kind == API_PLAN_STEP_KIND_STOP || step->kind == API_PLAN_STEP_KIND_WAIT)
+            say("%s", one_line(step->text));
+        n_harms += is_harm;
+    }
+
+    if (n_harms && !agrees_in_advance) {
+        if (!user_can_be_asked()) return fail(STATUS_FAILED, "%s Without a terminal, --yes agrees to this.", refusal);
+        if (!user_agrees("Go ahead?")) return fail(STATUS_FAILED, "%s", refusal);
+    }
+    rpc_bind_to_plan(method, plan->consent);
+    return STATUS_OK;
+}

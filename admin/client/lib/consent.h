@@ -1,0 +1,23 @@
+/* Shows the scheduler's plan of a call, and asks for the user's consent to its harms. The client computes none of it. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_CONSENT_H
+#define AURORA_ADMIN_CLIENT_LIB_CONSENT_H
+
+#include "admin/client/lib/options.h"
+#include "admin/client/lib/rpc.h"
+
+/* --yes */
+extern const struct option consent_options[];
+/* --dry-run */
+extern const struct option plan_options[];
+
+bool only_plans(void);
+/* Prints each step on a line, or with --json the plan. `plan` is NULL if the scheduler has made none. */
+void plan_print(const struct api_plan *plan);
+/* For --dry-run: makes the dry run, and prints its warnings and its plan. */
+enum status plan_show(struct cluster *c, enum api_method method, const void *args);
+
+/* Lists what the plan harms, stops or waits for, and asks unless there is no harm or --yes is given. Without a terminal, the answer is no.
+ * After a yes, the next call of the method is bound to this plan. `refusal` is the message after a no. */
+enum status consent_obtain(const struct api_plan *plan, enum api_method method, const char *refusal);
+
+#endif
