@@ -32,7 +32,7 @@ static struct resizing resizing_of(struct sched *s, struct task_list present, in
     return r;
 }
 
-static void plan_resizing(struct command *c, struct plan *plan, struct task_list present, int32_t count)
+static void plan_resizing(struct command *c, struct call_plan *plan, struct task_list present, int32_t count)
 {
     /* The command will reject a larger number, which must not cost memory here. */
     if (!plan_is_needed(plan) || !job_size_ok(c, count ? count : 1)) return;
@@ -158,7 +158,7 @@ void cmd_scale_job(struct command *c)
     bool is_cron = r->kind == API_JOB_KIND_CRON;
     int32_t before = is_cron ? r->instances : (int32_t)present.n;
     bool has_gaps = !is_cron && present.n && present.v[present.n - 1]->instance_id >= before;
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     if (args->instances == before && !has_gaps) {
         plan_note(c, &plan, API_PLAN_STEP_KIND_KEEP,
                   arena_strf(c->a, "The job already has %s.", command_count(c, (uint32_t)before, "instance")));

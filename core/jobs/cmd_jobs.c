@@ -285,7 +285,7 @@ void job_kill_instances(struct command *c, const struct api_job_key *key, const 
 
 static bool kill_has_consent(struct command *c, const struct api_kill_tasks_args *args)
 {
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     if (!plan_is_needed(&plan)) return true;
     if (!command_ready(c)) return false;
 
@@ -380,7 +380,7 @@ void cmd_restart_shards(struct command *c)
         return;
     }
 
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     plan_add_tasks(&plan, API_PLAN_STEP_KIND_STOP, "stops", l);
     plan_add(&plan, API_PLAN_STEP_KIND_START, "All stop now, and start again as soon as there is capacity.");
     if (!plan_settle(c, &plan)) return;

@@ -268,7 +268,7 @@ void cmd_sla_drain_hosts(struct command *c)
     if (drain_goes_ahead(c, args)) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
 
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     if (args->hosts && plan_is_needed(&plan)) {
         drain_preview(c, args->hosts, &request, drain_as_planned);
         return;

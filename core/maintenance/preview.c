@@ -32,7 +32,7 @@ struct preview {
     struct api_pinned_instances_result result;
 
     /* Only for slaDrainHosts. */
-    struct plan steps;
+    struct call_plan steps;
     struct api_host_maintenance_request *request;
     drain_continuation *go_on;
     struct api_hosts *hosts;

@@ -39,7 +39,7 @@ static bool has_same_program(const struct api_task_config *a, const struct api_t
     return thrift_compare(&api_task_config_desc, &x, &y) == 0;
 }
 
-bool plan_data_job(struct command *c, struct plan *plan, const struct api_task_config *restored, int32_t release,
+bool plan_data_job(struct command *c, struct call_plan *plan, const struct api_task_config *restored, int32_t release,
                    bool gets_other_image)
 {
     const struct api_job_key *job = restored->job;
@@ -66,7 +66,7 @@ void plan_list_changed_jobs(struct api_release_result *result, const struct api_
 }
 
 /* The release looks again when it begins, and then also in -secrets_dir. */
-static void plan_missing_secrets(struct sched *s, struct plan *plan, const struct api_task_config *task)
+static void plan_missing_secrets(struct sched *s, struct call_plan *plan, const struct api_task_config *task)
 {
     const struct api_job_key *job = task->job;
     struct secret_list named = launch_plan_make(task, &s->step.scratch)->secrets;
@@ -79,7 +79,7 @@ static void plan_missing_secrets(struct sched *s, struct plan *plan, const struc
     }
 }
 
-static void plan_job(struct command *c, struct plan *plan, const struct release_outlook *o, uint32_t at)
+static void plan_job(struct command *c, struct call_plan *plan, const struct release_outlook *o, uint32_t at)
 {
     const struct api_release_job *j = &o->draft->jobs[at];
     const char *name = job_key_text(j->key, c->a).p;
@@ -116,7 +116,7 @@ void force_notes_add(struct force_notes *notes, const struct api_job_key *job, b
             arena_strf(a, "%s %s. 'aurora job run --force' makes a release anyway.", job_key_text(job, a).p, why_stale);
 }
 
-void plan_force(struct command *c, struct plan *plan, const struct force_notes *notes)
+void plan_force(struct command *c, struct call_plan *plan, const struct force_notes *notes)
 {
     if (!notes->restarted.p) return;
     plan_note(c, plan, API_PLAN_STEP_KIND_CHANGE,
@@ -126,7 +126,7 @@ void plan_force(struct command *c, struct plan *plan, const struct force_notes *
 
 /* ---------------- work in progress ---------------- */
 
-static void plan_killed_run(struct sched *s, struct plan *plan, const struct api_release_job *j)
+static void plan_killed_run(struct sched *s, struct call_plan *plan, const struct api_release_job *j)
 {
     /* A run that is still waiting for an agent has done no work. */
     const struct job *job = store_job(s->store, j->key);
@@ -137,7 +137,7 @@ static void plan_killed_run(struct sched *s, struct plan *plan, const struct api
              STR_ARG(job->text));
 }
 
-static void plan_active_release(struct command *c, struct plan *plan, const struct release_outlook *o)
+static void plan_active_release(struct command *c, struct call_plan *plan, const struct release_outlook *o)
 {
     const struct api_release *active = o->active;
     if (!o->draft->reverts_to) {
@@ -152,7 +152,7 @@ static void plan_active_release(struct command *c, struct plan *plan, const stru
         if (j->action == API_RELEASE_ACTION_RUN) plan_killed_run(c->s, plan, j);
 }
 
-static void plan_lock(struct command *c, struct plan *plan, const struct release_outlook *o)
+static void plan_lock(struct command *c, struct call_plan *plan, const struct release_outlook *o)
 {
     const struct api_release *draft = o->draft;
     struct lock_claim claim = { .rank = draft->reverts_to ? LOCK_RECOVERY : LOCK_PLANNED,
@@ -170,7 +170,7 @@ static void plan_lock(struct command *c, struct plan *plan, const struct release
         plan_note(c, plan, API_PLAN_STEP_KIND_WAIT, arena_strf(c->a, "The %s waits for the end of %s.", noun, work));
 }
 
-void plan_release(struct command *c, struct plan *plan, const struct release_outlook *o)
+void plan_release(struct command *c, struct call_plan *plan, const struct release_outlook *o)
 {
     for (uint32_t i = 0; plan_is_needed(plan) && i < o->draft->n_jobs; i++) plan_job(c, plan, o, i);
     if (o->active) plan_active_release(c, plan, o);
@@ -185,7 +185,7 @@ void plan_release(struct command *c, struct plan *plan, const struct release_out
 
 /* ---------------- aborts ---------------- */
 
-void plan_rollback_of_job(struct sched *s, struct plan *plan, const struct api_release_job *j, const char *why_kept)
+void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j, const char *why_kept)
 {
     if (j->action == API_RELEASE_ACTION_RUN) {
         plan_killed_run(s, plan, j);

@@ -24,7 +24,7 @@ struct admission {
     struct api_release_request *request; /* each job is replaced by its validated form */
     struct str user;
     int64_t digest;
-    struct plan plan;
+    struct call_plan plan;
     bool lists_jobs, deploys_whole_role;
     int32_t compared;         /* the application's release when the call began */
     struct api_release found; /* the jobs that have been checked */

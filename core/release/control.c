@@ -8,7 +8,7 @@
 #include "core/record/images.h"
 #include "core/update/engine.h"
 
-bool release_has_consent(struct command *c, struct plan *plan, struct api_release draft,
+bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
                          const struct api_release_request *request)
 {
     const struct execution *x = execution_find(c->s, draft.application);
@@ -33,7 +33,7 @@ static struct str abort_reason(struct command *c)
 
 static bool abort_has_consent(struct command *c, const struct api_stored_application *app, int32_t number)
 {
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     if (app->queued && (!((const struct api_abort_release_args *)c->args)->number || number == app->queued))
         plan_add(&plan, API_PLAN_STEP_KIND_END, "This drops release %d, which has not begun.", app->queued);
     else if (app->queued)
@@ -188,7 +188,7 @@ static void record_present_version(struct command *c, struct api_release_job *j,
 }
 
 /* Marks the jobs with data that stay, and warns of the others. ret->dataJobs gets those whose program changes. */
-static void settle_data_jobs(struct command *c, struct plan *plan, struct api_release *r,
+static void settle_data_jobs(struct command *c, struct call_plan *plan, struct api_release *r,
                              struct api_release_request *request, struct api_release_result *ret)
 {
     const struct api_revert_application_args *args = c->args;
@@ -275,7 +275,7 @@ void cmd_revert_application(struct command *c)
     struct api_release_request request = revert_request(c, app, wanted);
     struct api_stored_release *draft = draft_revert(c, app, target, &request);
     struct api_release_result preview = { 0 };
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     settle_data_jobs(c, &plan, draft->info, &request, &preview);
     for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++) {
         const struct api_task_config *restored = request_job(&request, j->key)->description->task_config;

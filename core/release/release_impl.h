@@ -213,8 +213,8 @@ static inline bool execution_goes_back(const struct execution *x)
 }
 
 /* control.c: adds the steps of a draft, and settles the plan (core/sched/plan.h). */
-struct plan;
-bool release_has_consent(struct command *c, struct plan *plan, struct api_release draft,
+struct call_plan;
+bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
                          const struct api_release_request *request);
 
 /* ---------------- turns.c ---------------- */

@@ -124,7 +124,7 @@ static bool restart_has_consent(struct command *c, const struct api_restart_job_
 {
     /* A feature that restarts a job has no caller to ask. */
     if (!c->ev) return true;
-    struct plan plan = plan_begin(c, c->a);
+    struct call_plan plan = plan_begin(c, c->a);
     if (!plan_is_needed(&plan)) return true;
 
     struct task_list active = job_active_tasks(c->s, args->job, args->instances, args->n_instances);

@@ -5,10 +5,10 @@
 
 #include <assert.h>
 
-struct plan plan_begin(const struct command *c, struct arena *a)
+struct call_plan plan_begin(const struct command *c, struct arena *a)
 {
     assert(c->ev);
-    return (struct plan){ .arena = a, .is_shown = c->is_dry, .consent = arena_str(a, c->ev->command.options.consent) };
+    return (struct call_plan){ .arena = a, .is_shown = c->is_dry, .consent = arena_str(a, c->ev->command.options.consent) };
 }
 
 static bool needs_consent(enum api_plan_step_kind kind)
@@ -16,7 +16,7 @@ static bool needs_consent(enum api_plan_step_kind kind)
     return kind == API_PLAN_STEP_KIND_HARM || kind == API_PLAN_STEP_KIND_STOP || kind == API_PLAN_STEP_KIND_END;
 }
 
-static void add_step(struct plan *p, enum api_plan_step_kind kind, struct str text)
+static void add_step(struct call_plan *p, enum api_plan_step_kind kind, struct str text)
 {
     /* A sum does not depend on the order of the steps. */
     if (needs_consent(kind)) p->digest += hash_bytes(text.p, text.n, kind);
@@ -37,7 +37,7 @@ static void add_step(struct plan *p, enum api_plan_step_kind kind, struct str te
         (struct api_plan_step){ .has_kind = true, .kind = kind, .text = arena_str(p->arena, text) };
 }
 
-void plan_add(struct plan *p, enum api_plan_step_kind kind, const char *fmt, ...)
+void plan_add(struct call_plan *p, enum api_plan_step_kind kind, const char *fmt, ...)
 {
     if (!plan_is_needed(p)) return;
 
@@ -50,13 +50,13 @@ void plan_add(struct plan *p, enum api_plan_step_kind kind, const char *fmt, ...
     buf_release(&text);
 }
 
-void plan_note(struct command *c, struct plan *p, enum api_plan_step_kind kind, struct str text)
+void plan_note(struct command *c, struct call_plan *p, enum api_plan_step_kind kind, struct str text)
 {
     command_note(c, text.p);
     plan_add(p, kind, "%s", text.p);
 }
 
-const char *plan_instances(struct plan *p, const int32_t *ids, uint32_t n)
+const char *plan_instances(struct call_plan *p, const int32_t *ids, uint32_t n)
 {
     enum { MAX_BYTES = 200 };
     assert(n > 0);
@@ -77,7 +77,7 @@ const char *plan_instances(struct plan *p, const int32_t *ids, uint32_t n)
     return text;
 }
 
-void plan_add_tasks(struct plan *p, enum api_plan_step_kind kind, const char *verb, struct task_list tasks)
+void plan_add_tasks(struct call_plan *p, enum api_plan_step_kind kind, const char *verb, struct task_list tasks)
 {
     if (!tasks.n || !plan_is_needed(p)) return;
 
@@ -88,7 +88,7 @@ void plan_add_tasks(struct plan *p, enum api_plan_step_kind kind, const char *ve
     plan_add(p, kind, "This %s %s.", verb, plan_instances(p, ids, n));
 }
 
-bool plan_settle(struct command *c, const struct plan *p)
+bool plan_settle(struct command *c, const struct call_plan *p)
 {
     if (!plan_is_needed(p)) return true;
 

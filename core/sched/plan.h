@@ -11,7 +11,7 @@
 
 enum { PLAN_STEPS = 1000 }; /* that are shown; harms have as many again */
 
-struct plan {
+struct call_plan {
     struct arena *arena;
     bool is_shown;      /* in the response, in place of any change */
     struct str consent; /* of the call; unset: it has none */
@@ -21,24 +21,24 @@ struct plan {
 };
 
 /* An empty plan for the command. `a` must last until plan_settle(). */
-struct plan plan_begin(const struct command *c, struct arena *a);
+struct call_plan plan_begin(const struct command *c, struct arena *a);
 
 /* Whether anybody will look at the steps. If not, plan_add() does nothing. */
-static inline bool plan_is_needed(const struct plan *p)
+static inline bool plan_is_needed(const struct call_plan *p)
 {
     return p->is_shown || p->consent.p;
 }
 
-void plan_add(struct plan *p, enum api_plan_step_kind kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void plan_add(struct call_plan *p, enum api_plan_step_kind kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Adds a step that is also a message of the response, for callers who have asked for no plan. */
-void plan_note(struct command *c, struct plan *p, enum api_plan_step_kind kind, struct str text);
+void plan_note(struct command *c, struct call_plan *p, enum api_plan_step_kind kind, struct str text);
 /* "instance 3" or "4 instances (0-2, 7)", for ascending ids. */
-const char *plan_instances(struct plan *p, const int32_t *ids, uint32_t n);
+const char *plan_instances(struct call_plan *p, const int32_t *ids, uint32_t n);
 /* Adds "This VERB INSTANCES." for the tasks, which are sorted by instance, unless there are none. */
-void plan_add_tasks(struct plan *p, enum api_plan_step_kind kind, const char *verb, struct task_list tasks);
+void plan_add_tasks(struct call_plan *p, enum api_plan_step_kind kind, const char *verb, struct task_list tasks);
 
 /* Follows the last step. A dry run gets the plan into its response. Returns false, with an error in the response, if the
  * call's consent is for another plan. */
-bool plan_settle(struct command *c, const struct plan *p);
+bool plan_settle(struct command *c, const struct call_plan *p);
 
 #endif

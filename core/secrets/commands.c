@@ -116,7 +116,7 @@ static void respond_with_comparison(struct command *c, const struct secret_input
 /* A change that first looks for the users of its secret. */
 struct change {
     struct secret_search search; /* first member */
-    struct plan plan;
+    struct call_plan plan;
     bool is_forced;
 };
 
@@ -127,10 +127,10 @@ static void finish_preview(struct command *c, struct batched_read *read)
     (void)plan_settle(c, &x->plan);
 }
 
-static struct plan plan_setting(struct command *c, const struct api_stored_secret *old, const char *name,
+static struct call_plan plan_setting(struct command *c, const struct api_stored_secret *old, const char *name,
                                 struct arena *a)
 {
-    struct plan plan = plan_begin(c, a);
+    struct call_plan plan = plan_begin(c, a);
     if (old)
         plan_add(&plan, API_PLAN_STEP_KIND_STOP, "This replaces the present value of %s.", name);
     else
@@ -171,7 +171,7 @@ void cmd_set_secret(struct command *c)
     }
 
     /* The users of the secret add no step that a consent covers, so the call does not look for them. */
-    struct plan plan = plan_setting(c, old, text, c->a);
+    struct call_plan plan = plan_setting(c, old, text, c->a);
     if (!plan_settle(c, &plan)) return;
 
     store_value(c, (struct api_stored_secret){ .role = args->role,

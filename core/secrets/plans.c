@@ -15,7 +15,7 @@ const char *secret_users_text(struct command *c, const struct api_secret_summary
         .p;
 }
 
-void plan_new_value(struct command *c, struct plan *plan, const struct secret_search *found)
+void plan_new_value(struct command *c, struct call_plan *plan, const struct secret_search *found)
 {
     if (!found->n_secrets || !found->secrets->n_jobs) return;
 
@@ -28,13 +28,13 @@ void plan_new_value(struct command *c, struct plan *plan, const struct secret_se
         plan_add(plan, API_PLAN_STEP_KIND_KEEP, "Running tasks keep the old value until they restart.");
 }
 
-static void plan_consequence(struct command *c, struct plan *plan, struct str text)
+static void plan_consequence(struct command *c, struct call_plan *plan, struct str text)
 {
     command_warn(c, text);
     plan_add(plan, API_PLAN_STEP_KIND_STOP, "Then %s.", text.p);
 }
 
-void plan_deletion(struct command *c, struct plan *plan, const struct secret_search *found)
+void plan_deletion(struct command *c, struct call_plan *plan, const struct secret_search *found)
 {
     assert(found->n_secrets == 1);
     const struct api_secret_summary *secret = found->secrets;
