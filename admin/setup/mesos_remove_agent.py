@@ -71,6 +71,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--to", metavar="HOST", help="the agent that gets its data (default: those with room)")
     parser.add_argument("--even-if-blocked", action="store_true",
                         help="stop instances that fit on no other agent, and do not wait until moved ones work")
+    parser.add_argument("--yes", action="store_true", help="agree to the harms that the drain lists, without being asked")
     parser.add_argument("--dead", action="store_true", help="the machine is gone for good; do not contact it")
 
 
@@ -352,13 +353,14 @@ def task_problems(r: Removal, move: Move | None) -> Iterator[str]:
 
 
 def drain(r: Removal) -> None:
-    """The client writes to the terminal, since it says what the drain waits for."""
+    """The client gets the terminal: it lists the harms, asks for consent, and says what the drain waits for."""
     words = ["--even-if-blocked"] if r.options.even_if_blocked or r.options.dead else []
-    words.append("--yes")  # the removal has made its own checks, and the client has no terminal to ask at
+    if r.options.yes or r.options.dead:  # --dead states that the tasks there are gone
+        words.append("--yes")
     if r.options.dead:
         words.append("--detach")
     command = r.cluster.here.command_line(tuple(bash(client.AS_OPERATOR, "aurora", "agent", "drain", *words, r.name)))
-    if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
+    if subprocess.run(command, check=False).returncode:
         raise Failure("the drain has not completed. Run this command again.")
 
 
