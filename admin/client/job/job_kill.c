@@ -2,6 +2,7 @@
 #include "admin/client/job/each_job.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -146,9 +147,14 @@ static enum status kill_selected(struct cluster *c)
     bool is_indivisible = task_is_per_agent(active.v[0].assigned_task->task);
     if (o.dry_run || (is_indivisible && o.key.has_instances)) {
         struct api_kill_tasks_args args = request(is_indivisible ? &o.key : &k);
-        st = rpc_try(c, API_METHOD_KILL_TASKS, &args);
-        if (!st && o.dry_run) print_instances_plan("kill", &k);
-        if (st || o.dry_run) return st;
+        struct api_response *dry;
+        st = rpc_dry_run(c, API_METHOD_KILL_TASKS, &args, &dry);
+        if (st) return st;
+        if (o.dry_run) {
+            print_instances_plan("kill", &k);
+            plan_print_steps(dry->plan);
+            return STATUS_OK;
+        }
     }
     return o.no_batching || is_indivisible ? kill_at_once(c) : kill_in_batches(c, &k);
 }

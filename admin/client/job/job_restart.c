@@ -4,6 +4,7 @@
 #include "admin/client/job/rolling_restart.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/consent.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
@@ -383,8 +384,9 @@ static enum status print_plan(struct cluster *c, const struct queue *q)
                                             .n_instances = k.n_instances,
                                             .instances = k.instances,
                                             .settings = &settings };
-    rpc_preview(c, API_METHOD_RESTART_JOB, &rolling);
+    const struct api_plan *plan = rpc_preview(c, API_METHOD_RESTART_JOB, &rolling);
     print_instances_plan("restart", &k);
+    plan_print_steps(plan);
     return STATUS_OK;
 }
 

@@ -313,6 +313,16 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     return st ? st : show_outcome(c, &result, goal);
 }
 
+/* For a scheduler that makes no plans. */
+static void print_reverted_jobs(const struct api_release *r)
+{
+    for (const struct api_release_job *j = r->jobs; j < r->jobs + r->n_jobs; j++) {
+        bool stays = j->action == API_RELEASE_ACTION_NONE || j->state == API_RELEASE_JOB_STATE_KEPT;
+        const char *change = j->action == API_RELEASE_ACTION_STOP ? "stop" : "change";
+        printf("%s would %s.\n", job_key_text(j->key, &client.arena).p, stays ? "stay as it is" : change);
+    }
+}
+
 static enum status preview_revert(struct api_response *dry)
 {
     const struct api_release_result *result;
@@ -325,7 +335,8 @@ static enum status preview_revert(struct api_response *dry)
         return STATUS_OK;
     }
     printf("Would revert to release %d.\n", result->release->reverts_to);
-    plan_print(dry->plan);
+    plan_print_steps(dry->plan);
+    if (!dry->plan) print_reverted_jobs(result->release);
     return STATUS_OK;
 }
 
@@ -351,6 +362,7 @@ enum status release_revert(const struct job_key *application, struct revert_opti
     const struct api_release_result *planned = dry->result ? dry->result->release_result : NULL;
     if (planned && planned->release) THRIFT_SET(&args, number, planned->release->reverts_to);
 
+    rpc_print_warnings(dry);
     bool has_data_jobs = planned && planned->n_data_jobs;
     st = consent_obtain(dry->plan, API_METHOD_REVERT_APPLICATION,
                         has_data_jobs

@@ -21,16 +21,9 @@ bool only_plans(void)
     return is_dry_run;
 }
 
-void plan_print(const struct api_plan *plan)
+void plan_print_steps(const struct api_plan *plan)
 {
-    if (client.json) {
-        print_json(&api_plan_desc, plan ? plan : &(struct api_plan){ 0 });
-        return;
-    }
-    if (!plan) {
-        say("The scheduler has no plan to show.");
-        return;
-    }
+    if (!plan || client.json) return;
     for (const struct api_plan_step *step = plan->steps; step < plan->steps + plan->n_steps; step++)
         printf("%s%s\n", step->kind == API_PLAN_STEP_KIND_HARM ? "Needs consent: " : "", one_line(step->text));
     if (plan->omitted) printf("%s not shown.\n", plural(plan->omitted, "further step"));
@@ -42,14 +35,26 @@ enum status plan_show(struct cluster *c, enum api_method method, const void *arg
     enum status st = rpc_dry_run(c, method, args, &r);
     if (st) return st;
     rpc_print_warnings(r);
-    plan_print(r->plan);
+    if (!r->plan) say("This scheduler makes no plans. It would accept the call.");
+    if (client.json) print_json(&api_plan_desc, r->plan ? r->plan : &(struct api_plan){ 0 });
+    plan_print_steps(r->plan);
     return STATUS_OK;
+}
+
+static enum status ask(const char *refusal)
+{
+    if (agrees_in_advance) return STATUS_OK;
+    if (!user_can_be_asked()) return fail(STATUS_FAILED, "%s Without a terminal, --yes agrees to this.", refusal);
+    return user_agrees("Go ahead?") ? STATUS_OK : fail(STATUS_FAILED, "%s", refusal);
 }
 
 enum status consent_obtain(const struct api_plan *plan, enum api_method method, const char *refusal)
 {
-    /* A scheduler without plans names no harm. */
-    if (!plan) return STATUS_OK;
+    /* Ask in any case: a missing plan is no evidence that nothing is harmed. */
+    if (!plan) {
+        say("This scheduler makes no plans, so it is not known whether this harms a database or a running job.");
+        return ask(refusal);
+    }
 
     uint32_t n_harms = 0;
     for (const struct api_plan_step *step = plan->steps; step < plan->steps + plan->n_steps; step++) {
@@ -59,10 +64,7 @@ enum status consent_obtain(const struct api_plan *plan, enum api_method method, 
         n_harms += is_harm;
     }
 
-    if (n_harms && !agrees_in_advance) {
-        if (!user_can_be_asked()) return fail(STATUS_FAILED, "%s Without a terminal, --yes agrees to this.", refusal);
-        if (!user_agrees("Go ahead?")) return fail(STATUS_FAILED, "%s", refusal);
-    }
-    rpc_bind_to_plan(method, plan->consent);
-    return STATUS_OK;
+    enum status st = n_harms ? ask(refusal) : STATUS_OK;
+    if (!st) rpc_bind_to_plan(method, plan->consent);
+    return st;
 }

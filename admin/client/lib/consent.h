@@ -11,13 +11,13 @@ extern const struct option consent_options[];
 extern const struct option plan_options[];
 
 bool only_plans(void);
-/* Prints each step on a line, or with --json the plan. `plan` is NULL if the scheduler has made none. */
-void plan_print(const struct api_plan *plan);
+/* Prints each step on a line; nothing with --json. `plan` is NULL if the scheduler has made none. */
+void plan_print_steps(const struct api_plan *plan);
 /* For --dry-run: makes the dry run, and prints its warnings and its plan. */
 enum status plan_show(struct cluster *c, enum api_method method, const void *args);
 
-/* Lists what the plan harms, stops or waits for, and asks unless there is no harm or --yes is given. Without a terminal, the answer is no.
- * After a yes, the next call of the method is bound to this plan. `refusal` is the message after a no. */
+/* Lists what the plan harms, stops or waits for. If it has a harm, or is NULL, the user must agree: with --yes, or at a
+ * terminal. The next call of the method is then bound to the plan. `refusal` is the message after a no. */
 enum status consent_obtain(const struct api_plan *plan, enum api_method method, const char *refusal);
 
 #endif

@@ -459,9 +459,11 @@ enum status rpc_dry_run(struct cluster *c, enum api_method method, const void *a
     return dry_run(c, method, args, read_verdict, *ret);
 }
 
-void rpc_preview(struct cluster *c, enum api_method method, const void *args)
+const struct api_plan *rpc_preview(struct cluster *c, enum api_method method, const void *args)
 {
-    (void)dry_run(c, method, args, read_warnings, &(struct api_response){ 0 });
+    struct api_response r = { 0 };
+    (void)dry_run(c, method, args, read_warnings, &r);
+    return r.plan;
 }
 
 enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg)

@@ -45,9 +45,9 @@ enum status rpc_dry_run(struct cluster *c, enum api_method method, const void *a
 void rpc_print_warnings(struct api_response *r);
 /* The scheduler will reject later calls of the method unless their plan has this digest. */
 void rpc_bind_to_plan(enum api_method method, struct str consent);
-/* Only prints the warnings that the call would get. It is no error if the scheduler would reject it or
- * does not know it. */
-void rpc_preview(struct cluster *c, enum api_method method, const void *args);
+/* Prints the warnings that the call would get, and returns its plan or NULL. It is no error if the scheduler would
+ * reject the call or does not know it. */
+const struct api_plan *rpc_preview(struct cluster *c, enum api_method method, const void *args);
 /* Waits until the scheduler answers, for 10 minutes at most. For verbs whose first call must not be repeated. */
 enum status rpc_wait_ready(struct cluster *c);
 /* The warnings of later answers are not printed, because the caller has said the same or they do not apply. */

@@ -144,7 +144,7 @@ static enum status drain(void)
     if (!dry->plan) maintenance_warn_pinned(c, &hosts);
     rpc_print_warnings(dry);
     if (only_plans()) {
-        if (!client.json) plan_print(dry->plan);
+        plan_print_steps(dry->plan);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
         print_result(&hosts, "UNCHANGED", words, n_down);
@@ -165,8 +165,7 @@ const struct verb agent_drain = {
     .name = "drain",
     .summary = "Move all tasks off agents, and wait until they are empty",
     .description = "It asks before it stops an instance that no other agent can run, or kills a batch job. Services "
-                   "move as their availability "
-                   "settings allow. The exit status is 6 for an unknown host.",
+                   "move as their availability settings allow. The exit status is 6 for an unknown host.",
     .options = drain_options,
     .run = drain,
 };
