@@ -138,6 +138,9 @@ void cmd_deschedule_cron_job(struct command *c)
 
 static void start_run(struct command *c, struct cron_job *j)
 {
+    struct call_plan plan = plan_begin(c, c->a);
+    cron_plan_start(c, &plan, j);
+    if (!plan_settle(c, &plan)) return;
     if (!command_is_dry(c, "start the cron job.")) cron_trigger(c->s, j, true);
 
     struct config *config = store_intern_config(c->s->store, j->job->cron->task_config);

@@ -4,6 +4,7 @@
 
 #include "core/base/map.h"
 #include "core/cron/cron.h"
+#include "core/sched/plan.h"
 
 /* There is one for each stored template while this process leads. */
 struct cron_job {
@@ -56,6 +57,8 @@ bool cron_keys_agree(const struct cron_job *j);
 /* Starts a run, unless the collision policy forbids it or an earlier run is still being started. Unless
  * `even_if_blocked` is set, it kills the earlier run only when it could start. */
 void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked);
+/* What that would do for a user who starts the job. */
+void cron_plan_start(struct command *c, struct call_plan *plan, const struct cron_job *j);
 /* Something has changed for the run that is waiting at the gate, if there is one. */
 void cron_review_wish(struct sched *s, struct cron_job *j);
 /* Gives up a run that is waiting at the gate. */

@@ -170,26 +170,56 @@ void cron_leave_gate(struct sched *s, struct cron_job *j)
     gate_withdraw_all(s, j->job->text, PARTY_CRON);
 }
 
+enum trigger_effect { TRIGGER_IS_REDUNDANT, TRIGGER_BEGINS, TRIGGER_IS_SKIPPED, TRIGGER_REPLACES };
+
+static enum trigger_effect effect_of_trigger(struct sched *s, const struct cron_job *j, bool even_if_blocked)
+{
+    /* A run that waits at the gate uses the timer too. It gives way to a trigger that goes ahead in any case. */
+    bool is_waiting = j->is_at_gate ? !even_if_blocked : sched_timer_is_set(&j->waiting);
+    if (is_waiting || creation_of(s, j->job->cron->task_config->job)) return TRIGGER_IS_REDUNDANT;
+
+    if (!active_tasks(j->job)) return TRIGGER_BEGINS;
+    return kills_existing(j->job->cron) ? TRIGGER_REPLACES : TRIGGER_IS_SKIPPED;
+}
+
+void cron_plan_start(struct command *c, struct call_plan *plan, const struct cron_job *j)
+{
+    enum trigger_effect effect = effect_of_trigger(c->s, j, true);
+    const char *size = command_count(c, (uint32_t)j->job->cron->instance_count, "instance");
+    if (effect == TRIGGER_IS_REDUNDANT)
+        plan_add(plan, API_PLAN_STEP_KIND_KEEP, "Nothing is started: a run is already starting.");
+    else if (effect == TRIGGER_IS_SKIPPED)
+        plan_add(plan, API_PLAN_STEP_KIND_END, "This run is skipped, because another one is in progress.");
+    else
+        plan_add(plan, API_PLAN_STEP_KIND_START, "This starts %s, outside the schedule.", size);
+
+    if (effect == TRIGGER_REPLACES) {
+        plan_add(plan, API_PLAN_STEP_KIND_HARM, "The run in progress is killed, and may leave its work half done.");
+        plan_add(plan, API_PLAN_STEP_KIND_WAIT, "The new run starts some seconds after that one has terminated.");
+    }
+    plan_add(plan, API_PLAN_STEP_KIND_KEEP, "The next run on the schedule takes place as planned.");
+}
+
 void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked)
 {
+    enum trigger_effect effect = effect_of_trigger(s, j, even_if_blocked);
     if (even_if_blocked) cron_leave_gate(s, j);
-    uint32_t active = active_tasks(j->job);
-    bool kills = kills_existing(j->job->cron);
-    bool starting = j->is_at_gate || sched_timer_is_set(&j->waiting) || creation_of(s, j->job->cron->task_config->job);
-    logline(LOG_INFO, "cron-triggered", "job=%s active=%u policy=%s starting=%s", j->text, active,
-            kills ? "KILL_EXISTING" : "CANCEL_NEW", starting ? "true" : "false");
+
+    bool starting = effect == TRIGGER_IS_REDUNDANT;
+    logline(LOG_INFO, "cron-triggered", "job=%s active=%u policy=%s starting=%s", j->text, active_tasks(j->job),
+            kills_existing(j->job->cron) ? "KILL_EXISTING" : "CANCEL_NEW", starting ? "true" : "false");
     cron_count(s, starting ? CRON_CONCURRENT_RUNS : CRON_TRIGGERS);
     if (starting) return;
-    if (!active) {
+    if (effect == TRIGGER_BEGINS) {
         begin_run(s, j);
         return;
     }
+
     cron_count(s, CRON_COLLISIONS);
-    if (!kills) {
+    if (effect == TRIGGER_IS_SKIPPED)
         record_run_skipped(s, &j->job->key);
-        return;
-    }
-    replace_run(s, j, even_if_blocked);
+    else
+        replace_run(s, j, even_if_blocked);
 }
 
 /* ---------------- a new leader ---------------- */

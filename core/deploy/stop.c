@@ -8,6 +8,7 @@
 #include "core/record/record.h"
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"
+#include "core/sched/plan.h"
 #include "core/thrift/job_key.h"
 
 static bool reject(struct command *c, const struct api_job_key *key, const char *obstacle)
@@ -75,10 +76,27 @@ void job_retire(struct command *c, const struct api_job_key *key, struct str mes
     routes_pass_on(c->s, job_config(c->s, key));
 }
 
+static bool stop_has_consent(struct command *c, const struct api_job_key *key)
+{
+    struct call_plan plan = plan_begin(c, c->a);
+    if (!plan_is_needed(&plan)) return true;
+
+    const struct api_job_record *r = record_load(c->s, key, c->a);
+    if (r->goal == API_JOB_GOAL_STOPPED) {
+        plan_add(&plan, API_PLAN_STEP_KIND_KEEP, "The job is already stopped.");
+        return plan_settle(c, &plan);
+    }
+    plan_add_tasks(&plan, API_PLAN_STEP_KIND_STOP, "kills", job_instance_tasks(c->s, key));
+    plan_add(&plan, API_PLAN_STEP_KIND_STOP, "No further %s starts.",
+             r->kind == API_JOB_KIND_CRON ? "run" : "instance");
+    plan_add(&plan, API_PLAN_STEP_KIND_KEEP, "The job stays listed, and can be started as it was.");
+    return plan_settle(c, &plan);
+}
+
 void cmd_stop_job(struct command *c)
 {
     const struct api_job_key *key = ((const struct api_stop_job_args *)c->args)->job;
-    if (job_is_known(c, key)) job_stop(c, key, STR("Stopped"));
+    if (job_is_known(c, key) && stop_has_consent(c, key)) job_stop(c, key, STR("Stopped"));
 }
 
 static void complete_stop(struct sched *s, const struct api_job_key *key)

@@ -21,10 +21,10 @@ struct host_command {
     struct long_command l;
     struct arena arena;
     const struct host_method *method;
-    const struct api_hosts *hosts;                /* in arena, in storage form */
-    struct api_host_maintenance_request *request; /* to drain; for each host with its name */
+    const struct api_hosts *hosts;                       /* in arena, in storage form */
+    struct api_host_maintenance_request *request;        /* to drain; for each host with its name */
     const struct api_pinned_instances_result *consented; /* in arena; NULL: the call has no consent */
-    struct api_host_status *statuses;             /* of the hosts so far, in arena */
+    struct api_host_status *statuses;                    /* of the hosts so far, in arena */
     uint32_t at, n_statuses;
 };
 

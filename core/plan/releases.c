@@ -185,7 +185,8 @@ void plan_release(struct command *c, struct call_plan *plan, const struct releas
 
 /* ---------------- aborts ---------------- */
 
-void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j, const char *why_kept)
+void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j,
+                          const char *why_kept)
 {
     if (j->action == API_RELEASE_ACTION_RUN) {
         plan_killed_run(s, plan, j);

@@ -39,6 +39,7 @@ void plan_list_changed_jobs(struct api_release_result *result, const struct api_
                             struct arena *a);
 
 /* One job of a release that is aborted. `why_kept` completes a sentence that begins with the job; NULL: it returns. */
-void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j, const char *why_kept);
+void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j,
+                          const char *why_kept);
 
 #endif

@@ -8,7 +8,8 @@
 struct call_plan plan_begin(const struct command *c, struct arena *a)
 {
     assert(c->ev);
-    return (struct call_plan){ .arena = a, .is_shown = c->is_dry, .consent = arena_str(a, c->ev->command.options.consent) };
+    return (
+        struct call_plan){ .arena = a, .is_shown = c->is_dry, .consent = arena_str(a, c->ev->command.options.consent) };
 }
 
 static bool needs_consent(enum api_plan_step_kind kind)

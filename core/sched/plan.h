@@ -29,7 +29,8 @@ static inline bool plan_is_needed(const struct call_plan *p)
     return p->is_shown || p->consent.p;
 }
 
-void plan_add(struct call_plan *p, enum api_plan_step_kind kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void plan_add(struct call_plan *p, enum api_plan_step_kind kind, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Adds a step that is also a message of the response, for callers who have asked for no plan. */
 void plan_note(struct command *c, struct call_plan *p, enum api_plan_step_kind kind, struct str text);
 /* "instance 3" or "4 instances (0-2, 7)", for ascending ids. */

@@ -128,7 +128,7 @@ static void finish_preview(struct command *c, struct batched_read *read)
 }
 
 static struct call_plan plan_setting(struct command *c, const struct api_stored_secret *old, const char *name,
-                                struct arena *a)
+                                     struct arena *a)
 {
     struct call_plan plan = plan_begin(c, a);
     if (old)
