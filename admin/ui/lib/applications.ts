@@ -98,7 +98,7 @@ export function runningSentence(app: Application & Partial<ApplicationDetails>, 
     if (app.isMixed && hasOtherRelease) return `Some jobs have not returned to release ${app.release}.`;
 
     const isIdle = app.jobs?.every((job) => job.state !== "RUNNING");
-    if (isIdle || servicesDown(app, status).length) return `The application is back on release ${app.release}.`;
+    if (isIdle || servicesDown(app, status).length) return `Release ${app.release} is the current one.`;
     return `Release ${app.release} is running.`;
 }
 

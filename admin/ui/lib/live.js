@@ -115,14 +115,17 @@ export function useEvents(want, onEvents) {
     }, [key]);
 }
 
+// A cheap reading follows a change within a second. A costly one keeps its scheduler busy for a tenth of the time.
+const LEAST_PAUSE_MS = 500;
+const PAUSE_PER_COST = 10;
+
 /** A login that has ended leaves the page as it is, so that the user can log in again and keep what was typed. */
 const isFinal = (error) => error.code === "INVALID_REQUEST" || (error.code === "AUTH_FAILED" && isLoggedInAnew);
 
 /**
  * Reads something and keeps it: {data, error, isRead, reload}. It is read again when the stream says that events were
- * missed, and
- * by reload(), at most every `pauseMs`. A failed reading keeps the data of the last one, unless the scheduler has
- * said that it is gone, or that the user may not read it.
+ * missed, and by reload(). The pause between two readings follows their cost, and is at most `pauseMs`. A failed reading
+ * keeps the data of the last one, unless the scheduler has said that it is gone, or that the user may not read it.
  */
 export function useRead(read, deps, pauseMs = 1000) {
     const [result, setResult] = useState({ data: null, error: null, isRead: false });
@@ -131,7 +134,7 @@ export function useRead(read, deps, pauseMs = 1000) {
     const key = JSON.stringify(deps);
 
     useEffect(() => {
-        const mine = (job.current = { timer: null, busy: false, again: false, last: 0, gone: false });
+        const mine = (job.current = { timer: null, busy: false, again: false, last: 0, pauseMs: 0, gone: false });
         mine.run = async () => {
             mine.timer = null;
             mine.busy = true;
@@ -151,6 +154,7 @@ export function useRead(read, deps, pauseMs = 1000) {
             mine.busy = false;
             mine.changes = null;
             mine.last = Date.now();
+            mine.pauseMs = Math.min(pauseMs, Math.max(LEAST_PAUSE_MS, PAUSE_PER_COST * (mine.last - mine.began)));
             if (mine.gone) return;
             setResult((old) => ({ ...old, ...next }));
             if (mine.isUrgent) mine.run();
@@ -158,7 +162,7 @@ export function useRead(read, deps, pauseMs = 1000) {
         };
         mine.reload = () => {
             if (mine.busy) mine.again = true;
-            else if (!mine.timer) mine.timer = setTimeout(mine.run, Math.max(0, mine.last + pauseMs - Date.now()));
+            else if (!mine.timer) mine.timer = setTimeout(mine.run, Math.max(0, mine.last + mine.pauseMs - Date.now()));
         };
         mine.reloadNow = () => {
             clearTimeout(mine.timer);

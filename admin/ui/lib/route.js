@@ -2,16 +2,24 @@
 import { useSyncExternalStore } from "react";
 
 const watchers = new Set();
-const changed = () => watchers.forEach((w) => w());
+let address = null; // to which the user has last moved
 
-export function go(url, { replace = false } = {}) {
-    history[replace ? "replaceState" : "pushState"](null, "", url);
-    if (!replace) scrollTo(0, 0);
+function changed() {
+    address = location.pathname + location.search;
+    watchers.forEach((w) => w());
+}
+
+export function go(url) {
+    history.pushState(null, "", url);
+    scrollTo(0, 0);
     changed();
 }
 
+/** For a page that keeps its state in its address. The page stays as it is. */
+export const rewriteAddress = (url) => history.replaceState(history.state, "", url);
+
 const watch = (w) => (watchers.add(w), () => watchers.delete(w));
-export const useAddress = () => useSyncExternalStore(watch, () => location.pathname + location.search);
+export const useAddress = () => useSyncExternalStore(watch, () => address);
 
 const PAGES = /^\/(scheduler|applications|updates|graphview)(\/|$)/;
 
@@ -25,6 +33,7 @@ function onClick(e) {
 }
 
 export function startRoutes() {
+    changed();
     addEventListener("popstate", changed);
     document.addEventListener("click", onClick);
 }

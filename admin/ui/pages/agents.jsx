@@ -123,19 +123,8 @@ const State = ({ a }) => {
     );
 };
 
-const LEAST_PAUSE_MS = 500;
-const MANY_AGENTS = 200;
-const LARGE_PAUSE_MS = 5000;
-
 function useAgents() {
-    // The overview costs more with each agent, so a large cluster reads it less often.
-    const [pauseMs, setPauseMs] = useState(LEAST_PAUSE_MS);
-    const readOverview = async () => {
-        const overview = await get("/api/v1/cluster");
-        setPauseMs(overview.agents.length > MANY_AGENTS ? LARGE_PAUSE_MS : LEAST_PAUSE_MS);
-        return overview;
-    };
-    const cluster = useRead(readOverview, [pauseMs], pauseMs);
+    const cluster = useRead(() => get("/api/v1/cluster"), [], 10000);
     // The overview may be some seconds old, so a new mode is taken from its event.
     const [modes, setModes] = useState(new Map());
     useEvents({ kinds: ["host"] }, (events) => {
@@ -244,7 +233,7 @@ function Agent({ host }) {
     const tasks = useRead(
         () => call("getTasksWithoutConfigs", { query: { slaveHosts: [host], statuses: ACTIVE } }),
         [host],
-        LEAST_PAUSE_MS,
+        2000,
     );
     useEvents({ kinds: ["task"] }, (events) => events.some((e) => e.host === host) && tasks.reload());
     const [open, dialog] = useDialog();

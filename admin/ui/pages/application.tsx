@@ -137,10 +137,13 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
     const offersRevert = !hasRecovered(app, status);
     const canRevertTo = ({ state, number }: Release) =>
         state === "SUCCEEDED" && number !== app.release && (offersRevert || number === wanted);
+
+    // The panel of the release has the reason for its failure.
+    const summary = release.failure ? app.summary.replace(` ${release.failure.reason}`, "") : app.summary;
     const answer = (
         <>
             {down.length > 0 && <b className="t-failed">{downSentence(down)}</b>}{" "}
-            <b>{hasFailed ? runningSentence(app, status) : app.summary}</b> {hasFailed && app.summary}
+            <b>{hasFailed ? runningSentence(app, status) : app.summary}</b> {hasFailed && summary}
             {!offersRevert && " To go further back, open an earlier release in the list."}
         </>
     );
@@ -160,7 +163,7 @@ export function ApplicationPage({ application, query }: { application: JobKey; q
                         offersRevert && {
                             label: target ? `Revert to ${target.number}…` : "Revert…",
                             method: "revertApplication",
-                            obstacle: !target && "choose an earlier release in the list, if there is one",
+                            obstacle: !target && "choose a release in the list, if another one has succeeded",
                             onClick: ask(RevertApplication, target),
                         },
                         {

@@ -160,8 +160,14 @@ export function listTroubles(c, { status, updates, applications, data }, onConfi
     const ofJobs = problems.filter((p) => p.job).map((p) => withRunningRelease(p, applications, status));
     const named = new Set([...ofJobs, ...(status?.attention ?? [])].map(({ job }) => jobName(job)));
     const details = detailRows(c, updates).filter(({ job }) => named.has(jobName(job)));
-    const isExplained = (p) => details.some((d) => d.explains.includes(p.kind) && jobName(d.job) === jobName(p.job));
-    const jobs = [...details, ...ofJobs.filter((p) => !isExplained(p))];
+    const explains = (d, p) => d.explains.includes(p.kind) && jobName(d.job) === jobName(p.job);
+
+    // A detail knows only the last few crashes, so a row is as old as the problems that it explains.
+    const since = (d) => Math.min(d.since, ...ofJobs.filter((p) => explains(d, p)).map((p) => p.since));
+    const jobs = [
+        ...details.map((d) => ({ ...d, since: since(d) })),
+        ...ofJobs.filter((p) => !details.some((d) => explains(d, p))),
+    ];
     const notices = (status?.notices ?? [])
         .filter((n) => !n.job)
         .map(({ message }) => {

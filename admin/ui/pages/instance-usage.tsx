@@ -41,7 +41,8 @@ function Graphs({ samples }: { samples: TaskUsage[] }) {
     );
 }
 
-function Usage({ taskId }: { taskId: string }) {
+/** `cpus` is the job's request. What the agent calls its limit includes the executor's share, and may be only a weight. */
+function Usage({ taskId, cpus }: { taskId: string; cpus: number }) {
     const { samples, error } = useTaskUsage(taskId);
     const now = samples.at(-1);
     if (!now || (now.ramMb ?? now.cpuSecs ?? now.diskMb) === undefined) return null;
@@ -49,7 +50,7 @@ function Usage({ taskId }: { taskId: string }) {
         <Panel title="Current usage" note="of the task and its executor">
             <div className="pb">
                 <Share name="Memory" used={now.ramMb} whole={now.ramLimitMb} unit=" MB" />
-                <Share name="CPU" used={now.cpus} whole={now.cpuLimit} />
+                <Share name="CPU" used={now.cpus} whole={cpus} unit=" requested" />
                 <Share name="Disk" used={now.diskMb} whole={now.diskLimitMb} unit=" MB" />
             </div>
             <div className="pb">
@@ -60,5 +61,5 @@ function Usage({ taskId }: { taskId: string }) {
     );
 }
 
-export const UsesNow = ({ task, now }: { task: Task; now: number }) =>
-    task.status === "RUNNING" && now - task.at > SETTLED_MS && <Usage key={task.id} taskId={task.id} />;
+export const UsesNow = ({ task, cpus, now }: { task: Task; cpus: number; now: number }) =>
+    task.status === "RUNNING" && now - task.at > SETTLED_MS && <Usage key={task.id} taskId={task.id} cpus={cpus} />;

@@ -1,6 +1,7 @@
 // The page of an instance: what has happened to it, and will it happen again?
 import { useEffect, useState } from "react";
 import { call } from "../lib/api.js";
+import { resourcesOf } from "../lib/config.js";
 import { sidecarNames } from "../lib/sidecars";
 import { count, duration, number } from "../lib/format.js";
 import { applyEvents, fromTask, verdictsOf } from "../lib/instances.js";
@@ -171,7 +172,7 @@ export function InstancePage({ job, instance, taskId }) {
                     {spoken && <Files key={`files ${spoken.id}`} taskId={spoken.id} sidecars={sidecarsOf(spoken)} />}
                 </div>
                 <div className="stack">
-                    <UsesNow task={current} now={now} />
+                    <UsesNow task={current} cpus={resourcesOf(config).cpus} now={now} />
                     <Where task={current} config={config} version={history.origins.get(current.id)?.version} />
                 </div>
             </div>

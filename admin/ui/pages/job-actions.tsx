@@ -70,7 +70,7 @@ export function JobActions(props: Props) {
                     method: "startCronJob",
                     obstacle:
                         skipsOverlap && all.length > 0 && "a run is in progress, and this job skips overlapping runs",
-                    onClick: () => open(StartCron, { ...common, instances: size, skipsOverlap }),
+                    onClick: () => open(StartCron, common),
                 },
                 !!cron && {
                     label: "Deschedule…",
@@ -88,7 +88,7 @@ export function JobActions(props: Props) {
                     label: "Restart…",
                     method: "restartJob",
                     obstacle: updating || allStopping || (!restart.all.length && NOTHING_TO_RESTART),
-                    onClick: () => open(Restart, restart),
+                    onClick: () => open(Restart, { ...restart, follows: "restart" }),
                 },
                 all.length > 0 && {
                     label: "Kill…",
@@ -96,7 +96,7 @@ export function JobActions(props: Props) {
                     title: "Removes some or all instances",
                     className: "warn",
                     obstacle: updating,
-                    onClick: () => open(Kill, { ...common, follows: true, isWholeJob: perAgent }),
+                    onClick: () => open(Kill, { ...common, follows: "kill", isWholeJob: perAgent }),
                 },
                 (isStopped || hasEnded) && {
                     label: "Start…",

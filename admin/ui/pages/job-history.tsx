@@ -47,7 +47,7 @@ export function Revert({ job, cluster, version: { number, timestampMs, available
             steps={[
                 [plan?.rejection ? "failed" : "starting", <b key="what">{outcome}</b>],
                 plan && plan.placement.placeable < plan.placement.needed && ["waiting", placementText(plan.placement)],
-                available === false && ["failed", "This version was never available."],
+                available === false && ["failed", "Most instances have never been available with this version."],
                 ["done", `The version of ${moment(timestampMs)} is deployed again, as a new version.`],
             ]}
             command={`aurora job revert ${jobArgument(cluster, job)} ${number}`}
@@ -89,7 +89,7 @@ export const Versions = ({ job, history, obstacle, onRevert }: VersionsProps) =>
                         <b>Version {version.number}</b>
                         {version.number === history.current && <span className="tag">current</span>}
                         {version.failure && <span className="t-failed">{updateWord(version.failure)}</span>}
-                        {version.available === false && version.number !== history.current && (
+                        {version.available === false && !version.failure && version.number !== history.current && (
                             <span className="t-waiting">never available</span>
                         )}
                         <span className="dim">

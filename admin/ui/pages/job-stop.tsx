@@ -4,37 +4,32 @@ import { jobArgument } from "../lib/commands";
 import type { JobKey } from "../lib/deploy";
 import { count } from "../lib/format.js";
 import { jobKey } from "../lib/jobs.js";
+import { hasStep, usePlan } from "../lib/plan";
 import { Confirm } from "../parts/dialog.jsx";
+import { ConfirmPlan } from "../parts/planned";
 
 interface Props {
     job: JobKey;
     cluster: string;
-    all: number[];
     onClose: (done: boolean) => void;
 }
 
-export const Stop = ({ job, cluster, all, onClose }: Props) => (
-    <Confirm
-        title={`Stop ${job.name}?`}
-        steps={[
-            [
-                "stopping",
-                <b key="what">
-                    {all.length ? `This kills ${count(all.length, "instance")}, and no further one` : "No further run"}{" "}
-                    starts.
-                </b>,
-            ],
-            ["done", "The job stays listed, and can be started as it was."],
-        ]}
-        typed={job.name}
-        command={`aurora job stop ${jobArgument(cluster, job)}`}
-        keep="Keep it running"
-        action="Stop the job"
-        isDanger
-        run={() => call("stopJob", { job: jobKey(job) })}
-        onClose={onClose}
-    />
-);
+export function Stop({ job, cluster, onClose }: Props) {
+    const planned = usePlan("stopJob", { job: jobKey(job) });
+    return (
+        <ConfirmPlan
+            title={`Stop ${job.name}?`}
+            planned={planned}
+            typed={job.name}
+            command={`aurora job stop ${jobArgument(cluster, job)}`}
+            keep="Keep it running"
+            action="Stop the job"
+            isReady={hasStep(planned.plan, "STOP")}
+            isDanger
+            onClose={onClose}
+        />
+    );
+}
 
 /** The status of a stopped cron job does not tell it from a batch job. */
 function startEffect(isService: boolean, instances: number) {

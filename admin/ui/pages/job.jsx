@@ -164,7 +164,10 @@ export function JobPage({ job, query }) {
         [tasks.data, keepsEnded, status.data],
     );
     const active = instances.filter((i) => !ENDED.has(i.task.status));
-    const [open, dialog] = useDialog({ all: active.map((i) => i.number) });
+    const [open, dialog] = useDialog({
+        kill: { all: active.map((i) => i.number) },
+        restart: restartProps({ job, cluster, instances, status: status.data }),
+    });
     const counts = useMemo(() => countStates(instances), [instances]);
     const troubles = useTroubles(instances, reasons);
     useEffect(() => setShown(null), [jobName(job)]);
@@ -210,7 +213,7 @@ export function JobPage({ job, query }) {
                     job={job}
                     troubles={troubles}
                     onRestart={
-                        !whileUpdating(status.data) && ((first) => open(Restart, { ...restartProps(actions), first }))
+                        !whileUpdating(status.data) && ((first) => open(Restart, { ...restartProps(actions), first, follows: "restart" }))
                     }
                 />
             )}

@@ -82,11 +82,12 @@ export function Steps({ release }: { release: Release }) {
     );
 }
 
-function Failure({ job, reason, details, taskExit: exit, isAbort }: NonNullable<Release["failure"]>) {
+function Failure({ job, reason, details = "", taskExit: exit, isAbort }: NonNullable<Release["failure"]>) {
     return (
         <>
             <Note icon={isAbort ? "killed" : "failed"} title={`${job.name}: ${reason}`}>
-                {reasonSentence(details)} {exit?.taskId && <a href={taskUrl(job, exit.taskId)}>Open the task</a>}
+                {!reason.includes(details) && reasonSentence(details)}{" "}
+                {exit?.taskId && <a href={taskUrl(job, exit.taskId)}>Open the task</a>}
             </Note>
             {exit?.taskId && (
                 <div className="pb">

@@ -7,6 +7,7 @@ import { useEvents, usePoll, useRead } from "../lib/live.js";
 import { UPDATE_ACTIVE } from "../lib/states.js";
 import { jobName } from "../lib/jobs.js";
 import { useClusterStatus } from "../lib/status";
+import { isSymptom } from "../lib/troubles";
 import { ApplicationTable } from "../parts/applications";
 import { Bar, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
@@ -113,10 +114,12 @@ export function useJobs(role) {
     usePoll(summaries.reload);
     const status = useClusterStatus(role);
     const attention = new Map(status?.attention.map((a) => [jobName(a.job), a]));
+    const problems = new Map(status?.problems?.filter(isSymptom).map((p) => [jobName(p.job), p]));
     const failing = cluster.data?.failing ?? [];
-    const jobs = summaries.data?.summaries?.map((s) =>
-        describeJob(s, failing, updates.data?.updateSummaries ?? [], attention.get(jobName(s.job.key))),
-    );
+    const jobs = summaries.data?.summaries?.map((s) => {
+        const name = jobName(s.job.key);
+        return describeJob(s, failing, updates.data?.updateSummaries ?? [], attention.get(name), problems.get(name));
+    });
     return { jobs, summaries, status };
 }
 

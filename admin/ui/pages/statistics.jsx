@@ -1,10 +1,10 @@
 // /graphview: the scheduler's statistics as curves, from expressions.
-import { useEffect, useMemo, useRef, useState } from "react";
+import { useEffect, useMemo, useState } from "react";
 import { get } from "../lib/api.js";
 import { parseExpression } from "../lib/expression.js";
 import { clock, count, number } from "../lib/format.js";
 import { useRead } from "../lib/live.js";
-import { go } from "../lib/route.js";
+import { rewriteAddress } from "../lib/route.js";
 import { Fold, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Curve, GridLines, Scale, scaleFor, TimeAxis } from "../parts/chart.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
@@ -171,7 +171,6 @@ export function StatisticsPage({ query }) {
     const names = useRead(() => get("/graphdata/"), [], 60000);
     const given = query.get("query") ?? "";
     const [draft, setDraft] = useState(given || EXAMPLES[0][1]);
-    const sent = useRef(given);
     const [shownText, setShownText] = useState(draft);
     const known = useMemo(() => new Set(names.data ?? []), [names.data]);
     const { expressions, errors } = useMemo(
@@ -181,10 +180,9 @@ export function StatisticsPage({ query }) {
     const vars = [...new Set(expressions.flatMap((e) => e.vars))].sort();
     const { rows, error } = useRows(vars);
     const show = (next) => {
-        sent.current = next;
         setDraft(next);
         setShownText(next);
-        go(`/graphview?query=${encodeURIComponent(next)}`, { replace: true });
+        rewriteAddress(`/graphview?query=${encodeURIComponent(next)}`);
     };
     return (
         <>

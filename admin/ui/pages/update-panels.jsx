@@ -1,7 +1,6 @@
 // The panels of the page of an update.
 import { useState } from "react";
 import { count, duration, expand, ranges, when } from "../lib/format.js";
-import { instanceUrl } from "../lib/jobs.js";
 import { sentence } from "../lib/reasons.js";
 import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
 import { byUser, instanceEventMessage, plainMessage } from "../lib/messages";
@@ -141,7 +140,7 @@ const plural = (text) =>
 
 const UpdateEvent = ({ e }) => (e.isFirst ? "Update started" : sentence(updateWord(e.status))) + byUser(e.user);
 
-export function Events({ job, details }) {
+export function Events({ details, urlOf }) {
     const [all, setAll] = useState(false);
     const events = eventsOf(details);
     return (
@@ -162,7 +161,7 @@ export function Events({ job, details }) {
                             <UpdateEvent e={e} />
                         ) : e.numbers.length === 1 ? (
                             <>
-                                Instance <a href={instanceUrl(job, e.numbers[0])}>{e.numbers[0]}</a> {ACTIONS[e.action][1]}
+                                Instance <a href={urlOf(e.numbers[0])}>{e.numbers[0]}</a> {ACTIONS[e.action][1]}
                             </>
                         ) : (
                             <>

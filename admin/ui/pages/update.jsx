@@ -1,7 +1,7 @@
 // The page of an update: does it go well, or must I stop it?
 import { call } from "../lib/api.js";
 import { count, expand, number } from "../lib/format.js";
-import { instanceUrl, jobKey, jobName, jobUrl } from "../lib/jobs.js";
+import { instanceUrl, jobKey, jobName, taskUrl } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { updateEnded, updatePaused, updateWord } from "../lib/states.js";
 import { useJobStatus } from "../lib/status";
@@ -11,6 +11,7 @@ import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
 import { Extras } from "../parts/extras";
 import { Crumbs, Head } from "../parts/frame.jsx";
+import { FailedTask, useFailedTasks } from "./job-notes";
 import { Buttons } from "./update-actions.jsx";
 import {
     actionOf,
@@ -137,6 +138,8 @@ function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion,
     );
 }
 
+const isSetback = ({ status, action }) => ["ROLLING_BACK", "FAILED", "INSTANCE_UPDATE_FAILED"].includes(status ?? action);
+
 export function UpdatePage({ job, id }) {
     const cluster = useCluster();
     const now = useNow(2000);
@@ -145,6 +148,8 @@ export function UpdatePage({ job, id }) {
     const crumbs = <Crumbs job={job} isBelow />;
     const d = details.data;
     const jobStatus = useJobStatus(job, !!d && !updateEnded(d.update.summary.state.status)).data;
+    const hasSetback = !!d && [...d.updateEvents, ...d.instanceEvents].some(isSetback);
+    const failed = useFailedTasks(job, hasSetback ? d.update.summary : undefined);
     if (!d) {
         return (
             <>
@@ -169,6 +174,12 @@ export function UpdatePage({ job, id }) {
         .map((i) => ({ number: i.instanceId, status: i.status, isFailing: i.state === "FAILING" }));
     const awaitsPromotion = updatePaused(status) && live.awaitsPromotion;
     const { settings } = instructions;
+
+    // After a rollback, the page of an instance shows the old version. Link to the task that has failed instead.
+    const urlOf = (n) => {
+        const task = failed.find(({ instance }) => instance === n);
+        return task ? taskUrl(job, task.id) : instanceUrl(job, n);
+    };
     const common = { job, cluster, status, counts, settings, total: items.length, awaitsPromotion };
     return (
         <>
@@ -181,10 +192,8 @@ export function UpdatePage({ job, id }) {
             >
                 <Buttons {...common} updateKey={summary.key} open={open} reload={details.reload} />
             </Head>
-            {counts.failed + counts.killed > 0 && updateEnded(status) && (
-                <p className="hint">
-                    <a href={jobUrl(job)}>The job's page</a> shows why its last update has failed.
-                </p>
+            {failed.length > 0 && (
+                <FailedTask job={job} task={failed[0]} title={`Instance ${failed[0].instance} has failed`} />
             )}
             <Progress {...common} events={d.updateEvents} now={now} />
             <div className="cols">
@@ -197,7 +206,7 @@ export function UpdatePage({ job, id }) {
                             <InstanceGrid
                                 items={items}
                                 words={wordsFor(status)}
-                                urlOf={(i) => instanceUrl(job, i.number)}
+                                urlOf={(i) => urlOf(i.number)}
                             />
                         </div>
                         <Extras job={job} extras={extras} />
@@ -208,7 +217,7 @@ export function UpdatePage({ job, id }) {
                     </div>
                 </div>
                 <div className="stack">
-                    <Events job={job} details={d} />
+                    <Events details={d} urlOf={urlOf} />
                 </div>
             </div>
             {dialog}

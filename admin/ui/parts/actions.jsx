@@ -1,6 +1,6 @@
 // What one can do to a job, each with its confirmation.
 import { useState } from "react";
-import { call, change, post } from "../lib/api.js";
+import { change, post } from "../lib/api.js";
 import { count, parseRanges, ranges } from "../lib/format.js";
 import { jobKey, jobName } from "../lib/jobs.js";
 import { jobArgument, shellWord } from "../lib/commands";
@@ -88,28 +88,20 @@ export function Scale({ job, cluster, current, isCron, onClose }) {
     );
 }
 
-/** The scheduler responds with OK even if the job's overlap policy skips the run. */
-async function startCron(job, skipsOverlap) {
-    if (skipsOverlap && (await call("getJobStatus", { job: jobKey(job) })).active > 0)
-        throw new Error("Nothing was started: a run is in progress, and this job skips overlapping runs.");
-    await call("startCronJob", { job: jobKey(job) });
+export function StartCron({ job, cluster, onClose }) {
+    const planned = usePlan("startCronJob", { job: jobKey(job) });
+    return (
+        <ConfirmPlan
+            title={`Start ${job.name} now?`}
+            planned={planned}
+            command={`aurora cron start ${jobArgument(cluster, job)}`}
+            keep="Wait for the schedule"
+            action="Start it now"
+            isReady={hasStep(planned.plan, "START")}
+            onClose={onClose}
+        />
+    );
 }
-
-export const StartCron = ({ job, cluster, all, instances, skipsOverlap, onClose }) => (
-    <Confirm
-        title={`Start ${job.name} now?`}
-        steps={[
-            ["starting", <b>This starts {count(instances, "instance")}, outside the schedule.</b>],
-            all.length > 0 && !skipsOverlap && ["stopping", "The run in progress is killed first."],
-            ["done", <span className="dim">The next run on the schedule takes place as planned.</span>],
-        ]}
-        command={`aurora cron start ${jobArgument(cluster, job)}`}
-        keep="Wait for the schedule"
-        action="Start it now"
-        run={() => startCron(job, skipsOverlap)}
-        onClose={onClose}
-    />
-);
 
 export const Deschedule = ({ job, cluster, schedule, onClose }) => (
     <Confirm
@@ -146,7 +138,10 @@ export const ConfirmFailure = ({ failures, onClose }) => (
     />
 );
 
-/** Buttons that open a dialog: [open, dialog]. open(Dialog, props). `latest` replaces props that have changed since. */
+/**
+ * Buttons that open a dialog: [open, dialog]. open(Dialog, props). With the prop `follows`, the dialog
+ * also gets the present props of that name in `latest`.
+ */
 export function useDialog(latest = {}) {
     const [dialog, setDialog] = useState(null);
     const open = (Which, props) => setDialog({ Which, props });
@@ -154,5 +149,5 @@ export function useDialog(latest = {}) {
         setDialog(null);
         dialog.props.onDone?.(done);
     };
-    return [open, dialog && <dialog.Which {...dialog.props} {...(dialog.props.follows && latest)} onClose={onClose} />];
+    return [open, dialog && <dialog.Which {...dialog.props} {...latest[dialog.props.follows]} onClose={onClose} />];
 }

@@ -27,10 +27,19 @@ export function scaleFor(values) {
     return [Math.floor(low / step) * step, Math.ceil((high + 1) / step) * step];
 }
 
+const brief = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+
+/** A label has room for six characters. */
+function markText(value) {
+    const size = Math.abs(value);
+    if (size >= 100000) return brief.format(value);
+    return size > 0 && size < 0.001 ? value.toExponential(1) : number(value);
+}
+
 export const Scale = ({ marks }) => (
     <div className="y" aria-hidden="true">
         {marks.map((m) => (
-            <span key={m}>{number(m)}</span>
+            <span key={m}>{markText(m)}</span>
         ))}
     </div>
 );

@@ -26,8 +26,8 @@ export const kindOf = (s) =>
     s.job.cronSchedule || s.stoppedSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "batch";
 
 /** failing: the jobs whose instances keep failing. updates: the summaries of active updates.
- * attention: the entry of getClusterStatus for this job, if any. */
-export function describeJob(s, failing, updates, attention) {
+ * attention, problem: the entries of getClusterStatus for this job, if any. */
+export function describeJob(s, failing, updates, attention, problem) {
     const name = jobName(s.job.key);
     const { activeTaskCount: active = 0, pendingTaskCount: pending = 0, finishedTaskCount: finished = 0 } = s.stats;
     const f = attention?.state === "FAILING" ? failing.find((f) => jobName(f) === name) : null;
@@ -54,7 +54,8 @@ export function describeJob(s, failing, updates, attention) {
         state,
         failing: f,
         attention,
-        needsAttention: !!attention,
+        problem,
+        needsAttention: !!attention || !!problem,
         update,
         needs: resourcesOf(s.job.taskConfig),
     };
@@ -70,6 +71,7 @@ function noteOf(j, now) {
         return <b className="t-waiting">{`${number(j.pending)} ${j.pending === 1 ? "waits" : "wait"} for an agent`}</b>;
     if (j.update) return `Update ${updateWord(j.update.state.status)}`;
     if (j.attention) return <b className="t-waiting">{plainMessage(j.attention.reason)}</b>;
+    if (j.problem) return <b className="t-waiting">{j.problem.title}</b>;
     if (j.s.reasonCode === "STOPPED") return j.s.stoppedSchedule ? `Stopped; its schedule is ${j.s.stoppedSchedule}` : "Stopped";
     if (j.s.reasonCode === "RUN_FAILED") return "The last run failed";
     const next = j.s.nextCronRunMs;
