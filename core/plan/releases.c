@@ -185,6 +185,16 @@ void plan_release(struct command *c, struct call_plan *plan, const struct releas
 
 /* ---------------- aborts ---------------- */
 
+void plan_abort(struct call_plan *plan, int32_t ended, int32_t queued, bool drops_queued)
+{
+    if (queued && drops_queued)
+        plan_add(plan, API_PLAN_STEP_KIND_END, "This drops release %d, which has not begun.", queued);
+    else if (queued)
+        plan_add(plan, API_PLAN_STEP_KIND_WAIT, "Release %d is queued, and begins afterwards.", queued);
+
+    if (ended) plan_add(plan, API_PLAN_STEP_KIND_END, "This ends release %d, and rolls it back.", ended);
+}
+
 void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j,
                           const char *why_kept)
 {

@@ -38,6 +38,8 @@ bool plan_data_job(struct command *c, struct call_plan *plan, const struct api_t
 void plan_list_changed_jobs(struct api_release_result *result, const struct api_release_request *request,
                             struct arena *a);
 
+/* `ended` is the active release if the abort ends it. Both numbers may be 0. */
+void plan_abort(struct call_plan *plan, int32_t ended, int32_t queued, bool drops_queued);
 /* One job of a release that is aborted. `why_kept` completes a sentence that begins with the job; NULL: it returns. */
 void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j,
                           const char *why_kept);

@@ -6,7 +6,6 @@
 #include "core/jobs/kept_paths.h"
 #include "core/jobspec/jobspec.h"
 #include "core/operation/migrations.h"
-#include "core/plan/releases.h"
 #include "core/record/undone_runs.h"
 #include "core/routes/routes.h"
 #include "core/sched/read.h"

@@ -4,7 +4,6 @@
 #include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/kept_paths.h"
-#include "core/plan/releases.h"
 #include "core/record/images.h"
 #include "core/update/engine.h"
 
@@ -34,13 +33,9 @@ static struct str abort_reason(struct command *c)
 static bool abort_has_consent(struct command *c, const struct api_stored_application *app, int32_t number)
 {
     struct call_plan plan = plan_begin(c, c->a);
-    if (app->queued && (!((const struct api_abort_release_args *)c->args)->number || number == app->queued))
-        plan_add(&plan, API_PLAN_STEP_KIND_END, "This drops release %d, which has not begun.", app->queued);
-    else if (app->queued)
-        plan_add(&plan, API_PLAN_STEP_KIND_WAIT, "Release %d is queued, and begins afterwards.", app->queued);
-
+    const struct api_abort_release_args *args = c->args;
     const struct execution *x = number == app->active ? execution_find(c->s, app->key) : NULL;
-    if (x) plan_add(&plan, API_PLAN_STEP_KIND_END, "This ends release %d, and rolls it back.", number);
+    plan_abort(&plan, x ? number : 0, app->queued, !args->number || number == app->queued);
 
     /* An abort changes nothing in a rollback that has begun. */
     for (uint32_t i = 0; x && !x->release->failure && i < x->release->n_jobs; i++) {

@@ -8,6 +8,7 @@
 #include "core/gate/success.h"
 #include "core/jobs/ranges.h"
 #include "core/operation/operation.h"
+#include "core/plan/releases.h"
 #include "core/record/facts.h"
 #include "core/release/release.h"
 #include "core/store/feature_records.h"
@@ -212,8 +213,7 @@ static inline bool execution_goes_back(const struct execution *x)
     return execution_is_turned_back(x) || x->release->reverts_to;
 }
 
-/* control.c: adds the steps of a draft, and settles the plan (core/sched/plan.h). */
-struct call_plan;
+/* control.c: adds the steps of a draft, and settles the plan. */
 bool release_has_consent(struct command *c, struct call_plan *plan, struct api_release draft,
                          const struct api_release_request *request);
 
