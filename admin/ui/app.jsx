@@ -77,7 +77,7 @@ function App() {
     const found = parseAddress(address);
     const [tab, Page] = PAGES[found.page] ?? [null, Nothing];
 
-    // A login that ends later leaves the page as it is, with a banner.
+    // A login that ends later gets a banner on its page.
     const { login, rejection } = useLogin();
     if (rejection && !login) {
         return (

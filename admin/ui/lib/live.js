@@ -8,7 +8,6 @@ let state = { live: false, since: Date.now(), hello: null, gap: 0 };
 const watchers = new Set(); // of the state
 const listeners = new Set(); // of events: {want, onEvents}
 let port = null;
-let isLoggedInAnew = false;
 
 function open() {
     if (typeof SharedWorker === "undefined") return new Worker(WORKER_URL);
@@ -56,11 +55,6 @@ function followLeader() {
 export function readAllAgain() {
     state = { ...state, gap: state.gap + 1 };
     for (const w of watchers) w();
-}
-
-/** What another login has read does not stay on the page. */
-export function noteLogin() {
-    isLoggedInAnew = true;
 }
 
 export function startLive() {
@@ -119,8 +113,10 @@ export function useEvents(want, onEvents) {
 const LEAST_PAUSE_MS = 500;
 const PAUSE_PER_COST = 10;
 
-/** A login that has ended leaves the page as it is, so that the user can log in again and keep what was typed. */
-const isFinal = (error) => error.code === "INVALID_REQUEST" || (error.code === "AUTH_FAILED" && isLoggedInAnew);
+/** `costs` are the durations of the last readings. The least one counts, since a busy browser may delay any single one. */
+const pauseAfter = (costs, mostMs) => Math.min(mostMs, Math.max(LEAST_PAUSE_MS, PAUSE_PER_COST * Math.min(...costs)));
+
+const isFinal = (error) => ["INVALID_REQUEST", "AUTH_FAILED"].includes(error.code) || error.status === 401;
 
 /**
  * Reads something and keeps it: {data, error, isRead, reload}. It is read again when the stream says that events were
@@ -134,7 +130,7 @@ export function useRead(read, deps, pauseMs = 1000) {
     const key = JSON.stringify(deps);
 
     useEffect(() => {
-        const mine = (job.current = { timer: null, busy: false, again: false, last: 0, pauseMs: 0, gone: false });
+        const mine = (job.current = { timer: null, busy: false, again: false, last: 0, costs: [0, 0, 0], gone: false });
         mine.run = async () => {
             mine.timer = null;
             mine.busy = true;
@@ -154,15 +150,16 @@ export function useRead(read, deps, pauseMs = 1000) {
             mine.busy = false;
             mine.changes = null;
             mine.last = Date.now();
-            mine.pauseMs = Math.min(pauseMs, Math.max(LEAST_PAUSE_MS, PAUSE_PER_COST * (mine.last - mine.began)));
+            mine.costs = [...mine.costs.slice(1), mine.last - mine.began];
             if (mine.gone) return;
             setResult((old) => ({ ...old, ...next }));
             if (mine.isUrgent) mine.run();
             else if (mine.again) mine.reload();
         };
         mine.reload = () => {
+            const dueMs = mine.last + pauseAfter(mine.costs, pauseMs);
             if (mine.busy) mine.again = true;
-            else if (!mine.timer) mine.timer = setTimeout(mine.run, Math.max(0, mine.last + mine.pauseMs - Date.now()));
+            else if (!mine.timer) mine.timer = setTimeout(mine.run, Math.max(0, dueMs - Date.now()));
         };
         mine.reloadNow = () => {
             clearTimeout(mine.timer);

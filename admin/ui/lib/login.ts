@@ -1,4 +1,5 @@
 // Who is logged in, and what the scheduler lets that user do. The types follow api.thrift.
+import { useRef } from "react";
 import { call, callFull, type ApiError } from "./api.js";
 import {
     authorizationOf,
@@ -8,7 +9,7 @@ import {
     watchAuthorization,
 } from "./credentials";
 import type { JobKey } from "./deploy";
-import { noteLogin, readAllAgain, sendWants, useRead } from "./live.js";
+import { readAllAgain, sendWants, useRead } from "./live.js";
 
 export interface Login {
     user?: string;
@@ -47,12 +48,15 @@ export function useLogin(scope: Scope = {}, method?: string) {
     const read = useRead(() => getLogin(scope, method), [scope.role, scope.environment, scope.name, method]);
     const error = read.error as ApiError | null;
     const rejection = error?.status === 401 || error?.status === 403 ? error : null;
-    return { ...read, login: read.data as Login | null, rejection };
+
+    // Keep a login that has ended, so that the page can name it, and offer to log in again.
+    const last = useRef<Login | null>(null);
+    last.current = (read.data as Login | null) ?? last.current;
+    return { ...read, login: last.current, rejection };
 }
 
 function onLogin() {
     calls.clear();
-    noteLogin();
     sendWants();
     readAllAgain();
 }

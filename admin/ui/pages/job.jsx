@@ -83,7 +83,13 @@ function useJob(job) {
 
 function Answer({ data, instances, counts, summary, ended, config, verdict }) {
     if (!data) return "\u00a0";
-    if (["STOPPED", "RUN_OVERDUE"].includes(verdict?.reasonCode)) return <b>{verdict.reason}</b>;
+    if (["STOPPED", "RUN_OVERDUE"].includes(verdict?.reasonCode)) {
+        return (
+            <>
+                <b>{verdict.reason}</b> {summary?.stoppedSchedule && `Its schedule is ${summary.stoppedSchedule}.`}
+            </>
+        );
+    }
     if (verdict?.reasonCode === "CRASHED" && !verdict.isService) return <b>{verdict.reason}</b>; // the run will fail
     const total = instances.length;
     const cron = summary?.job.cronSchedule;
@@ -136,7 +142,7 @@ function NextRun({ summary }) {
 }
 
 const kindOf = (summary, config) =>
-    summary?.job.cronSchedule ? "cron" : config ? (config.isService ? "service" : "batch") : null;
+    summary?.job.cronSchedule || summary?.stoppedSchedule ? "cron" : config ? (config.isService ? "service" : "batch") : null;
 
 const ActiveUpdate = ({ job, status }) => (
     <Panel>

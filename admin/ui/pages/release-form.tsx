@@ -72,7 +72,7 @@ type FormProps = Partial<ReleaseRequest> & { children?: ReactNode };
 
 export function ReleaseForm({ file = "", values = {}, keepInstances = false, children }: FormProps) {
     const [request, setRequest] = useDraft("release", { file, values, prune: false, adopt: false, keepInstances });
-    const [message, setMessage] = useState("");
+    const [message, setMessage] = useDraft("message", "");
     const [sent, setSent] = useState<{ isBusy?: boolean; error?: string }>({});
     const { plan, error } = usePlan(request);
     const denial = useDenial("startRelease", plan?.release.application);
