@@ -75,6 +75,10 @@ class Browser:
         except AssertionError as e:
             raise AssertionError(f"{e}; the page says:\n{self.text()[:2000]}") from None
 
+    def wait_all(self, *texts):
+        for text in texts:
+            self.wait(text)
+
     def wait_gone(self, text, seconds=60):
         wait_until(lambda: text not in self.text(), seconds, PAUSE_S, what=f"{text!r} is gone")
 
@@ -93,6 +97,15 @@ class Browser:
             except StaleElementReferenceException:
                 return False
         wait_until(click, what=f"a button {name!r}")
+
+    def confirm(self):
+        """Presses the main button of the dialog once that works, and types what the dialog demands."""
+        def click():
+            if typed := self.js("return document.querySelector('dialog label code')?.innerText"):
+                self.type("dialog input[name=confirm]", typed)
+            button = self.find("dialog .foot button:last-child")
+            return button.is_enabled() and (button.click() or True)
+        wait_until(click, 60, PAUSE_S, what="the dialog can be confirmed")
 
     def log_in(self, user, password):
         """Sends the login form, which must be open."""

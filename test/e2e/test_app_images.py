@@ -15,6 +15,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from browser import Browser
 from cluster import wait_until
 from container_agents import container_agents, give_helpers
 from edges import Edge
@@ -435,6 +436,66 @@ class InCluster(TransferCase):
     def test_a_slow_pull_fails_no_request(self):
         release_slowly(self, self.registry, self.c.scheduler.http_port,
                        lambda file: self.aurora("job run --verbose", file))
+
+
+@extended
+class Pages(TransferCase):
+    """With SCREENSHOTS=1, build/screenshots gets what a user sees."""
+
+    def look(self, picture, *texts):
+        self.b.wait_all(*texts)
+        self.assertNotRegex(self.b.text(), r"undefined|NaN|\[object|failed to render")
+        if os.environ.get("SCREENSHOTS"):
+            self.b.screenshot(f"{self.c.build}/screenshots/images-{picture}.png")
+
+    def start_release(self, image):
+        job = {"job": "www-data/prod/web", "docker": {"image": image}, "ram": 64, "update": {"watch": "1s"},
+               "command": "cat /etc/edition; echo; exec sleep 9999"}
+        file = json.dumps({"application": "www-data/prod/shop", "jobs": [job]})
+        self.assertEqual(self.c.leader().rpc("startRelease", request={"file": file})["responseCode"], "OK")
+
+    def test_a_release_with_a_slow_pull_and_a_failover(self):
+        c = self.prepare(agents=1, schedulers=3, master_flags=["--agent-hostname=127.0.0.%d"],
+                         flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER"])
+        c.start()
+        valve = self.enterContext(Valve(self.enterContext(Registry(Path(c.dir), private=False))))
+        old, page = c.leader(), "/applications/www-data/prod/shop"
+        self.b = Browser(f"http://127.0.0.1:{old.http_port}")
+        self.addCleanup(self.b.close)
+        self.start_release(valve.push("pages-1", "first of the pages"))
+        self.b.open(page, "Release 1 is running")
+
+        valve.is_open.clear()
+        self.start_release(valve.push("pages-2", "second of the pages"))
+        self.assertTrue(valve.is_awaited.wait(DEADLINE_S))
+        self.look("pull", "Release 2: in progress", "pulled")
+        self.b.open("/scheduler/www-data/prod/web")
+        self.look("pull-job", "Its instance runs")
+        self.b.open("/scheduler")
+        self.look("pull-cluster", "shop")
+
+        self.b.open(page)
+        self.b.press("Abort…")
+        self.look("abort", "This ends release 2, and rolls it back.")
+        old.kill9()
+        self.look("no-leader", "Reconnecting")
+
+        self.b.base = f"http://127.0.0.1:{c.leader().http_port}"
+        self.wait(lambda: self.b.driver.current_url.startswith(self.b.base), "the page has moved to the new leader")
+        self.look("new-leader", "Live", "Release 2: in progress")
+        valve.is_open.set()
+        self.look("released", "Release 2 is running", "pages-2")
+
+        self.b.press("Revert to 1")
+        self.look("revert", "www-data/prod/web would change.")
+        self.b.confirm()
+        self.b.wait("Release 3 is running")
+        self.b.press("New release")
+        self.look("form", "Release 3 already matches this file")
+
+        self.start_release(valve.push("pages-4", "fourth") + "-mistyped")
+        self.b.open(page)
+        self.look("failed-pull", "Release 4: failed", "could not be pulled")
 
 
 if __name__ == "__main__":

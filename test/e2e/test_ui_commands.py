@@ -50,11 +50,6 @@ class CommandsTest(unittest.TestCase):
         if os.environ.get("SCREENSHOTS"):
             self.browser.screenshot(f"{self.c.build}/screenshots/{picture}.png")
 
-    def submit(self):
-        if typed := self.browser.js("return document.querySelector('dialog label code')?.innerText"):
-            self.browser.type("dialog input[name=confirm]", typed)
-        self.browser.find("dialog .foot button:last-child").click()
-
     def act(self, way, path, button, text=None, field="input"):
         """Opens a dialog, and then either confirms it or runs its command in a shell."""
         self.browser.open(path)
@@ -64,7 +59,7 @@ class CommandsTest(unittest.TestCase):
         command = self.browser.find("dialog code.cli").text
         if way == "button":
             self.look(f"dialog-{button.split()[0]}")
-            self.submit()
+            self.browser.confirm()
             self.browser.wait_gone(command)
             return
         with open(f"{self.c.dir}/clusters.json", "w", encoding="utf-8") as f:
@@ -166,9 +161,9 @@ class CommandsTest(unittest.TestCase):
         self.canary("versions")
         self.browser.open("/scheduler/www/prod/versions", "waiting for promotion")
         self.browser.press("Table")
-        self.browser.press("Changed: command")
         cells = "return [...document.querySelectorAll('td:nth-child(6)')].map(e => e.innerText)"
-        self.assertEqual(self.browser.js(cells), ["2", "1", "1"])
+        wait_until(lambda: self.browser.js(cells) == ["2", "1", "1"], 60, what="the versions of the instances")
+        self.browser.press("Changed: command")
         self.look("versions")
 
     def test_cron(self):
@@ -179,7 +174,7 @@ class CommandsTest(unittest.TestCase):
             self.act(way, path, "Deschedule")
             self.assertNotIn(name, self.c.scheduler.get("/cron").decode())
             self.browser.wait_gone("Next runs")
-        self.submit()  # the command has already done it
+        self.browser.confirm()  # the command has already done it
         self.browser.wait("Nothing changed")
 
     @extended
@@ -188,8 +183,8 @@ class CommandsTest(unittest.TestCase):
         self.browser.open(path)
         self.browser.press("Start now")
         self.c.rpc("startCronJob", job=key("www/prod/skips"))
-        self.submit()
-        self.browser.wait("Nothing was started")
+        self.browser.wait("This run is skipped, because another one is in progress.")
+        self.assertFalse(self.browser.find("dialog .foot button:last-child").is_enabled())
         self.browser.wait("Start now: a run is in progress")
 
     def use_other_cluster(self, **options):

@@ -66,7 +66,6 @@ class SecretsPageTest(unittest.TestCase):
         b.press("Set a secret")
         b.type("dialog input[name=name]", ".db")
         b.type("dialog textarea", VALUE)
-        b.press("Set the secret")
         b.wait("not start with a dot")
         b.type("dialog input[name=name]", "db")
         self.look("set")
@@ -84,7 +83,8 @@ class SecretsPageTest(unittest.TestCase):
         before = self.stored()["db"]
         b.press("Replace")
         b.type("dialog textarea", "new")
-        b.wait("Running tasks of www/prod/web keep the old value")
+        b.wait("It is used by www/prod/web.")
+        b.wait("Running tasks keep the old value")
         self.run_command_of_dialog()
         between = self.stored()["db"]
         b.press("Replace the value")
@@ -96,7 +96,7 @@ class SecretsPageTest(unittest.TestCase):
         b.open(PAGE, "The leader can't decrypt 2 of 2 secrets")
         self.look("unreadable")
         b.press("Delete")
-        b.wait("New tasks of www/prod/web stay pending")
+        b.wait("new tasks of www/prod/web stay pending")
         self.run_command_of_dialog()
         b.open(PAGE, "1 of 1 secret")
         b.press("Delete")
