@@ -71,7 +71,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--to", metavar="HOST", help="the agent that gets its data (default: those with room)")
     parser.add_argument("--even-if-blocked", action="store_true",
                         help="stop instances that fit on no other agent, and do not wait until moved ones work")
-    parser.add_argument("--yes", action="store_true", help="agree to the harms that the drain lists, without being asked")
+    parser.add_argument("--yes", action="store_true", help="agree to the harms that the drain lists")
     parser.add_argument("--dead", action="store_true", help="the machine is gone for good; do not contact it")
 
 

@@ -143,7 +143,8 @@ class StalePlanTest(Case):
         store = {"application": key("store")}
         self.assert_refused_after(lambda: self.begin_migration(3), {"revertApplication": {**store, "number": 1},
                                                                     "startRelease": {"request": self.request(4)}})
-        self.assert_refused_after(lambda: self.succeed("startRelease", request=self.request(4)), {"abortRelease": store})
+        self.assert_refused_after(lambda: self.succeed("startRelease", request=self.request(4)),
+                                  {"abortRelease": store})
 
         for line in "app abort www/prod/store", "app revert --to 1 www/prod/store":
             self.assertRegex(self.aurora(line, status=4), r"(?s)batch job www/prod/migrate is killed.*--yes agrees")

@@ -121,7 +121,8 @@ class AgentFiguresTest(JobCase):
 
     def counts(self) -> list[str]:
         script = """const at = [...document.querySelectorAll('th')].findIndex(e => e.innerText.startsWith('Tasks'));
-                    return [...document.querySelectorAll('tbody tr')].map(e => e.children[at]?.innerText).filter(Boolean)"""
+                    const rows = [...document.querySelectorAll('tbody tr')];
+                    return rows.map(e => e.children[at]?.innerText).filter(Boolean)"""
         return sorted(self.b.js(script))
 
     def test_counts_follow_a_drain(self) -> None:

@@ -115,18 +115,35 @@ class Library(unittest.TestCase):
         """Instance 0 has run without a break for two hours; instance 1 began an hour ago, waited, failed, and ran for half of the time."""
         hour, now = 3600000, 100 * 3600000
 
+        origins = []
+
         def task(instance, *events):
-            return {"instance": instance, "at": events[-1][1] * hour + now, "events": [{"status": s, "timestamp": now + at * hour} for s, at in events]}
+            """It is available while it runs."""
+            times = [now + at * hour for _, at in events]
+            periods = [{"startMs": times[i]} | ({"endMs": times[i + 1]} if times[i + 1:] else {})
+                       for i, (status, _) in enumerate(events) if status == "RUNNING"]
+            origins.append([len(origins), {"available": periods}])
+            return {"id": origins[-1][0], "instance": instance, "at": times[-1],
+                    "events": [{"status": status, "timestamp": at} for (status, _), at in zip(events, times, strict=True)]}
+
+        def lately(instances, ended):
+            return self.browser.js("const [i, e, o, now] = arguments; return lib.uptime.lately(i, e, new Map(o), now)",
+                                   instances, ended, origins, now)
+
         active = [task(0, ("PENDING", -2), ("RUNNING", -2)), task(1, ("PENDING", -0.5), ("ASSIGNED", -0.25), ("RUNNING", -0.25))]
         ended = [task(1, ("PENDING", -1), ("RUNNING", -0.75), ("FAILED", -0.5)), task(5, ("PENDING", -9), ("KILLED", -8))]
         instances = [{"number": t["instance"], "task": t} for t in active]
-        self.assertEqual({"part": 2.5 / 3, "since": now - 2 * hour, "wait": 0.25 * hour}, self.call("uptime.lately", instances, ended, now))
-        self.assertIsNone(self.call("uptime.lately", [], ended, now))
+        self.assertEqual({"part": 2.5 / 3, "since": now - 2 * hour, "wait": 0.25 * hour}, lately(instances, ended))
+        self.assertIsNone(lately([], ended))
         old = [{"number": 0, "task": task(0, ("RUNNING", -99))}]
-        self.assertEqual({"part": 1, "since": now - 24 * hour, "wait": None}, self.call("uptime.lately", old, [], now))
+        self.assertEqual({"part": 1, "since": now - 24 * hour, "wait": None}, lately(old, []))
         # A hundred ended tasks: there may have been more.
         many = [task(0, ("RUNNING", -4), ("FAILED", -3))] * 100
-        self.assertEqual({"part": 1, "since": now - 3 * hour, "wait": None}, self.call("uptime.lately", old, many, now))
+        self.assertEqual({"part": 1, "since": now - 3 * hour, "wait": None}, lately(old, many))
+
+        # Time in RUNNING counts only if the scheduler has called it available.
+        origins[old[0]["task"]["id"]][1]["available"] = []
+        self.assertEqual(0, lately(old, [])["part"])
 
     def test_addresses(self):
         def page(address):

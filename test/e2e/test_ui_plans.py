@@ -26,7 +26,8 @@ class JobCase(unittest.TestCase):
 
     def setUp(self) -> None:
         master_flags = [f"--agent-hostname={self.names}", "--allocation-interval=100ms"]
-        self.c = self.enterContext(Cluster(start=False, agents=self.agents, flags=self.flags, master_flags=master_flags))
+        self.c = self.enterContext(Cluster(start=False, agents=self.agents, flags=self.flags,
+                                           master_flags=master_flags))
         self.c.scheduler.argv.append(f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
         self.c.start()
         self.b = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
@@ -369,7 +370,8 @@ class ReleasePlansTest(Case):
         self.assertNotIn("returns to", self.b.text())
 
         write(self.c.dir, "gate", "")
-        self.b.wait_all("The running batch job www/prod/smoke is killed", "www/prod/web returns to its earlier version.",
+        self.b.wait_all("The running batch job www/prod/smoke is killed",
+                        "www/prod/web returns to its earlier version.",
                         "www/prod/mailer is stopped, since the release has added it.")
         self.start(3)
         self.b.wait("Release 3 is queued, and begins afterwards.")
