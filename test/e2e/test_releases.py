@@ -139,7 +139,7 @@ class InterfaceTest(unittest.TestCase):
         self.assertEqual(recorded - observe(os.environ["BUILD"]), set(REMOVED))
         self.assertEqual([name for name in REMOVED.values() if name not in newest_changes()], [])
 
-    def check_pairing(self, *programs):
+    def check_pairing(self, *programs, agrees=False):
         """These programs are the last release's, and the others today's. Its commands have their recorded results."""
         build = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in "aurora", "aurora_admin", "aurora-scheduler", "mesos-local":
@@ -147,7 +147,7 @@ class InterfaceTest(unittest.TestCase):
 
         of_clients = {fact for fact in recorded_interface() if re.match(r"(exit \d+|field) aurora(_admin)? ", fact)}
         self.assertGreater(len(of_clients), 100)
-        self.assertEqual(of_clients - observe(build), set())
+        self.assertEqual(of_clients - observe(build, agrees), set())
 
     @extended
     def test_the_last_client_works_with_this_scheduler(self):
@@ -155,7 +155,7 @@ class InterfaceTest(unittest.TestCase):
 
     @extended
     def test_this_client_works_with_the_last_scheduler(self):
-        self.check_pairing("aurora-scheduler")
+        self.check_pairing("aurora-scheduler", agrees=True)
 
 
 class StoredDataTest(unittest.TestCase):

@@ -192,15 +192,15 @@ def observe_metrics(c):
     return {f"metric {name}" for name in [*c.scheduler.vars(), *prometheus] if not LOCAL_METRIC.match(name)}
 
 
-def observe_command(c, command):
-    p = run(c, *command.split())
+def observe_command(c, command, *options):
+    p = run(c, *command.split(), *options)
     facts = {f"exit {p.returncode} {command}"}
     if command.startswith("aurora-scheduler log"):  # JSON lines, whose contents depend on timing
         return facts | {f"field {command} .{name}" for line in p.stdout.splitlines()[:1] for name in json.loads(line)}
     return facts | fields_of_text(command, p.stdout)
 
 
-def observe_clients(c):
+def observe_clients(c, agrees):
     for name, text in [("job.json", '{"command": "sleep 999"}'), ("bad.json", '{"comand": 1}')]:
         with open(os.path.join(c.dir, name), "w") as f:
             f.write(text)
@@ -212,7 +212,8 @@ def observe_clients(c):
     facts = observe_subcommands(c, "aurora") | observe_subcommands(c, "aurora_admin")
     for program, commands in [("aurora", CLIENT_COMMANDS + APPLICATION_COMMANDS), ("aurora_admin", ADMIN_COMMANDS)]:
         for command in commands:
-            facts |= observe_command(c, f"{program} {command.strip()}")
+            options = ["--yes"] if agrees and "app revert" in command else []
+            facts |= observe_command(c, f"{program} {command.strip()}", *options)
     return facts
 
 
@@ -241,7 +242,8 @@ def reconcile(c):
     return c.scheduler.var("task_delivery_delay_SOURCE_MASTER_events")
 
 
-def observe(build):
+def observe(build, agrees=False):
+    """agrees: reverts get --yes, which the client demands if its scheduler makes no plans."""
     with Cluster(build, agents=3, simulate=True) as c:
         facts = observe_help(c) | observe_calls(c, SETUP_CALLS)
         c.wait_statuses(["RUNNING"] * 2, jobName="web")
@@ -250,7 +252,7 @@ def observe(build):
         facts |= observe_calls(c, CALLS)
         wait_until(lambda: reconcile(c), 60, pause=0.2, what="the reconciliation")
         facts |= observe_metrics(c) | observe_pages(c)
-        return facts | observe_clients(c) | observe_exits(c)
+        return facts | observe_clients(c, agrees) | observe_exits(c)
 
 
 if __name__ == "__main__":
