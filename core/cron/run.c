@@ -189,7 +189,7 @@ void cron_plan_start(struct command *c, struct call_plan *plan, const struct cro
     if (effect == TRIGGER_IS_REDUNDANT)
         plan_add(plan, API_PLAN_STEP_KIND_KEEP, "Nothing is started: a run is already starting.");
     else if (effect == TRIGGER_IS_SKIPPED)
-        plan_add(plan, API_PLAN_STEP_KIND_END, "This run is skipped, because another one is in progress.");
+        plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This run is skipped, because another one is in progress.");
     else
         plan_add(plan, API_PLAN_STEP_KIND_START, "This starts %s, outside the schedule.", size);
 

@@ -141,13 +141,13 @@ static void plan_active_release(struct command *c, struct call_plan *plan, const
 {
     const struct api_release *active = o->active;
     if (!o->draft->reverts_to) {
-        plan_add(plan, API_PLAN_STEP_KIND_END,
+        plan_add(plan, API_PLAN_STEP_KIND_CANCEL,
                  "Release %d is in progress. This one follows it, and replaces what that has deployed.",
                  active->number);
         return;
     }
 
-    plan_add(plan, API_PLAN_STEP_KIND_END, "This ends release %d, which is in progress.", active->number);
+    plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This ends release %d, which is in progress.", active->number);
     for (const struct api_release_job *j = active->jobs; j < active->jobs + active->n_jobs; j++)
         if (j->action == API_RELEASE_ACTION_RUN) plan_killed_run(c->s, plan, j);
 }
@@ -165,7 +165,7 @@ static void plan_lock(struct command *c, struct call_plan *plan, const struct re
 
     const char *noun = draft->reverts_to ? "revert" : "release", *work = lock_explain(c->s, obstacle).p;
     if (obstacle->rank < claim.rank)
-        plan_note(c, plan, API_PLAN_STEP_KIND_END, arena_strf(c->a, "The %s ends %s.", noun, work));
+        plan_note(c, plan, API_PLAN_STEP_KIND_CANCEL, arena_strf(c->a, "The %s ends %s.", noun, work));
     else
         plan_note(c, plan, API_PLAN_STEP_KIND_WAIT, arena_strf(c->a, "The %s waits for the end of %s.", noun, work));
 }
@@ -178,7 +178,7 @@ void plan_release(struct command *c, struct call_plan *plan, const struct releas
         command_note(c, arena_strf(c->a, "This %s release %d, which has not begun.",
                                    plan->is_shown ? "would replace" : "replaces", o->queued)
                             .p);
-        plan_add(plan, API_PLAN_STEP_KIND_END, "This replaces release %d, which has not begun.", o->queued);
+        plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This replaces release %d, which has not begun.", o->queued);
     }
     plan_lock(c, plan, o);
 }
@@ -188,11 +188,11 @@ void plan_release(struct command *c, struct call_plan *plan, const struct releas
 void plan_abort(struct call_plan *plan, int32_t ended, int32_t queued, bool drops_queued)
 {
     if (queued && drops_queued)
-        plan_add(plan, API_PLAN_STEP_KIND_END, "This drops release %d, which has not begun.", queued);
+        plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This drops release %d, which has not begun.", queued);
     else if (queued)
         plan_add(plan, API_PLAN_STEP_KIND_WAIT, "Release %d is queued, and begins afterwards.", queued);
 
-    if (ended) plan_add(plan, API_PLAN_STEP_KIND_END, "This ends release %d, and rolls it back.", ended);
+    if (ended) plan_add(plan, API_PLAN_STEP_KIND_CANCEL, "This ends release %d, and rolls it back.", ended);
 }
 
 void plan_rollback_of_job(struct sched *s, struct call_plan *plan, const struct api_release_job *j,

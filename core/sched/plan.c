@@ -14,7 +14,7 @@ struct call_plan plan_begin(const struct command *c, struct arena *a)
 
 static bool needs_consent(enum api_plan_step_kind kind)
 {
-    return kind == API_PLAN_STEP_KIND_HARM || kind == API_PLAN_STEP_KIND_STOP || kind == API_PLAN_STEP_KIND_END;
+    return kind == API_PLAN_STEP_KIND_HARM || kind == API_PLAN_STEP_KIND_STOP || kind == API_PLAN_STEP_KIND_CANCEL;
 }
 
 static void add_step(struct call_plan *p, enum api_plan_step_kind kind, struct str text)

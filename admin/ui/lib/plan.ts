@@ -8,7 +8,7 @@ const PAUSE_MS = 300;
 const WARNING = /^warning: /i;
 
 export interface PlanStep {
-    kind: "HARM" | "STOP" | "END" | "START" | "CHANGE" | "WAIT" | "KEEP";
+    kind: "HARM" | "STOP" | "CANCEL" | "START" | "CHANGE" | "WAIT" | "KEEP";
     text: string;
 }
 

@@ -54,7 +54,7 @@ function planSentence({ origin, release }: ReleasePlan) {
 
 /** The table of steps has the jobs, so this lists only what else the release ends or needs. */
 function PlanNotes({ plan: { plan } }: { plan: ReleasePlan }) {
-    const steps = plan?.steps.filter(({ kind }) => ["HARM", "END", "WAIT"].includes(kind)) ?? [];
+    const steps = plan?.steps.filter(({ kind }) => ["HARM", "CANCEL", "WAIT"].includes(kind)) ?? [];
     if (!plan || !steps.length) return null;
     return (
         <div className="pb">

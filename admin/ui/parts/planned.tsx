@@ -10,7 +10,7 @@ type Row = [icon: string, what: ReactNode];
 const ICONS = {
     HARM: "failed",
     STOP: "stopping",
-    END: "killed",
+    CANCEL: "killed",
     START: "starting",
     CHANGE: "starting",
     WAIT: "waiting",
@@ -46,7 +46,7 @@ export function ConfirmPlan({ planned, problem = "", steps = [], isReady = true,
     const said = plan?.steps.map(({ text }) => text).join(" ") ?? "";
     return (
         <Confirm
-            isDanger={hasStep(plan, "HARM", "STOP", "END")}
+            isDanger={hasStep(plan, "HARM", "STOP", "CANCEL")}
             {...rest}
             steps={[
                 obstacle && ["failed", <b key="what">{obstacle}</b>],

@@ -2782,7 +2782,7 @@ enum PlanStepKind {
   /** Something stops or is removed, as the call has asked. */
   STOP = 1,
   /** Work in progress ends, or is replaced. */
-  END = 2,
+  CANCEL = 2,
   START = 3,
   CHANGE = 4,
   /** The action waits for something, or cannot succeed without it. */
@@ -2803,7 +2803,7 @@ struct Plan {
   1: list<PlanStep> steps
   /** Further steps. */
   2: i32 omitted
-  /** A digest of all steps of the kinds HARM, STOP and END. A call with ?consent= is rejected unless its plan has that one. */
+  /** A digest of all steps of the kinds HARM, STOP and CANCEL. A call with ?consent= is rejected unless its plan has that one. */
   3: string consent
 }
 
