@@ -38,8 +38,8 @@ const char *plan_instances(struct call_plan *p, const int32_t *ids, uint32_t n);
 /* Adds "This VERB INSTANCES." for the tasks, which are sorted by instance, unless there are none. */
 void plan_add_tasks(struct call_plan *p, enum api_plan_step_kind kind, const char *verb, struct task_list tasks);
 
-/* Follows the last step. A dry run gets the plan into its response. Returns false, with an error in the response, if the
- * call's consent is for another plan. */
+/* Follows the last step. A dry run gets the plan into its response. Returns false, with an error in the response, if
+ * the call's consent is for another plan. */
 bool plan_settle(struct command *c, const struct call_plan *p);
 
 #endif

@@ -1,4 +1,4 @@
-/* What it does to its users when a secret is replaced or deleted. Each function takes a finished search for one secret. */
+/* What it does to its users when a secret is replaced or deleted. Each function takes a finished search for it. */
 #ifndef AURORA_CORE_SECRETS_PLANS_H
 #define AURORA_CORE_SECRETS_PLANS_H
 

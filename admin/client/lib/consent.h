@@ -1,4 +1,4 @@
-/* Shows the scheduler's plan of a call, and asks for the user's consent to its harms. The client computes none of it. */
+/* Shows the scheduler's plan of a call, and asks for consent to its harms. The client computes none of it. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_CONSENT_H
 #define AURORA_ADMIN_CLIENT_LIB_CONSENT_H
 
