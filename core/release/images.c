@@ -1,5 +1,5 @@
-/* Before a release changes anything, it decides which image each name stands for, and has an agent fetch that. The image
- * becomes a part of each job's config: core/thrift/release_marks.h. A revert fetches the images of its target. */
+/* Before a release changes anything, it decides which image each name stands for, and has an agent fetch that. The
+ * image becomes a part of each job's config: core/thrift/release_marks.h. A revert fetches its target's images. */
 #include "core/release/release_impl.h"
 
 #include "core/gate/pulls.h"
@@ -77,7 +77,7 @@ static bool fail(struct sched *s, struct execution *x, const struct api_release_
 {
     struct arena *a = &s->step.scratch;
     struct api_release_failure failure = { .job = j->key, .reason = arena_strf(a, "%s No job was changed.", reason) };
-    failure.details = str_trim(arena_strf(a, "--even-if-blocked takes %s. %.*s", instead, STR_ARG(details)));
+    failure.details = str_trim(arena_strf(a, "%.*s (--even-if-blocked takes %s.)", STR_ARG(details), instead));
     execution_abandon(s, x, failure);
     return false;
 }

@@ -1,4 +1,5 @@
-/* What keeps a deployment waiting: a lack of room, and whose stop would end that; an old task. core/placement decides what fits. */
+/* What keeps a deployment waiting: an old task, or a lack of room, and whose stop would end that. core/placement
+ * decides what fits. */
 #ifndef AURORA_CORE_UPDATE_BLOCKED_H
 #define AURORA_CORE_UPDATE_BLOCKED_H
 

@@ -208,7 +208,8 @@ class AppTest(unittest.TestCase):
 
         self.assertRegex(self.aurora(f"app status {APP}"),
                          r"(?s)restored from a backup.*web: It has stayed on release 2")
-        self.aurora("job revert --bind env=prod app.yaml")
+        self.assertIn("--to", self.aurora("job revert --bind env=prod app.yaml", status=10))
+        self.aurora(f"app revert --to 1 {APP}")
         self.assertEqual(self.variables()["BUILD"], "1")
 
 

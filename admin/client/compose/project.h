@@ -258,7 +258,7 @@ bool has_password_of_file(struct str value, const struct env_file *file);
 /* The secret APPLICATION-OWNER.PART, or APPLICATION-PART if the owner is unset, which is added if it is new. Another
  * source with the same name is an error. */
 struct compose_secret *secret_add(struct project *p, struct str owner, struct str part, struct compose_secret source);
-/* The secret of a variable from outside the Compose file. Services share it if it is the project's variable; otherwise it
+/* The secret of a variable from outside the Compose file. Services share that of a project's variable; otherwise it
  * is named after its owner. */
 struct compose_secret *secret_of_variable(const struct scope *scope, struct str owner, struct env_variable variable);
 struct compose_secret *secret_named(const struct project *p, struct str name);

@@ -30,7 +30,7 @@ static struct api_set_secret_args request_for(const struct job_key *owner, const
     };
 }
 
-/* Marks a stored secret as SECRET_KEPT if it has the project's value. Otherwise appends the command that replaces it. */
+/* Marks a stored secret as SECRET_KEPT if it has the project's value. Otherwise appends the command to replace it. */
 static enum status compare(const struct project *p, struct cluster *c, const struct job_key *owner,
                            struct compose_secret *secret, struct buf *commands)
 {
