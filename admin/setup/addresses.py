@@ -154,7 +154,7 @@ def server_problems(machine: Machine, addresses: str) -> Iterator[str]:
 
 
 def wish_for_new_server(machine: Machine) -> str | None:
-    """A machine that cannot have addresses becomes a server without them."""
+    """A machine that cannot have addresses becomes a server without them, if its environments may stay open."""
     try:
         obstacle = next(server_problems(machine, choose_range(machine, [machine], AUTOMATIC)), None)
     except Failure as e:

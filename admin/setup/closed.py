@@ -1,4 +1,5 @@
-"""--closed-environments: the schedulers get the flag, and containers restart so that their machines recognize them."""
+"""Closed environments, which new machines have by default. The schedulers get the flag, and containers restart so that
+their machines recognize them."""
 import argparse
 import json
 import re
@@ -40,10 +41,14 @@ def port_list(text: str) -> str:
     return text
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
+def add_choice(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--closed-environments", nargs="?", const=ON, choices=(ON, OFF),
-                        help="let a task reach only its own environment, and the jobs that allow it; "
-                             "restarts containers")
+                        help="let a task reach only its own environment, and the jobs that allow it, as on new "
+                             "machines; restarts containers; or: off")
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    add_choice(parser)
     parser.add_argument("--allow-host-ports", type=port_list, metavar="PORT,...",
                         help="with closed environments: the ports of their machines that containers may call; or: off")
 
@@ -52,15 +57,25 @@ def is_closed(machine: Machine) -> bool:
     return settings.flags(machine).get(FLAG, "false") != "false"
 
 
+def is_chosen(machine: Machine) -> bool:
+    return bool({FLAG, f"no_{FLAG}"} & settings.flags(machine).keys())
+
+
+def close_new(machine: Machine, options: argparse.Namespace) -> None:
+    """For a machine that becomes a server."""
+    if not options.closed_environments and not is_chosen(machine):
+        options.closed_environments = ON
+
+
 def flags_of(options: argparse.Namespace) -> dict[str, str]:
     flags = {FLAG: str(options.closed_environments == ON).lower()} if options.closed_environments else {}
     return flags | ({} if options.allow_host_ports is None else {PORTS_FLAG: options.allow_host_ports})
 
 
 def flag_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
-    """A flag that is missing and would have its default stays missing, so that earlier releases can still start."""
+    """The choice of open environments is stored too, so that `upgrade` does not ask for it."""
     present = settings.flags(machine)
-    flags = {name: value for name, value in flags_of(options).items() if value not in ("", "false") or name in present}
+    flags = {name: value for name, value in flags_of(options).items() if value or name in present}
     if flags:
         yield settings.flags_step(machine, flags)
 
@@ -75,7 +90,8 @@ def problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
         if options.allow_host_ports:
             yield "--allow-host-ports has no effect without --closed-environments. Give both."
     elif not options.job_range:
-        yield "closed environments need the addresses of jobs. Give --job-addresses, or --closed-environments=off."
+        yield ("closed environments need the addresses of jobs. Give --job-addresses, or let every task reach every job "
+               "with --closed-environments=off.")
     elif IPv4Network(options.job_range).prefixlen > 24:
         yield f"closed environments need --job-addresses of /24 or larger (got {options.job_range})."
     elif is_closed(here) and options.job_range != addresses.present_range(here):
@@ -85,7 +101,8 @@ def problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
 
 def kernel_problems(machine: Machine) -> Iterator[str]:
     if machine.attempt("nft", "--check", "-f", "-", input=KERNEL_CHECK).returncode:
-        yield "closed environments need nftables for bridges, and its `fib`. After an upgrade of the kernel, reboot."
+        yield ("closed environments need nftables for bridges, and its `fib`. After an upgrade of the kernel, reboot. "
+               "To do without them, run `init` with --closed-environments=off.")
 
 
 def check(here: Machine, agents: Sequence[Machine], options: argparse.Namespace) -> None:
@@ -113,6 +130,24 @@ def live_tasks(here: Machine) -> list[Any]:
 
 def key_of(config: Any) -> str:
     return "/".join(config["job"][part] for part in ("role", "environment", "name"))
+
+
+def job_configs(here: Machine) -> dict[str, Any]:
+    configs = {key_of(task["task"]): task["task"] for task in live_tasks(here)}
+    return configs | {key_of(job["taskConfig"]): job["taskConfig"]
+                      for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
+
+
+def choice_problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
+    """For `upgrade`. Closing may cut calls that jobs need, and staying open lets a preview reach production."""
+    if options.closed_environments or is_chosen(here):
+        return
+    environments = sorted({key.rpartition("/")[0] for key in job_configs(here)})
+    if len(environments) > 1:
+        yield (f"its {len(environments)} environments, such as {environments[0]} and {environments[1]}, can call each "
+               "other's jobs. Choose: `aurora-setup upgrade --closed-environments` closes them and restarts the "
+               "containers, after which such calls need `allow`; with --dry-run, it lists the calls that it can see. "
+               "`aurora-setup upgrade --closed-environments=off` leaves them open.")
 
 
 def open_configs(here: Machine, agents: Sequence[Machine]) -> dict[str, Any]:
@@ -150,9 +185,7 @@ def refused_calls(here: Machine, agents: Sequence[Machine], options: argparse.Na
                      if not address.is_loopback}
     allowed = flags_of(options).get(PORTS_FLAG, settings.flags(here).get(PORTS_FLAG, ""))
     open_ports = {*PUBLIC_PORTS, *allowed.split(",")}
-    configs = {key_of(task["task"]): task["task"] for task in live_tasks(here)}
-    configs |= {key_of(job["taskConfig"]): job["taskConfig"]
-                for job in call(here, "getJobs", {})["getJobsResult"]["configs"]}
+    configs = job_configs(here)
     domain = settings.flags(here).get("dns_domain", "aurora")
     patterns = {dns_labels(key): entry["value"].split(",") for key, config in configs.items()
                 for entry in config.get("metadata", []) if entry["key"] == ALLOW}

@@ -2,10 +2,10 @@
 import json
 from collections.abc import Iterator, Sequence
 
-from . import checks, client, services, settings, tokens
+from . import checks, client, credentials, services, settings, tokens
 from .machine import Machine
-from .paths import EDGE_SETTINGS, EDGE_TOKEN, HTTP_PORT
-from .steps import Step, wait_until
+from .paths import CA, EDGE_SETTINGS, EDGE_TOKEN, HTTP_PORT, SCHEDULER_SETTINGS
+from .steps import Step, say, wait_until
 
 UNIT = "aurora-edge"
 
@@ -47,13 +47,28 @@ def token_file(machine: Machine) -> str:
     return settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE") or EDGE_TOKEN
 
 
+def revoke_rotated_tokens(here: Machine, held: str) -> None:
+    """One server has no `rotate-credentials`. Its rotation ends with a new token for its edge, and all those from before
+    the CA end with it, whatever the machine was called then. held: the one that the edge still uses."""
+    rotated_ms = float(here.run("stat", "-c", "%.3Y", CA)) * 1000
+    for name, created_ms in sorted(tokens.of_edges(here).items()):
+        if created_ms < rotated_ms and name != held:
+            say(f"    revoking {name}, which is older than the CA")
+            client.aurora(here, "token", "revoke", name)
+
+
 def token_step(here: Machine, machine: Machine) -> Step:
     """here: a server, which may be the edge's own machine."""
     path = token_file(machine)
 
     def create() -> None:
-        tokens.renew(here, machine.read(path) or b"", token_name(machine.run("uname", "-n")), ["--edge"],
-                     lambda token: machine.write(path, token, 0o640, "root:aurora-edge"))
+        present, name = machine.read(path) or b"", token_name(machine.run("uname", "-n"))
+        is_one_server = settings.read(here, SCHEDULER_SETTINGS).get("MESOS_LOCAL") == "true"
+        if is_one_server:
+            revoke_rotated_tokens(here, tokens.name_of(present))
+        tokens.renew(here, present, name, ["--edge"], lambda token: machine.write(path, token, 0o640, "root:aurora-edge"))
+        if is_one_server and credentials.names_replaced_ca(here, present) and tokens.name_of(present) != name:
+            tokens.revoke(here, tokens.name_of(present))
 
     return Step(machine, f"create the edge's token in {path}", create,
                 lambda: client.is_ready(here) and tokens.is_lasting(here, machine.read(path) or b""))

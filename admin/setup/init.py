@@ -36,6 +36,8 @@ def run(options: argparse.Namespace) -> None:
 
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
     addresses.settle_for_server(machine, options)
+    if not server.is_server(machine):
+        closed.close_new(machine, options)
     closed.check(machine, [machine], options)
     perform(server_steps(machine, options), options.dry_run)
     closed.warn(machine, [machine], options)

@@ -112,6 +112,7 @@ def scheduler_steps(cluster: Cluster, servers: list[Machine]) -> Iterator[Step]:
 def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.Namespace) -> Iterator[Step]:
     here = cluster.here
     yield from addresses.flag_steps(here, options)
+    yield from closed.flag_steps(here, options)
     yield from credentials.key_steps(here)
     yield from mesos_zookeeper.repair_steps(cluster, servers)
     if not has_log(here):
@@ -123,7 +124,8 @@ def steps(cluster: Cluster, servers: list[Machine], ip: str, options: argparse.N
 
     for machine in servers:
         yield from features.steps(machine, options)
-        yield from closed.flag_steps(machine, options)
+        if machine is not here:
+            yield from closed.flag_steps(machine, options)
         if machine is not here and options.job_addresses:
             yield addresses.flag_step(machine, options.job_range)
     yield from scheduler_steps(cluster, servers)
@@ -151,6 +153,8 @@ def run(options: argparse.Namespace) -> None:
     checks.require({cluster.here: [features.problems(cluster.here, options), problems(cluster, ip)]}
                    | {machine: [other_server_problems(machine, options)] for machine in servers[1:]}
                    | {machine: [unreachable_problems(cluster, machine, options)] for machine in unreachable})
+    if not has_log(cluster.here):
+        closed.close_new(cluster.here, options)
     addresses.settle_for_cluster(cluster, options)
 
     # Any run completes a closing that was interrupted, but an agent that is down must not hold up other changes.

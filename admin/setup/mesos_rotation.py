@@ -164,10 +164,7 @@ def scheduler_steps(r: Rotation) -> Iterator[Step]:
 
 
 def tokens_of_machines(here: Machine) -> set[str]:
-    """The grant of an edge has no value, unlike that of a pipeline with such a name."""
-    named = {name: values for name, values in tokens.valid(here).items()
-             if name.removeprefix(tokens.INTERIM).startswith(("edge-", "addresses-"))}
-    return {name for name, values in named.items() if all(v.startswith(addresses.PERMISSION) or not v for v in values)}
+    return tokens.of_edges(here).keys() | addresses.valid_tokens(here).keys()
 
 
 def absent_tokens_step(r: Rotation, edges: list[Machine]) -> Step:

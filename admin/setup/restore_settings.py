@@ -1,10 +1,11 @@
 """Gives new schedulers the settings, keys and logins of the old ones, except what belongs to the old machines."""
+import argparse
 import re
 from collections.abc import Iterator, Mapping
 
 from edge.text import decode
 
-from . import credentials, paths, settings
+from . import closed, credentials, paths, proxies, settings
 from .machine import Failure, Machine
 from .restore_copies import State
 from .steps import Step, file_step
@@ -100,14 +101,24 @@ def local_settings(state: State, present: Mapping[str, str], is_rehearsal: bool)
     return "\n".join([text.rstrip("\n"), *chosen, ""]).encode() if text else b""
 
 
+def trusted_proxies(state: State) -> list[str] | None:
+    """Those of the old edge, to which the operator's flags came last. None: it had none that can be read."""
+    flags = " ".join(old_variable(state, paths.EDGE_SETTINGS, name) for name in ("SETUP_FLAGS", "EDGE_FLAGS"))
+    given = re.findall(rf"{proxies.FLAG}[= ](\S+)", flags)
+    try:
+        return proxies.networks(given[-1]) if given else None
+    except argparse.ArgumentTypeError:
+        return None
+
+
 def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
     restored, present = restored_flags(state, is_rehearsal), settings.flags(machine)
     names = [f"-{name}" for name in chosen_flags(state)
              if name not in restored or present.get(name, restored[name]) != restored[name]]
     if old_variable(state, paths.EDGE_SETTINGS, "EDGE_FLAGS"):
         names.append("EDGE_FLAGS")
-    if old_variable(state, paths.EDGE_SETTINGS, "SETUP_FLAGS"):
-        names.append("--trusted-proxies")
+    if closed.is_closed(machine) and closed.FLAG not in restored:
+        names.append("--closed-environments=off")
 
     # Its files are in the copy, but not on the new machine.
     if "-offsite_include" in own_flags_text(state) and "offsite_include" not in present:
@@ -172,6 +183,10 @@ def steps(machine: Machine, state: State, is_rehearsal: bool) -> Iterator[Step]:
 
     flags = restored_flags(state, is_rehearsal)
     yield flags_step(machine, "the flags", {name: flags[name] for name in flags if not OF_USERS.fullmatch(name)})
+
+    # Without them, a CDN that uses HTTP gets endless redirects.
+    if not proxies.trusted_by(machine):
+        yield from proxies.steps(machine, trusted_proxies(state))
 
     # The copy may be from another server than the one on which `init --host` ran.
     public_name = (old_variable(state, paths.SCHEDULER_SETTINGS, "PUBLIC_NAME")

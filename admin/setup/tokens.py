@@ -22,10 +22,18 @@ def is_lasting(here: Machine, token: bytes) -> bool:
     return client.attempt(here, "aurora", "login", input=token).returncode == 0
 
 
+def list_valid(here: Machine) -> list[Any]:
+    return [t for t in json.loads(client.aurora(here, "token", "list", "--json"))["tokens"] if t["state"] == "VALID"]
+
+
 def valid(here: Machine) -> dict[str, list[str]]:
     """The values of their grants, by name."""
-    listed: Any = json.loads(client.aurora(here, "token", "list", "--json"))
-    return {t["name"]: [g.get("value", "") for g in t["grants"]] for t in listed["tokens"] if t["state"] == "VALID"}
+    return {t["name"]: [g.get("value", "") for g in t["grants"]] for t in list_valid(here)}
+
+
+def of_edges(here: Machine) -> dict[str, int]:
+    """When each valid token of an edge was created, in milliseconds, by whatever name it has."""
+    return {t["name"]: t["createdMs"] for t in list_valid(here) if [g["kind"] for g in t["grants"]] == ["EDGE"]}
 
 
 def revoke(here: Machine, name: str) -> None:

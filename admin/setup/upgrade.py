@@ -5,9 +5,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 
-from . import (addresses, checks, client, edge, hidden_data, live_restore, mesos_checks, mesos_growth, mesos_zookeeper,
-               server, services, settings)
+from . import (addresses, checks, client, closed, edge, hidden_data, init, live_restore, mesos_checks, mesos_growth,
+               mesos_zookeeper, server, services, settings)
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
 from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
@@ -26,6 +27,7 @@ AGENT_HELPERS = "aurora-mesos-output", "aurora-mesos-upkeep", RESOLVER, addresse
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     mesos_checks.add_without_option(parser)
+    closed.add_choice(parser)
 
 
 # ---------------- checks ----------------
@@ -184,6 +186,29 @@ def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Mach
         yield from agent_steps(cluster, name, agents[name])
 
 
+def choice_steps(servers: Sequence[Machine], options: argparse.Namespace) -> Iterator[Step]:
+    """Stores that open environments stay so. It precedes the restart of the schedulers."""
+    if options.closed_environments == closed.OFF and not closed.is_closed(servers[0]):
+        yield from (settings.flags_step(machine, {closed.FLAG: "false"}) for machine in servers)
+
+
+def apply_choice(here: Machine, options: argparse.Namespace) -> None:
+    """Closes or opens the environments as `init` does, which needs the upgraded programs."""
+    wants_wall = options.closed_environments == closed.ON
+    if not options.closed_environments or wants_wall == closed.is_closed(here):
+        return
+
+    parser = argparse.ArgumentParser()
+    init.add_options(parser)
+    words = [f"--closed-environments={options.closed_environments}"]
+    if wants_wall and not addresses.present_range(here):
+        words.append("--job-addresses")
+    if not server.is_server(here):
+        words.append("--mesos")
+    say(f"\naurora-setup init {' '.join(words)}")
+    init.run(parser.parse_args(words, argparse.Namespace(dry_run=options.dry_run)))
+
+
 def run(options: argparse.Namespace) -> None:
     here = Machine()
     checks.require({here: [own_problems(here)]})
@@ -193,7 +218,8 @@ def run(options: argparse.Namespace) -> None:
 
     if is_one_server:
         checks.require({here: [server.kernel(here), client.leader_problems(here)]})
-        perform(one_server_steps(here), options.dry_run)
+        checks.require({here: [closed.choice_problems(here, options)]})
+        perform(chain(choice_steps(servers, options), one_server_steps(here)), options.dry_run)
         hidden_data.warn([here])
     else:
         cluster = Cluster()
@@ -201,11 +227,13 @@ def run(options: argparse.Namespace) -> None:
         agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster, edges, list(agents.values()))
-        perform(cluster_steps(cluster, edges, agents), options.dry_run)
+        checks.require({here: [closed.choice_problems(here, options)]})
+        perform(chain(choice_steps(servers, options), cluster_steps(cluster, edges, agents)), options.dry_run)
         hidden_data.warn(agents.values())
         if cluster.has_lost_agents(cluster.servers()):
             say("\nWarning: agents that Mesos has lost are left out. If one returns, run this again.")
 
+    apply_choice(here, options)
     if not options.dry_run:
         say(f"\nUpgraded to {scheduler_version(here)}. `aurora_admin check` says what else is advisable.")
         for name in options.without:

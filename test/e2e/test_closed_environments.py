@@ -62,6 +62,7 @@ class Scenario(AddressCluster):
     @classmethod
     def setUpClass(cls):
         cls.set_up_cluster()
+        cls.type(f"{cls.INIT} --closed-environments=off")
         commands = subprocess.check_output([engines.PROGRAM, "--list"], text=True).split()
         for agent in cls.agents:
             Images(agent).run("import", "--change=ENV PATH=/bin", "-", IMAGE,

@@ -167,7 +167,7 @@ class OneServerTest(Scenario, unittest.TestCase):
     @classmethod
     def set_up_cluster(cls):
         cls.add_one_server()
-        cls.type("sudo aurora-setup init")
+        cls.type("sudo aurora-setup init --closed-environments=off")
 
     def test_4_there_is_no_gateway(self):
         self.assertNotIn("gateway", self.server.run("docker ps --all --no-trunc").stdout)
@@ -195,7 +195,7 @@ class MesosTest(Scenario, unittest.TestCase):
     @classmethod
     def set_up_cluster(cls):
         cls.add_mesos_machines()
-        cls.type("sudo aurora-setup init --mesos --ip 10.0.0.1 --job-addresses=off")
+        cls.type("sudo aurora-setup init --mesos --ip 10.0.0.1 --job-addresses=off --closed-environments=off")
         cls.type("sudo aurora-setup add-agent --no-probe node1")
         cls.type("sudo aurora-setup init --mesos --job-addresses")
         cls.type("sudo aurora-setup add-agent --no-probe node2")

@@ -53,7 +53,7 @@ class TaskCgroups(ServerTest):
         cls.server.run(f"""set -e; echo FIREWALL=false >>/etc/default/aurora-local
             mkdir -p /etc/docker; echo '{{"iptables": false}}' >/etc/docker/daemon.json
             docker import --change='ENV PATH=/bin' /host{image} localhost/busybox
-            runuser -u ops -- sudo aurora-setup init --job-addresses off""", timeout=900)
+            runuser -u ops -- sudo aurora-setup init --job-addresses off --closed-environments=off""", timeout=900)
 
     def start(self, name: str, command: str, **fields: Any) -> None:
         job = {"command": command, "cpus": 0.1, "ram": 32, "disk": 16, "service": False, **fields}
