@@ -11,6 +11,8 @@ static const struct cause {
     enum certificate_outcome outcome;
     const char *words;
 } causes[] = {
+    /* Under load, Let's Encrypt sends this status with the type rateLimited, although no limit has been reached. */
+    { "acme: error: 503 ", CERTIFICATE_REJECTED, "The CA is busy, or down for maintenance." },
     { "acme:error:rateLimited", CERTIFICATE_RATE_LIMITED, "The CA's rate limit has been reached." },
     { "Could not create client", CERTIFICATE_NOT_ASKED,
       "The leading scheduler cannot reach the CA, or does not trust it." },
