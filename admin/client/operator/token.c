@@ -265,6 +265,17 @@ static enum status revoke_one(struct cluster *c, struct str name)
     return st;
 }
 
+/* Whether it serves only an edge, or a machine that follows the addresses of jobs. */
+static bool is_of_machine(const struct api_token *t)
+{
+    for (const struct api_grant *g = t->grants; g < t->grants + t->n_grants; g++) {
+        bool is_for_addresses =
+            g->kind == API_GRANT_KIND_PERMISSION && str_has_prefix(g->value, "thrift.AuroraAdmin:getAddressState");
+        if (g->kind != API_GRANT_KIND_EDGE && !is_for_addresses) return false;
+    }
+    return t->n_grants > 0;
+}
+
 static enum status revoke_of_creator(struct cluster *c)
 {
     assert(c);
@@ -279,9 +290,12 @@ static enum status revoke_of_creator(struct cluster *c)
         const struct api_token *t = &all.tokens[i];
         if (!str_eq(t->created_by, str_c(o.creator))) continue;
         has_any = true;
-        if (str_eq(t->name, own))
+        if (t->state == API_TOKEN_STATE_REVOKED) continue;
+        if (is_of_machine(t))
+            say("Kept the token %s, which a machine needs. To revoke it, give its name.", one_line(t->name));
+        else if (str_eq(t->name, own))
             has_own = true;
-        else if (t->state != API_TOKEN_STATE_REVOKED)
+        else
             st = revoke_one(c, t->name);
     }
     if (!has_any) return fail(STATUS_PARAMETER, "%s has created no token.", o.creator);
@@ -303,7 +317,8 @@ static enum status revoke_tokens(void)
 
 static const struct option revoke_options[] = {
     OPTIONAL_ARGUMENT("NAME", parse_text, &o.name, "the token"),
-    VALUE("created-by", 0, "USER", parse_text, &o.creator, "instead, all tokens that this user has created"),
+    VALUE("created-by", 0, "USER", parse_text, &o.creator,
+          "instead, all tokens that this user has created, except those of edges and agents"),
     GROUP(cluster_option),
     OPTIONS_END,
 };
