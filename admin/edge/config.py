@@ -1,7 +1,19 @@
 """HAProxy's configuration. Hosts are in maps and backends are numbered slots, so that they change without a reload."""
 from dataclasses import dataclass
 
-from .guards import AGAIN, GUARD_MAPS, GUARD_RULES, GUARD_TABLE, PASSWORDS_MAP, RATES_MAP, STRICT_MAP
+from .connections import CONNECTIONS_TABLE, Capacity, connection_rules
+from .guards import (
+    AGAIN,
+    GUARD_MAPS,
+    GUARD_TABLE,
+    LOGIN_RULES,
+    PASSWORDS_MAP,
+    RATE_RULES,
+    RATES_MAP,
+    SALT_RULES,
+    SPELLING_RULES,
+    STRICT_MAP,
+)
 from .hold import HOLD_GLOBAL, HOLD_RULES, HOLD_TABLE, HOLDS_MAP
 from .lookup import lookup
 
@@ -31,13 +43,13 @@ class Settings:
     has_access_log: bool
     proxy_protocol_from: list[str]  # networks whose connections begin with the PROXY protocol
     trusted_proxies: list[str]  # networks whose forwarding headers are believed
+    capacity: Capacity
 
 
 GLOBAL = f"""\
 # Written by aurora-edge at each start. Changes since then are only in HAProxy's memory.
 global
   stats socket unix@{ADMIN_SOCKET} mode 600 level admin
-  fd-hard-limit 200000
   noreuseport
   h2-workaround-bogus-websocket-clients  # over HTTP/2, Firefox would close its WebSockets at a reload
   tune.h2.initial-window-size 2097152  # an upload sends at most so much in each round trip
@@ -129,6 +141,14 @@ ACME_RULE = f"""\
 lf-string "%[path,field(-1,/)].%[str(thumbprint),map({ACME_MAP})]" if is_challenge has_token has_account
 """
 
+# Until its certificate has come, a host is served over HTTP. A login would travel there in clear text.
+PENDING_RULES = f"""\
+{lookup("txn.with_tls", HTTPS_MAP, condition="has_password")}\
+  http-request return status 503 content-type text/plain string "This site is waiting for its certificate.\\n" \
+hdr Retry-After 30 hdr Cache-Control no-store \
+if has_password !{{ var(txn.with_tls) -m str unknown }} !{{ var(txn.scheme) -m str https }}
+"""
+
 
 def visitor_rules(scheme: str, proxies: list[str]) -> str:
     """Sets the source address and txn.scheme to the visitor's, if a trusted proxy names them."""
@@ -182,6 +202,7 @@ def frontend(settings: Settings, scheme: str) -> str:
         text += f"  bind {address}:{port}{' v6only' if ':' in address else ''}{options}\n"
     for network in settings.proxy_protocol_from:
         text += f"  tcp-request connection expect-proxy layer4 if {{ src {network} }}\n"
+    text += connection_rules(settings.capacity, AGAIN, settings.proxy_protocol_from, settings.trusted_proxies)
     return text + f"""\
   monitor-uri {HEALTH_PATH}
   acl is_up str(health),map({HEALTH_MAP}) -m str up
@@ -201,7 +222,7 @@ def frontend(settings: Settings, scheme: str) -> str:
   http-request add-header X-Forwarded-Proto {"%[var(txn.scheme)]" if settings.trusted_proxies else scheme}
   option forwardfor
   http-request allow unless {{ var(txn.backend),map({CHECKED_MAP}) -m found }}
-{GUARD_RULES}{HOLD_RULES}\
+{SPELLING_RULES}{RATE_RULES}{SALT_RULES}{PENDING_RULES if scheme == "http" else ""}{LOGIN_RULES}{HOLD_RULES}\
   use_backend next_{scheme} if {{ stopping }} is_up || {{ var(txn.was_held) -m found }}
   use_backend %[var(txn.backend)]
   default_backend unknown
@@ -254,13 +275,13 @@ backend next_{scheme} from own
 
 def render(settings: Settings, slots: dict[str, list[str]]) -> str:
     """`slots` has the servers of each backend, as Server.definition."""
-    parts = [GLOBAL, log_ring("failures", FAILURES_SOCKET)]
+    parts = [GLOBAL, f"  fd-hard-limit {settings.capacity.descriptors}\n", log_ring("failures", FAILURES_SOCKET)]
     if settings.has_access_log:
         parts += [log_ring("access", LOG_SOCKET), FRONTEND_DEFAULTS, "  log ring@access format raw local0\n"]
     else:
         parts += [FRONTEND_DEFAULTS, "  option dontlog-normal\n"]
     parts += [LOG_RULES, frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
-    parts += [HOLD_TABLE, GUARD_TABLE, TIMING_TABLE, next_worker("http"), next_worker("https")]
+    parts += [HOLD_TABLE, GUARD_TABLE, CONNECTIONS_TABLE, TIMING_TABLE, next_worker("http"), next_worker("https")]
     parts += [BACKEND_DEFAULTS, "\n"]
     for name, servers in slots.items():
         parts.append(f"backend {name} from jobs\n")

@@ -27,6 +27,7 @@ class Edge:
         self.unavailable_page = DEFAULT_PAGE
         self.failures, self.probes = Failures(), Probes(settings.http_port)
         self.reach = Reach()
+        self.full_at = 0  # see connections.full_at()
 
         self.lock = threading.Lock()
         self.routing, self.tls = Routing(), Tls(haproxy)

@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from .connections import full_at
 from .edge import Edge
 from .failures import Finding
 from .routing import Backend
@@ -151,13 +152,15 @@ def run(edge: Edge) -> None:
     while not edge.stopping.wait(pause_s):
         began, pause_s = time.thread_time(), SHORTEST_PAUSE_S
         try:
-            reading = parse_reading(edge.haproxy.ask(COMMANDS))
+            response = edge.haproxy.ask(COMMANDS)
+            reading = parse_reading(response)
         except (OSError, ValueError):
             continue  # HAProxy is starting or reloading
         pause_s = min(max(PAUSE_PER_READING * (time.thread_time() - began), SHORTEST_PAUSE_S), LONGEST_PAUSE_S)
 
         now, backends = time.monotonic(), edge.backends()
         edge.reach.down = {name for rows in reading.backends.values() for name, row in rows.items() if row.is_down}
+        edge.full_at = full_at(response)
         edge.failures.note_slowest(now, reading.slowest_ms)
         findings = edge.failures.findings(now, backends)
         add_means(reading, earlier or reading)

@@ -16,7 +16,15 @@ local function now_ms()
   return now.sec * 1000 + now.usec // 1000
 end
 
+-- HAProxy 2.6 has only three counters for a request, and none is left for this sum.
+local function held_in_all()
+  local n = 0
+  for _, entry in pairs(core.proxies.held.stktable:dump()) do n = n + math.min(entry.conn_cur, {HELD_PER_BACKEND}) end
+  return n
+end
+
 core.register_action("hold", {{ "http-req" }}, function(txn)
+  if held_in_all() > {HELD_IN_ALL} then return end
   local backend, began, deadline = txn:get_var("txn.backend"), now_ms(), nil
   for hold in function() return holds:lookup(backend) end do
     if not deadline and tonumber(hold) > 0 then deadline = now_ms() + tonumber(hold) end
@@ -44,8 +52,7 @@ HOLD_RULES = f"""\
   http-request allow unless {{ var(txn.backend),map({HOLDS_MAP}) -m found }}
 .if feature(LUA)
   http-request track-sc0 var(txn.backend) table held
-  http-request track-sc1 str(all) table held
-  http-request lua.hold if {{ sc0_conn_cur le {HELD_PER_BACKEND} }} {{ sc1_conn_cur le {HELD_IN_ALL} }}
+  http-request lua.hold if {{ sc0_conn_cur le {HELD_PER_BACKEND} }}
 .endif
 """
 

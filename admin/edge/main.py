@@ -14,6 +14,7 @@ from pathlib import Path
 from . import certificates, figures, reach, watcher
 from .access_log import AccessLog, make_room_for_start
 from .config import FAILURES_SOCKET, LOG_SOCKET, Settings
+from .connections import own_capacity
 from .edge import Edge
 from .files import enter_directory, replace_file
 from .follower import RETRY_S
@@ -131,7 +132,7 @@ def serve(options: argparse.Namespace) -> None:
     signals = catch_signals()
     enter_directory(options.directory, "aurora-edge", is_private=True)  # it holds private keys
     settings = Settings(options.listen, options.http_port, options.https_port, options.access_log_mb > 0,
-                        options.proxy_protocol_from, options.trusted_proxies)
+                        options.proxy_protocol_from, options.trusted_proxies, own_capacity())
     scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
     edge = Edge(options.name, settings, scheduler, HAProxy(options.haproxy, options.keep_haproxy))
     edge.unavailable_page, error = read_page(options.unavailable_page)

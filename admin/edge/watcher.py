@@ -41,6 +41,7 @@ class Watcher(Follower[Job]):
         self.newly_idle: list[str] = []
         self.wait_s: float = WAIT_S
         self.is_asked_for_reach = False  # the scheduler takes unreachedTasks
+        self.is_asked_for_load = False  # it takes fullAt
         self.applied_at = 0.0  # the last change
 
     def unreached_tasks(self) -> set[str] | None:
@@ -71,9 +72,11 @@ class Watcher(Follower[Job]):
             request["unreachablePorts"] = self.edge.reach.report
         if unreached is not None:
             request["unreachedTasks"] = sorted(unreached)
+        if self.edge.full_at and self.is_asked_for_load:
+            request["fullAt"] = self.edge.full_at
 
-        # Should this call fail, the next may go to a scheduler that does not know the field.
-        self.is_asked_for_reach = False
+        # Should this call fail, the next may go to a scheduler that does not know these fields.
+        self.is_asked_for_reach = self.is_asked_for_load = False
         return request
 
     def merge(self, jobs: dict[str, Job], page: Any) -> None:
@@ -99,6 +102,7 @@ class Watcher(Follower[Job]):
         self.edge.report("jobs", next(iter(self.unreadable.values()), None))
         self.certificates_mark = last_page["certificatesMark"]
         self.is_asked_for_reach = last_page.get("takesUnreachedTasks", False)
+        self.is_asked_for_load = last_page.get("takesFullAt", False)
         self.fetch_logins(jobs)
 
     def fetch_logins(self, jobs: dict[str, Job]) -> None:

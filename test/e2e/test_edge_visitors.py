@@ -23,7 +23,7 @@ PROXY, VISITOR = "127.0.0.9", "192.0.2.7"
 
 
 def held(edge):
-    return int(re.search(r"key=all .*conn_cur=(\d+)", edge.ask("show table held") + "key=all conn_cur=0")[1])
+    return sum(map(int, re.findall(r"conn_cur=(\d+)", edge.ask("show table held"))))
 
 
 def counter(edge, column):
