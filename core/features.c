@@ -17,6 +17,7 @@
 #include "core/placement/agents/agent_roster.h"
 #include "core/placement/agents/black_holes.h"
 #include "core/placement/agents/host_check.h"
+#include "core/placement/fit/kept_ports.h"
 #include "core/placement/placement.h"
 #include "core/placement/volumes/directory_upkeep.h"
 #include "core/placement/volumes/storage_checks.h"
@@ -52,6 +53,7 @@ const struct sched_feature *const sched_features[] = {
     &status_update_feature,
     &creation_feature,
     &volumes_feature,
+    &kept_ports_feature,
     &placement_feature,
     &roster_feature,
     &absent_hosts_feature,
@@ -95,6 +97,7 @@ const struct sched_feature *const sched_features[] = {
     &edges_feature,
     &addresses_feature,
     &misleading_names_feature,
+    &shared_users_feature,
     &stop_feature,
     &release_feature,
     &verdict_feature,

@@ -57,6 +57,9 @@ struct http_request {
 /* The value of the last header with that name, or unset. */
 struct str http_request_header(const struct http_request *r, const char *name);
 
+/* The user of this machine who has the other end of the request's connection. Returns as socket_peer_owner(). */
+int http_request_owner(const struct http_request *r, uint32_t *ret_uid);
+
 /* 0, or the status for a request that would lead to a long answer: 429 if the client has not read enough of its
  * answers, 503 if that is true of all clients together. */
 int http_answers_waiting(const struct http_request *r);

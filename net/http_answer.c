@@ -1,6 +1,7 @@
 #include "net/http_server.h"
 
 #include "core/base/limits.h"
+#include "net/socket_owner.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -402,4 +403,9 @@ void conn_refuse(struct http_conn *c, int status, const char *why)
     c->n_requests++;
     buf_addf(&text, "%d %s\n", status, why ? why : http_status_text(status));
     http_respond_buf(&r->pub, status, "text/plain;charset=utf-8", NULL, 0, &text);
+}
+
+int http_request_owner(const struct http_request *r, uint32_t *ret_uid)
+{
+    return socket_peer_owner((int)channel_descriptor(&r->conn->ch), ret_uid);
 }

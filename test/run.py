@@ -48,7 +48,7 @@ LAST_LINES = 30  # of these, shown again at the end, where nobody has to search 
 # Runs of each simulation on the first build, and on each of the others, unless --seeds says otherwise. The others have sanitizers and are
 # several times slower. Each program takes at most about a minute of CPU time.
 SEEDS = {"sim_log_cluster": (250, 35), "sim_sched_cluster": (100, 12), "sim_rollouts": (32, 8), "sim_jobs": (30, 5),
-         "sim_waits": (24, 6), "sim_editions": (40, 4), "sim_releases": (60, 6),
+         "sim_waits": (24, 6), "sim_editions": (40, 4), "sim_passwords": (200, 20), "sim_releases": (60, 6),
          "sim_volumes": (60, 8), "sim_jobs_surge": (60, 10), "sim_jobs_per_agent": (40, 6), "sim_causes": (200, 6),
          "sim_update_cases": (20, 4), "sim_claims": (40, 6), "sim_placement": (100, 30), "sim_availability": (100, 30),
          "sim_liveness": (100, 6)}

@@ -333,6 +333,7 @@ static void open_site(struct app *a)
                               .arg = a };
     sc.allowed_hosts.names = flag_list(a->flags, FLAG_allowed_hosts, &sc.allowed_hosts.n);
     sc.allowed_hosts.own_name = a->settings->hostname;
+    sc.allowed_uids = flag_list(a->flags, FLAG_allowed_uids, &sc.n_allowed_uids);
     sc.require_https = flag_bool(a->flags, FLAG_require_https);
     sc.secrets_dir = flag_text(a->flags, FLAG_secrets_dir);
     a->site = site_new(&sc);

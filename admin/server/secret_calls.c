@@ -24,17 +24,16 @@ static const char *value_of(const struct api_set_secret_args *args, struct str *
     return secret_value_of(arena_str(a, args->value.p ? args->value : args->bytes), ret, a);
 }
 
-static bool differs_from_stored(const struct secret_keys *keys, const struct store *store,
-                                const struct api_set_secret_args *args, struct str value, struct arena *a)
+static bool store_has_value(const struct secret_keys *keys, const struct store *store,
+                            const struct api_stored_secret *secret, struct str value, struct arena *a)
 {
-    const struct api_stored_secret *stored = store_secret(store, args->role, args->environment, args->name);
-    if (!stored) return false;
-
+    if (!secret->role.p || !secret->name.p) return false;
+    const struct api_stored_secret *stored = store_secret(store, secret->role, secret->environment, secret->name);
     struct str old;
-    if (secret_decrypt(keys, stored, &old, a)) return true;
+    if (!stored || secret_decrypt(keys, stored, &old, a)) return false;
 
     /* Compare digests, so that the time of the call says nothing about the stored value. */
-    return !str_eq(secret_digest(&keys->v[0], old, a), secret_digest(&keys->v[0], value, a));
+    return str_eq(secret_digest(&keys->v[0], old, a), secret_digest(&keys->v[0], value, a));
 }
 
 static void encrypt_value(const struct secret_keys *keys, const struct store *store, struct sched_event *ev,
@@ -56,7 +55,9 @@ static void encrypt_value(const struct secret_keys *keys, const struct store *st
         secret_encrypt(&keys->v[0], value, secret, a);
         in->encrypted = secret;
         in->n_encrypted = 1;
-        if (ev->command.options.dry_run) in->differs = differs_from_stored(keys, store, args, value, a);
+        bool *is_unchanged = ARENA_NEW(a, bool);
+        *is_unchanged = store_has_value(keys, store, secret, value, a);
+        in->is_unchanged = is_unchanged;
         hashed.bytes = secret_digest(&keys->v[0], value, a);
     }
     ev->command.secrets = in;
@@ -123,7 +124,9 @@ static void encrypt_copies(const struct secret_keys *keys, const struct store *s
     if (!in || !args->role.n || !args->source.n) return;
 
     struct api_stored_secret *batch = ARENA_ARRAY(a, struct api_stored_secret, LIMIT_REENCRYPTED_SECRETS);
+    bool *is_unchanged = ARENA_ARRAY(a, bool, LIMIT_REENCRYPTED_SECRETS);
     in->encrypted = batch;
+    in->is_unchanged = is_unchanged;
     struct stored_secrets all = store_secrets(store, args->role);
     for (uint32_t i = 0; i < all.n; i++) {
         const struct api_stored_secret *source = all.v[i];
@@ -141,6 +144,7 @@ static void encrypt_copies(const struct secret_keys *keys, const struct store *s
                                                 .name = arena_str(a, source->name),
                                                 .environment = args->environment };
             secret_encrypt(&keys->v[0], value, copy, a);
+            is_unchanged[copy - batch] = store_has_value(keys, store, copy, value, a);
         }
     }
 }

@@ -214,6 +214,17 @@ class Run:
         return ["-http_authentication_mechanism=BASIC", f"-shiro_ini_path={self.folder}/shiro.ini",
                 "-private_reads=true", "-public_dns=true"]
 
+    def owner_flags(self) -> list[str]:
+        """Without logins, only this user is served, and root, who could become it. Flags that name another address or
+        other logins say that more users are wanted."""
+        given = flag_values(self.flags)
+        if given.get("ip", "127.0.0.1") != "127.0.0.1" or given.get("http_authentication_mechanism", "NONE") != "NONE":
+            return []
+        owners = {0, os.geteuid()}
+        if os.geteuid() == 0 and os.environ.get("SUDO_UID", "").isdecimal():
+            owners.add(int(os.environ["SUDO_UID"]))
+        return [f"-allowed_uids={','.join(map(str, sorted(owners)))}"]
+
     def start(self, name: str, argv: list[str], env: dict[str, str] | None = None) -> Process:
         p = Process(name, argv, self.folder, env)
         self.processes.append(p)
@@ -294,7 +305,7 @@ class Run:
         if addresses:
             agents = [*agents, f"--job-addresses={self.folder}/addresses/names"]
         environment = self.start_mesos([*agents, f"--shared-ports=[{ports}]"])
-        logins = self.prepare_logins() if has_logins else []
+        logins = self.prepare_logins() if has_logins else self.owner_flags()
         self.start("aurora-scheduler", self.with_user_flags(
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
                     "-allowed_hosts=localhost", *shared_flags("scheduler"), *logins, *addresses,
@@ -504,7 +515,7 @@ def main() -> None:
     names.add_argument("--job-addresses", action="store_true",
                        help="give each job an address of its own, as aurora-setup does")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
-    ap.add_argument("--logins", action="store_true", help="require logins, as a locked cluster does")
+    ap.add_argument("--logins", action="store_true", help="serve every user who logs in, as a locked cluster does")
     words = sys.argv[1:]
     first_flag = next((i for i, word in enumerate(words) if re.match(r"--$|-\w\w", word)), len(words))
     a = ap.parse_args(words[:first_flag])

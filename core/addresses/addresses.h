@@ -13,6 +13,8 @@
 extern const struct sched_feature addresses_feature;
 /* Without the flag, it reports the names that can lead to another job. */
 extern const struct sched_feature misleading_names_feature;
+/* With or without the flag, it keeps the commands of a token from sharing a Unix user with other environments. */
+extern const struct sched_feature shared_users_feature;
 
 /* 0: the job has none. A standby knows it too. */
 uint32_t job_address(const struct sched *s, const struct job *j);

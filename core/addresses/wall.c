@@ -65,7 +65,7 @@ bool wall_accepts_config(struct command *c, const struct api_task_config *task)
     return true;
 }
 
-static bool runs_as_role(const struct api_task_config *task)
+bool runs_as_role(const struct api_task_config *task)
 {
     return task && !(task->container && task->container->docker);
 }

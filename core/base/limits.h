@@ -26,6 +26,8 @@
 #define LIMIT_ROLE_SECRETS 1000
 #define LIMIT_STORED_SECRETS 10000
 #define LIMIT_SECRET_JOBS 100
+/* Replaced or deleted values of one secret. */
+#define LIMIT_KEPT_VALUES 20
 /* Keys in -secrets_key_file, and the secrets that one call encrypts again. */
 #define LIMIT_SECRET_KEYS 16
 #define LIMIT_REENCRYPTED_SECRETS 50
@@ -377,6 +379,8 @@
 #define LIMIT_ROUTE_PATH_BYTES 200
 /* Routes of one host, over all jobs. */
 #define LIMIT_HOST_ROUTES 100
+/* Paths with a password, of one host or one job, including those of earlier versions. */
+#define LIMIT_ROUTE_PASSWORDS 200
 /* Hosts with routes. */
 #define LIMIT_ROUTE_HOSTS 5000
 /* The chain and key of a route. They must fit into one command to HAProxy. */

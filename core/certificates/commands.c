@@ -1,6 +1,7 @@
 /* getEdgeCertificates, getRouteCa and renewCertificate. */
 #include "core/certificates/certificates_impl.h"
 
+#include "core/routes/passwords.h"
 #include "core/thrift/job_key.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -56,8 +57,9 @@ static bool is_password_of_route(struct command *c, const struct api_route_login
     key.name = rest;
 
     const struct routed_job *job = job_key_valid(&key) && wanted->secret.n ? routes_of_job(c->s, &key) : NULL;
-    for (uint32_t i = 0; job && i < job->routes.n; i++)
-        if (str_eq(route_password_in(&job->routes.v[i], key.environment), wanted->secret)) return true;
+    struct route_list served = job ? routes_as_served(c->s, job, &c->s->step.scratch) : (struct route_list){ 0 };
+    for (uint32_t i = 0; i < served.n; i++)
+        if (str_eq(served.v[i].password_secret, wanted->secret)) return true;
     return false;
 }
 

@@ -26,7 +26,7 @@
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 
 static bool stays_at_zero(const struct deployment *d, struct command *c)
 {
@@ -321,6 +321,22 @@ void deployment_release(struct deployment *d)
     update_request_release(&d->update);
 }
 
+/* A release, whose commands have no method, checks and begins the passwords of all its jobs together. */
+static bool is_file_of_one_job(const struct deployment *d, const struct command *c)
+{
+    return c->method && !d->update.terms.is_without_file;
+}
+
+static bool file_may_have_routes(const struct deployment *d, struct command *c)
+{
+    if (!passwords_admit_job(c, d->job->task_config)) return false;
+
+    /* As in a release, a secret that an unchanged job has lost is a problem of its own. */
+    if (d->request->even_if_blocked || d->action == API_DEPLOY_ACTION_NONE) return true;
+    struct str missing = routes_missing_secret(c->s, d->job->task_config, c->a);
+    return !missing.p || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s.", missing.p);
+}
+
 /* Says what to do in the cases for which the operations have only Aurora's messages. */
 static bool deployment_is_possible(const struct deployment *d, struct command *c)
 {
@@ -348,7 +364,8 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
     if (!is_known_version && !job_can_be_placed(c, d->job)) return false;
 
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
-    return audit_message_ok(c, d->request->message) && deployment_may_begin(c, d->job->key);
+    if (!audit_message_ok(c, d->request->message) || !deployment_may_begin(c, d->job->key)) return false;
+    return !is_file_of_one_job(d, c) || file_may_have_routes(d, c);
 }
 
 /* During an update or a kill, instances that match the file now may be replaced in a moment. */
@@ -401,6 +418,9 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
     }
     if (!c->is_dry && !terms->kept_version && c->response->response_code == API_RESPONSE_CODE_OK)
         kept_paths_commit(c->s, d->job->task_config, path_terms);
+    if (is_file_of_one_job(d, c)) passwords_begin_job(c, d->job->task_config, started ? started->key : NULL);
+    if (c->method && terms->reverts_to && !c->is_dry && c->response->response_code == API_RESPONSE_CODE_OK)
+        passwords_keep(c->s, d->job->task_config);
     if (d->request->take_routes) routes_take(c, d->job->task_config);
     return started ? started->key : NULL;
 }

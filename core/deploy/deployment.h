@@ -67,9 +67,9 @@ struct redeployment {
 };
 /* history.c: deploys it as applyJob would. */
 void deployment_of_version(struct command *c, struct redeployment what);
-/* history.c: the earlier job with the present `data.backup`, since a revert must not turn backups off. In `a`. */
-struct api_job_configuration job_with_present_backup(struct sched *s, const struct api_job_configuration *earlier,
-                                                     struct arena *a);
+/* history.c: the earlier job, in `a`, with the present `data.backup` and no more than the present `allow`. */
+struct api_job_configuration job_as_reverted(struct sched *s, const struct api_job_configuration *earlier,
+                                             struct arena *a);
 
 /* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);

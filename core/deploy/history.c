@@ -13,37 +13,43 @@
 #include "core/thrift/task_backup.h"
 #include "core/thrift/task_data.h"
 
-/* ---------------- backups ---------------- */
+/* ---------------- what a revert keeps ---------------- */
 
-/* Replaces the option of the task with that of `from`, which may lack it. */
-static void copy_option(struct api_task_config *task, const struct api_task_config *from, const char *key,
-                        struct arena *a)
+/* An unset value removes the option. */
+static void set_option(struct api_task_config *task, const char *key, struct str value, struct arena *a)
 {
     struct api_metadata *all = ARENA_ARRAY(a, struct api_metadata, task->n_metadata + 1);
     uint32_t n = 0;
     for (uint32_t i = 0; i < task->n_metadata; i++)
         if (!str_eq(task->metadata[i].key, str_c(key))) all[n++] = task->metadata[i];
-    struct str value = task_option(from, key);
     if (value.p) all[n++] = (struct api_metadata){ str_c(key), arena_str(a, value) };
     THRIFT_SET(task, metadata, all);
     task->n_metadata = n;
 }
 
-struct api_job_configuration job_with_present_backup(struct sched *s, const struct api_job_configuration *earlier,
-                                                     struct arena *a)
+static bool keeps_backup(const struct api_task_config *earlier, const struct api_task_config *present)
+{
+    if (!task_option(present, OPTION_DATA_BACKUP).p || !task_data_mb(earlier)) return false;
+
+    /* The policy of a batch job is not valid for a service. */
+    return present->is_service == earlier->is_service;
+}
+
+struct api_job_configuration job_as_reverted(struct sched *s, const struct api_job_configuration *earlier,
+                                             struct arena *a)
 {
     struct api_job_configuration job = *earlier;
     const struct api_task_config *present = record_job(s, record_load(s, job.key, a)).task_config;
-    if (!task_option(present, OPTION_DATA_BACKUP).p || !task_data_mb(job.task_config)) return job;
-
-    /* The policy of a batch job is not valid for a service. */
-    if (present->is_service != job.task_config->is_service) return job;
+    bool has_backup = keeps_backup(job.task_config, present);
+    if (!has_backup && !task_option(job.task_config, OPTION_ALLOW).p) return job;
 
     job.task_config = thrift_clone(&api_task_config_desc, job.task_config, a);
-    copy_option(job.task_config, present, OPTION_DATA_BACKUP, a);
+    set_option(job.task_config, OPTION_ALLOW, allow_of_both(earlier->task_config, present, a), a);
+    if (has_backup) set_option(job.task_config, OPTION_DATA_BACKUP, task_option(present, OPTION_DATA_BACKUP), a);
 
     /* The time zone of a cron job belongs to its schedule, which does go back. */
-    if (!job.cron_schedule.p) copy_option(job.task_config, present, OPTION_TIME_ZONE, a);
+    if (has_backup && !job.cron_schedule.p)
+        set_option(job.task_config, OPTION_TIME_ZONE, task_option(present, OPTION_TIME_ZONE), a);
     thrift_normalize(&api_task_config_desc, job.task_config, a);
     return job;
 }
@@ -63,7 +69,7 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     const struct job *j = store_job(s->store, r->key);
     struct api_job_configuration job = record_job(s, r);
     if (r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_ENDED) return true;
-    struct api_job_configuration restored = job_with_present_backup(s, v->job, &s->step.scratch);
+    struct api_job_configuration restored = job_as_reverted(s, v->job, &s->step.scratch);
     if (!version_matches(&(struct api_stored_job_version){ .job = &restored }, &job)) return true;
 
     /* After a failed or aborted update, some instances are not the job's version. */
@@ -229,7 +235,7 @@ void deployment_of_version(struct command *c, struct redeployment what)
 {
     const struct api_stored_job_version *version = what.version;
     struct api_job_configuration job = what.job;
-    struct change_terms terms = { 0 };
+    struct change_terms terms = { .is_without_file = true };
     struct instance_set kept = { 0 };
     terms.image = version ? version_image(version, c->a) : NULL;
     terms.has_image = terms.image != NULL;
@@ -267,14 +273,14 @@ void cmd_revert_job(struct command *c)
     const struct api_job_record *record = load_settled_record(c, args->job);
     const struct api_stored_job_version *v = choose_version(c, args, record);
     if (!v || !kept_paths_admit(c, v->job->task_config, PATHS_REVERT)) return;
-    warn_of_openings(c, v->job->task_config);
+    warn_of_kept_access(c, v->job->task_config);
 
     bool keeps_size = !args->version && record->instances;
     struct str message = arena_strf(c->a, REVERT_MESSAGE "%d%s%.*s", v->info->number, args->message.n ? ": " : "",
                                     STR_ARG(args->message));
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
-    deployment_of_version(c, (struct redeployment){ .job = job_with_present_backup(c->s, v->job, c->a),
+    deployment_of_version(c, (struct redeployment){ .job = job_as_reverted(c->s, v->job, c->a),
                                                     .version = v,
                                                     .like = keeps_size ? record : NULL,
                                                     .message = message,

@@ -1,14 +1,23 @@
-/* What an earlier version of a job would open that the present one keeps closed. */
+/* What a deployment may open. Only a file opens anything: a version that returns keeps the present passwords, and
+ * admits no environment that the job has ceased to allow. core/routes/passwords.h has the rule. */
 #ifndef AURORA_CORE_DEPLOY_OPENINGS_H
 #define AURORA_CORE_DEPLOY_OPENINGS_H
 
-#include "core/sched/command.h"
-#include "core/thrift/task_routes.h"
+#include "core/routes/passwords.h"
 
-/* Takes routes off `present`, up to the next one whose password `restored` lacks, and returns that. NULL is the end. */
-const struct api_route *next_dropped_password(struct route_list *present, struct route_list restored,
-                                              struct str environment);
-/* Warns of each `password` that a revert to this config drops, and of each `allow` that it restores. */
-void warn_of_openings(struct command *c, const struct api_task_config *restored);
+/* The value of OPTION_ALLOW with only the environments that both configs allow; unset: none. `present` may be NULL. */
+struct str allow_of_both(const struct api_task_config *earlier, const struct api_task_config *present, struct arena *a);
+/* Warns of each `password` and each `allow` in which a revert to this config keeps the present state. */
+void warn_of_kept_access(struct command *c, const struct api_task_config *earlier);
+
+/* ---------------- for releases ---------------- */
+
+enum password_verdict openings_admit_release(struct command *c, const struct api_release_request *request,
+                                             bool deploys_whole_role);
+/* Precedes the first job. Returns false while a new leader is reading the routes. */
+bool openings_begin_release(struct sched *s, const struct api_stored_release *r,
+                            const struct api_release_request *request);
+/* Follows each change of the release, including its end. */
+void openings_follow_release(struct sched *s, const struct api_release *r);
 
 #endif

@@ -14,7 +14,6 @@
 #include "core/routes/routes.h"
 #include "core/sched/long_command.h"
 #include "core/secrets/commands.h"
-#include "core/secrets/deleted.h"
 #include "core/store/operation_records.h"
 #include "core/transfer/transfer.h"
 #include "core/update/engine.h"
@@ -219,8 +218,6 @@ static bool delete_shared_data(struct sched *s, struct operation *op)
     }
     for (uint32_t i = 0; i < unused->n_secrets; i++) {
         if (!has_name(planned->secrets, planned->n_secrets, unused->secrets[i])) continue;
-        if (job_is_production(app->key))
-            deleted_secret_keep(s, app->key->role, app->key->environment, unused->secrets[i]);
         secret_remove(s, app->key->role, app->key->environment, unused->secrets[i]);
     }
     return true;

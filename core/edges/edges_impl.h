@@ -4,7 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/edges/edges.h"
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 
 struct edges {
     struct map contacts; /* by name */

@@ -34,6 +34,12 @@ static struct api_route_status describe_route(struct sched *s, const struct rout
                                        .job = thrift_clone(&api_job_key_desc, job->key, a),
                                        .url = route_url(s, route, a) };
 
+    THRIFT_SET(&status, needs_password, route->password_secret.p != NULL);
+
+    /* Show the route's own choice too. A path that only a stored password sets apart has none. */
+    const struct api_route *own = route_find(job->routes, route->host, route->path);
+    if (own) status.route = thrift_clone(&api_route_desc, own, a);
+
     /* Every user may read this, and the name of a secret is part of the job's private config. */
     status.route->secret = status.route->password_secret = (struct str){ 0 };
 
@@ -55,9 +61,10 @@ static struct api_route_status describe_route(struct sched *s, const struct rout
 static void add_job(struct sched *s, struct routes_read *x, const struct routed_job *job)
 {
     if (x->role.p && !str_eq(x->role, job->key->role)) return;
-    for (uint32_t i = 0; i < job->routes.n; i++) {
+    struct route_list served = routes_as_served(s, job, &s->step.scratch);
+    for (uint32_t i = 0; i < served.n; i++) {
         struct route_row *row = ARENA_NEW(&x->read.arena, struct route_row);
-        *row = (struct route_row){ describe_route(s, job, &job->routes.v[i], &x->read.arena), x->listing->rows };
+        *row = (struct route_row){ describe_route(s, job, &served.v[i], &x->read.arena), x->listing->rows };
         x->listing->rows = row;
         x->listing->result.n_routes++;
     }

@@ -1,5 +1,6 @@
-/* Which edges there are, and the problems edge_behind and edge_missing. Their names are stored, so that a new leader
- * misses them too. The record of the last one stays without its name, and says that the cluster has had an edge. */
+/* Which edges there are, and the problems edge_behind, edge_full and edge_missing. Their names are stored, so that a new
+ * leader misses them too. The record of the last one stays without its name, and says that the cluster has had an
+ * edge. */
 #include "core/edges/edges_impl.h"
 
 #include "core/base/text.h"
@@ -24,6 +25,7 @@ struct contact {
     struct buf user; /* the name of its token or user; empty until it has called this leader */
     uint32_t serial;
     int32_t http_port, https_port;
+    int32_t full_at;  /* as in its last request */
     int64_t heard_ms; /* on the monotonic clock */
     bool leaves;
 };
@@ -105,6 +107,20 @@ static struct str describe_trouble(const struct sched *s, struct contact *e, str
     return (struct str){ 0 };
 }
 
+/* Unset if every edge that is in contact has connections to spare. */
+static struct str describe_full_edge(struct sched *s)
+{
+    for (struct map_link *l = s->edges->contacts.first; l; l = l->next) {
+        const struct contact *e = (struct contact *)l;
+        if (e->full_at <= 0 || s->mono_ms - e->heard_ms > EDGE_CONTACT_MS) continue;
+        return arena_strf(&s->step.scratch,
+                          "Edge %s uses nearly all of its %d connections, so new visitors may have to wait. Its access "
+                          "log shows who calls. For more connections, give its machine more memory, or add an edge.",
+                          e->by_name.key.p, e->full_at);
+    }
+    return (struct str){ 0 };
+}
+
 /* Whether an edge has used the token, and none of the known edges does. */
 static bool is_idle_edge_token(const struct sched *s, const struct api_token *t)
 {
@@ -162,6 +178,7 @@ static void review(struct sched *s, struct sched_timer *t)
 
     problem_set(s, PROBLEM_EDGE_BEHIND, STR(""), s->wall_ms, str_c(n_behind ? buf_cstr(&reason) : NULL));
     buf_release(&reason);
+    problem_set(s, PROBLEM_EDGE_FULL, STR(""), s->wall_ms, describe_full_edge(s));
     unreachable_ports_expire(s);
     if (review_tokens(s) || s->edges->contacts.first) sched_timer_set(s, t, TIMER_NEEDS_NOTHING, REVIEW_MS, review);
 }
@@ -206,6 +223,7 @@ bool edges_note_call(struct command *c, const struct api_edge_request *request)
 
     e->heard_ms = s->mono_ms;
     e->leaves = request->leaves;
+    e->full_at = request->full_at;
     e->http_port = request->edge->http_port;
     e->https_port = request->edge->https_port;
     buf_reset(&e->user);

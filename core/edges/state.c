@@ -17,17 +17,19 @@ enum {
 /* The names of the ports that the routes lead to, and what the tasks of one config call them. */
 struct port_names {
     struct str wanted[LIMIT_JOB_ROUTES], own[LIMIT_JOB_ROUTES];
-    const struct api_route *routes[LIMIT_JOB_ROUTES]; /* one for each */
     uint32_t n;
+    struct route_list routes; /* as they are served */
+    bool has_password;        /* any of those */
     const struct config *config;
 };
 
 static void want_port(struct port_names *names, const struct api_route *route)
 {
+    names->routes.v[names->routes.n++] = *route;
+    names->has_password |= route->password_secret.p != NULL;
     if (!route->port.p || names->n == LIMIT_JOB_ROUTES) return;
     for (uint32_t i = 0; i < names->n; i++)
         if (str_eq(names->wanted[i], route->port)) return;
-    names->routes[names->n] = route;
     names->wanted[names->n++] = route->port;
 }
 
@@ -38,17 +40,32 @@ static int32_t port_number(const struct task *t, struct str name)
     return 0;
 }
 
-/* If an update renames the port of a route, the old tasks go on serving it under their own name for it. */
+/* The port that the task's own routes have in place of the wanted one; unset: they have none. A public route decides
+ * first, so that its visitors get only what was public in that version too. */
+static struct str earlier_name(const struct port_names *names, struct str wanted, struct route_list own)
+{
+    struct str name = { 0 };
+    for (const struct api_route *r = names->routes.v; r < names->routes.v + names->routes.n; r++) {
+        const struct api_route *earlier = str_eq(r->port, wanted) ? route_serving(own, r->host, r->path) : NULL;
+        if (!earlier || !earlier->port.p) continue;
+        if (!r->password_secret.p) return earlier->port;
+        if (!name.p) name = earlier->port;
+    }
+    return name;
+}
+
+/* If an update renames the port of a route, the old tasks go on serving it under their own name for it. They also do if
+ * the job has passwords, since the name may stand for a guarded port in their version. */
 static void find_own_names(struct sched *s, struct port_names *names, const struct task *t)
 {
     struct route_list own = { 0 };
     names->config = t->config;
     for (uint32_t i = 0; i < names->n; i++) {
         names->own[i] = names->wanted[i];
-        if (port_number(t, names->wanted[i])) continue;
+        if (port_number(t, names->wanted[i]) && !names->has_password) continue;
         if (!own.n) own = task_routes(t->config->api, &s->step.scratch);
-        const struct api_route *route = route_find(own, names->routes[i]->host, names->routes[i]->path);
-        if (route) names->own[i] = route->port;
+        struct str earlier = earlier_name(names, names->wanted[i], own);
+        if (earlier.p) names->own[i] = earlier;
     }
 }
 
@@ -97,12 +114,8 @@ static bool is_completing_requests(struct sched *s, const struct task *t)
     return status_in(t->status, TASKS_STOPPING) && !job_running_healthy(store_job_of(t)) && kill_delay_left_ms(s, t);
 }
 
-/* An edge gets the password only where it applies. */
-static struct api_route route_for_edges(struct api_route route, struct str environment)
+static struct api_route route_for_edges(struct api_route route)
 {
-    route.password_secret = route_password_in(&route, environment);
-    route.has_open_environments = false;
-    route.n_open_environments = 0;
     if (!route.password_secret.p) return route;
 
     route.protected_port = route.port;
@@ -113,13 +126,14 @@ static struct api_route route_for_edges(struct api_route route, struct str envir
 /* Returns the number of rows that it has looked at. */
 static uint32_t describe_job(struct command *c, const struct routed_job *job, struct api_edge_job *out)
 {
-    struct port_names names = { 0 };
+    struct route_list served = routes_as_served(c->s, job, &c->s->step.scratch);
+    struct port_names names = { .routes.v = ARENA_ARRAY(&c->s->step.scratch, struct api_route, served.n + 1) };
     out->job = arena_str(c->a, job->entry.by_name.key);
-    THRIFT_SET(out, routes, ARENA_ARRAY(c->a, struct api_route, job->routes.n));
-    for (uint32_t i = 0; i < job->routes.n; i++) {
-        if (route_rival(c->s, &job->routes.v[i], job->key)) continue;
-        const struct api_route *copy = thrift_clone(&api_route_desc, &job->routes.v[i], c->a);
-        out->routes[out->n_routes++] = route_for_edges(*copy, job->key->environment);
+    THRIFT_SET(out, routes, ARENA_ARRAY(c->a, struct api_route, served.n));
+    for (uint32_t i = 0; i < served.n; i++) {
+        if (route_rival(c->s, &served.v[i], job->key)) continue;
+        const struct api_route *copy = thrift_clone(&api_route_desc, &served.v[i], c->a);
+        out->routes[out->n_routes++] = route_for_edges(*copy);
         want_port(&names, copy);
     }
 
@@ -136,7 +150,7 @@ static uint32_t describe_job(struct command *c, const struct routed_job *job, st
     }
     out->has_stopping_tasks = out->n_stopping_tasks > 0;
     if (j && !out->n_endpoints && is_getting_instance(c->s, j)) THRIFT_SET(out, is_starting, true);
-    return 1 + job->routes.n + n_active;
+    return 1 + served.n + n_active;
 }
 
 /* ---------------- the call ---------------- */
@@ -154,6 +168,7 @@ static void respond(struct command *c, struct feed_page *page)
     THRIFT_SET(state, takes_stray_errors, true);
     THRIFT_SET(state, takes_unreachable_ports, true);
     THRIFT_SET(state, takes_unreached_tasks, true);
+    THRIFT_SET(state, takes_full_at, true);
     state->certificates_mark =
         arena_strf(c->a, "%lld-%lld", (long long)page->feed->epoch, (long long)routes_certificates_version(c->s));
     state->framework_id = arena_strf(c->a, "%.*s", STR_ARG(store_framework_id(c->s->store)));

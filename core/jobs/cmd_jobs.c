@@ -14,7 +14,7 @@
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 
 #include <assert.h>
 
@@ -72,7 +72,9 @@ void cmd_create_job(struct command *c)
         return;
     }
     if (!job_can_be_placed(c, job)) return;
-    if (routes_admit(c, job->task_config, ROUTES_ASK)) job_create(c, job, &(struct change_terms){ 0 });
+    if (!routes_admit(c, job->task_config, ROUTES_ASK) || !passwords_admit_job(c, job->task_config)) return;
+    job_create(c, job, &(struct change_terms){ 0 });
+    passwords_begin_job(c, job->task_config, NULL);
 }
 
 /* ---------------- addInstances ---------------- */

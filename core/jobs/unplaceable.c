@@ -2,7 +2,9 @@
 
 #include "core/jobs/checks.h"
 #include "core/placement/fit/fit.h"
+#include "core/placement/fit/kept_ports.h"
 #include "core/store/config_ports.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 
 #include <inttypes.h>
@@ -56,10 +58,49 @@ static bool first_instance_can_fit(struct command *c, const struct config *confi
     return reject_misfit(c, &q, &a);
 }
 
+/* The service that has the port on this host, and would not give it up for the command's job. NULL: there is none. */
+static const struct api_job_key *owner_of_port(struct command *c, const struct api_host_attributes *host, uint32_t port,
+                                               const struct api_job_key *job)
+{
+    const struct task *holder = fixed_port_holder(c->s, port, host->host, host->slave_id);
+    const struct api_job_key *owner = port_keeper(c->s, host->host, port, job);
+    if (!owner && holder && holder->config->api->is_service && holder->status != API_SCHEDULE_STATUS_KILLING)
+        owner = task_job(holder);
+    if (!owner || job_key_eq(owner, job)) return NULL;
+
+    /* A release, whose commands have no method, may be about to stop a job of its own. */
+    bool is_beside = str_eq(owner->role, job->role) && str_eq(owner->environment, job->environment);
+    return is_beside && !c->method ? NULL : owner;
+}
+
+/* For a cluster with one agent. A job that already waits for its port can still be changed. */
+static bool ports_are_free(struct command *c, const struct config *config)
+{
+    const struct api_job_key *job = config->api->job;
+    const struct job *j = store_job(c->s->store, job);
+    const struct task *present = j ? store_job_previous(j, NULL) : NULL;
+    for (const struct api_host_attributes *h = store_next_host(c->s->store, (struct str){ 0 }); h;
+         h = store_next_host(c->s->store, h->host)) {
+        if (!fit_agent_is_known(c->s, fit_agent_of(c->s, h, h->slave_id))) continue;
+
+        for (uint32_t i = 0; i < config_fixed_ports(config); i++) {
+            uint32_t port = config->ports->fixed[i].number;
+            const struct api_job_key *owner = owner_of_port(c, h, port, job);
+            if (!owner || (present && config_fixed_port_index(present->config, (int32_t)port) >= 0)) continue;
+            return REJECT(c,
+                          NEVER ": the host port %u belongs to %s until that job drops it or is forgotten. Choose "
+                                "another one, or remove \"host\" from that port.",
+                          port, job_key_text(owner, c->a).p);
+        }
+    }
+    return true;
+}
+
 static bool config_can_be_placed(struct command *c, const struct config *config, int32_t instances)
 {
     int32_t n_agents = count_agents(c->s);
     if (!n_agents) return true;
+    if (n_agents == 1 && config_fixed_ports(config) && !ports_are_free(c, config)) return false;
     if (!first_instance_can_fit(c, config)) return false;
 
     if (config_fixed_ports(config) && instances > n_agents && fit_offers_are_in(c->s))

@@ -108,15 +108,19 @@ static void read_password(struct draft *d, const struct node *n, struct api_rout
     /* Unlike other fields without a value, it does not count as absent: the site would be public. */
     if (n->kind == NODE_NULL) {
         (void)report_error(d->report, n,
-                           "field \"routes.password\" has no value; write {\"secret\": \"name\"}, or remove the field "
-                           "to make the route public");
+                           "field \"routes.password\" has no value; write {\"secret\": \"name\"}, or none to make "
+                           "the route public");
+        return;
+    }
+    if (n->kind == NODE_STRING && str_eq(n->string, STR("none"))) {
+        THRIFT_SET(route, is_open, true);
         return;
     }
 
     /* The message quotes no value, which may be a password. */
     const struct node *secret = n->kind == NODE_OBJECT ? given_field(n, "secret") : NULL;
     if (!secret) {
-        (void)report_error(d->report, n, "field \"routes.password\" must be {\"secret\": \"name\"}");
+        (void)report_error(d->report, n, "field \"routes.password\" must be {\"secret\": \"name\"} or none");
         return;
     }
     report_unknown_fields(d, &password_field, n, known);
@@ -193,8 +197,8 @@ static void read_routes(struct draft *d, const struct field *f, const struct nod
         routes.v[routes.n++] = route;
     }
     if (routes.n) draft_add_metadata(d, STR(OPTION_ROUTES), routes_encode(routes, d->arena));
-    struct str holds = route_holds_encode(routes, d->arena);
-    if (holds.p) draft_add_metadata(d, STR(OPTION_ROUTE_HOLDS), holds);
+    struct str details = route_details_encode(routes, d->arena);
+    if (details.p) draft_add_metadata(d, STR(OPTION_ROUTE_DETAILS), details);
 }
 
 /* ---- writing ---- */
@@ -205,6 +209,7 @@ static void write_guard(const struct api_route *r, struct buf *out)
         json_add_name(out, STR("rate"));
         buf_addf(out, "\"%d/%ds\"", r->rate_requests, r->rate_period_secs);
     }
+    if (r->is_open) json_add_string_field(out, "password", STR("none"));
     if (!r->password_secret.p) return;
 
     json_begin_object_field(out, "password");

@@ -54,6 +54,7 @@ struct change_terms {
     bool has_image;                   /* `image` replaces the one that the job has for its name */
     int32_t forced_by;                /* the release that replaces the tasks in any case; 0: none */
 
+    bool is_without_file;            /* it is a revert, a rollback, a start or a scaling */
     int32_t reverts_to;              /* the stored version that it restores; 0: it is no revert */
     int32_t kept_version;            /* the stored version that it scales or starts; 0: it makes a new one */
     const struct instance_set *kept; /* the instances that the job keeps or gets back; NULL: 0 to N - 1 */

@@ -1,7 +1,6 @@
 /* Returns one job to what it was before the release. */
 #include "core/release/release_impl.h"
 
-#include "core/deploy/openings.h"
 #include "core/jobs/checks.h"
 #include "core/record/images.h"
 #include "core/sched/long_command.h"
@@ -14,20 +13,6 @@ bool backward_give_up(struct sched *s, struct execution *x, struct api_release_j
     return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED, "could not be rolled back");
 }
 
-/* NULL if the job's earlier version has every password of the release's. */
-static const char *remark_on_password(struct sched *s, const struct api_release_job *j)
-{
-    const struct api_stored_job_version *own = store_job_version(s->store, j->key, j->version);
-    const struct api_stored_job_version *previous = store_job_version(s->store, j->key, j->previous_version);
-    if (!own || !previous) return NULL;
-
-    struct arena *a = &s->step.scratch;
-    struct route_list routes = task_routes(own->job->task_config, a);
-    const struct api_route *route =
-        next_dropped_password(&routes, task_routes(previous->job->task_config, a), j->key->environment);
-    return route ? arena_strf(a, "has its earlier version, without the password of %s", route_text(route, a)).p : NULL;
-}
-
 static bool succeed(struct sched *s, struct execution *x, struct api_release_job *j)
 {
     /* A revert that goes on takes back only a job with data, whose part of the revert has thereby failed. */
@@ -35,7 +20,7 @@ static bool succeed(struct sched *s, struct execution *x, struct api_release_job
         return execution_mark(s, x, j, API_RELEASE_JOB_STATE_FAILED,
                               "has returned to the version that it had; --keep-data-jobs leaves it there");
 
-    const char *remark = job_runs_other_version(s, j->key) ? REMARK_RUN_CONTINUES : remark_on_password(s, j);
+    const char *remark = job_runs_other_version(s, j->key) ? REMARK_RUN_CONTINUES : NULL;
     return execution_mark(s, x, j, API_RELEASE_JOB_STATE_ROLLED_BACK, remark);
 }
 

@@ -159,7 +159,8 @@ static struct api_release_request revert_request(struct command *c, const struct
 
     for (struct api_deploy_request *job = request.jobs; job < request.jobs + request.n_jobs; job++) {
         struct api_job_configuration *restored = ARENA_NEW(c->a, struct api_job_configuration);
-        *restored = job_with_present_backup(c->s, job->description, c->a);
+        warn_of_kept_access(c, job->description->task_config);
+        *restored = job_as_reverted(c->s, job->description, c->a);
         job->description = restored;
         job->take_routes = false;
         THRIFT_SET(job, start_empty, true); /* the revert checks its paths before its first change */
@@ -274,7 +275,6 @@ void cmd_revert_application(struct command *c)
     settle_data_jobs(c, &plan, draft->info, &request, &preview);
     for (const struct api_release_job *j = draft->info->jobs; j < draft->info->jobs + draft->info->n_jobs; j++) {
         const struct api_task_config *restored = request_job(&request, j->key)->description->task_config;
-        warn_of_openings(c, restored);
         if (j->state != API_RELEASE_JOB_STATE_KEPT && !kept_paths_admit(c, restored, PATHS_REVERT)) return;
     }
     if (!release_has_consent(c, &plan, *draft->info, &request)) return;

@@ -3,6 +3,7 @@
 
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "core/deploy/openings.h"
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/placement/volumes/transfer_tasks.h"
@@ -239,6 +240,7 @@ static void conclude(struct sched *s, struct execution *x)
     if (r->failure && has_left_changes(s, r)) app->is_mixed = !release_is_deployed(r);
 
     mark_versions(s, r);
+    openings_follow_release(s, r);
     x->is_changed = false;
     release_save(s, x->stored);
     application_save(s, app);
@@ -424,6 +426,14 @@ static bool check_needs(struct sched *s, struct operation *op)
     return execution_is_turned_back(x) || execution_has_begun(x) || (secrets_check(s, x) && images_check(s, x));
 }
 
+static bool begin_passwords(struct sched *s, struct operation *op)
+{
+    struct execution *x = execution_of(op);
+    if (execution_is_turned_back(x) || execution_has_begun(x)) return true;
+    return openings_begin_release(s, x->stored, execution_request(s, x)) ||
+           operation_wait(op, "The new leader is still reading the routes.");
+}
+
 static bool deploy_jobs(struct sched *s, struct operation *op)
 {
     struct execution *x = execution_of(op);
@@ -489,6 +499,7 @@ static bool finish(struct sched *s, struct operation *op)
 static const struct operation_step steps[] = {
     { .run = await_earlier_work },
     { .run = check_needs },
+    { .run = begin_passwords },
     { .run = deploy_jobs },
     { .run = confirm_before_stops },
     { .run = finish_jobs },
@@ -517,6 +528,7 @@ static void report(struct sched *s, struct operation *op)
     struct execution *x = execution_of(op);
     publish_migration(x);
     if (x->release) services_note_state(s, x);
+    if (x->release && x->is_changed) openings_follow_release(s, x->release);
     execution_report_wait(s, x);
     if (x->is_changed) release_save(s, x->stored);
     x->is_changed = false;

@@ -2,29 +2,7 @@
 #include "core/release/release_impl.h"
 
 #include "core/gate/gate.h"
-#include "core/store/secret_records.h"
-#include "core/thrift/task_routes.h"
-
-/* A sentence on the first secret of a route that is known to be missing; unset: there is none. */
-static struct str find_missing_of_routes(struct sched *s, const struct api_task_config *task)
-{
-    struct arena *a = &s->step.scratch;
-    struct route_list routes = task_routes(task, a);
-    for (const struct api_route *r = routes.v; r < routes.v + routes.n; r++) {
-        struct str missing = route_password_in(r, task->job->environment);
-        if (missing.p && store_job_secret(s->store, task->job, missing)) missing = (struct str){ 0 };
-
-        /* The key of a certificate never enters the core, which therefore cannot look for it in -secrets_dir. */
-        bool needs_stored = r->certificate == API_ROUTE_CERTIFICATE_SECRET && !s->config.has_secrets_dir;
-        if (needs_stored && !store_job_secret(s->store, task->job, r->secret)) missing = r->secret;
-        if (!missing.p) continue;
-
-        return arena_strf(a, "Route %s needs the secret %.*s; run 'aurora secret set %.*s/%.*s/%.*s'", route_text(r, a),
-                          STR_ARG(missing), STR_ARG(task->job->role), STR_ARG(task->job->environment),
-                          STR_ARG(missing));
-    }
-    return (struct str){ 0 };
-}
+#include "core/routes/routes.h"
 
 bool secrets_check(struct sched *s, struct execution *x)
 {
@@ -38,7 +16,7 @@ bool secrets_check(struct sched *s, struct execution *x)
         /* A secret that an unchanged service has lost is a problem of its own, and must not block a fix. */
         if (job_is_unchanged(s, wanted) && j->action != API_RELEASE_ACTION_UPDATE) continue;
 
-        struct str missing = find_missing_of_routes(s, wanted->description->task_config);
+        struct str missing = routes_missing_secret(s, wanted->description->task_config, &s->step.scratch);
         struct config *config = missing.p ? NULL : store_intern_config(s->store, wanted->description->task_config);
         enum gate_verdict v = config ? gate_check_secrets(s, config, &x->secrets.ticket, &missing) : GATE_ALLOWS;
         config_unref(config);

@@ -151,24 +151,6 @@ static void warn_of_other_environment(struct command *c, const struct api_job_ke
                                    STR_ARG(below->path), job_key_text(below->job, c->a).p));
 }
 
-static void warn_of_passwords(struct command *c, const struct api_route *route, struct route_list routes,
-                              struct route_list present, struct str environment)
-{
-    if (route->redirect.p || route_password_in(route, environment).p) return;
-
-    const char *text = route_text(route, c->a);
-    if (!route_find(present, route->host, route->path) && password_of_version(present, route, environment).p)
-        command_warn(c,
-                     arena_strf(c->a, "route %s needs the job's present password while any old instance runs", text));
-
-    for (const struct api_route *guarded = routes.v; guarded < routes.v + routes.n; guarded++) {
-        if (!route_bypasses(routes, route, guarded, environment)) continue;
-        command_warn(c, arena_strf(c->a, "route %s also leads to %s, without the password of %s", text, guarded->path.p,
-                                   route_text(guarded, c->a)));
-        return;
-    }
-}
-
 void routes_warn(struct command *c, const struct api_task_config *task, enum route_claim claim)
 {
     struct route_list routes = task_routes(task, c->a);
@@ -189,7 +171,6 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
             command_warn(c, arena_strf(c->a, "route %s stays with %.*s, which has it now", text, STR_ARG(owner)));
 
         warn_of_other_environment(c, task->job, r);
-        warn_of_passwords(c, r, routes, present, task->job->environment);
 
         const struct api_route *before = route_find(present, r->host, r->path);
         warn_of_missing_secret(c, task->job, r, before);

@@ -91,6 +91,7 @@ static void save_host(struct sched *s, struct str host, struct api_route_host *h
         step_remove_record(&s->step, API_RECORD_KIND_ROUTE_HOST, host);
     }
 
+    host_passwords_tidy(s, host);
     s->routes->hosts_version++;
     for (uint32_t i = 0; i < h->n_claims; i++) routes_note_change(s, h->claims[i].job);
 }
@@ -117,13 +118,12 @@ static void move_before(struct api_route_claim *claim, struct api_route_claim *f
     *first = moved;
 }
 
-/* Whether the job has an instance, and the table has its route without the password of another version. */
+/* Whether the job has an instance, and the table has its route without the password of an earlier version. */
 static bool can_serve(const struct sched *s, struct str host, const struct api_route_claim *claim)
 {
     const struct job *j = store_job(s->store, claim->job);
     const struct api_route *route = claimed_route(s, host, claim);
-    const struct routed_job *job = routes_of_job(s, claim->job);
-    return j && job_running_healthy(j) > 0 && route && !job->is_lent[route - job->routes.v];
+    return j && job_running_healthy(j) > 0 && route && !route_awaits_opening(s, claim->job, route);
 }
 
 static bool goes_first(const struct sched *s, struct str host, const struct api_route_claim *claim,

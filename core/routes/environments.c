@@ -6,21 +6,25 @@ static bool shares_environment(const struct api_job_key *a, const struct api_job
     return str_eq(a->role, b->role) && str_eq(a->environment, b->environment);
 }
 
+struct str wildcard_of_host(struct str host, struct arena *a)
+{
+    struct str domain = host, label = str_cut(&domain, '.');
+    if (!domain.n || str_eq(label, STR("*"))) return (struct str){ 0 };
+    return arena_strf(a, "*.%.*s", STR_ARG(domain));
+}
+
 /* The record of the wildcard that matches the host. It is empty if there is none, or if the host is a wildcard. */
 static const struct api_route_host *wildcard_of(const struct sched *s, struct str host)
 {
     static const struct api_route_host none;
-    struct str domain = host, label = str_cut(&domain, '.');
-    if (!domain.n || str_eq(label, STR("*"))) return &none;
-
     struct arena a = { 0 };
-    const struct api_route_host *wildcard = route_host(s, arena_strf(&a, "*.%.*s", STR_ARG(domain)));
+    struct str name = wildcard_of_host(host, &a);
+    const struct api_route_host *wildcard = name.p ? route_host(s, name) : &none;
     arena_release(&a);
     return wildcard;
 }
 
-/* The claim that gets the requests for `path` unless that path has a claim itself. NULL: there is none. */
-static const struct api_route_claim *claim_above(const struct api_route_host *h, struct str path)
+const struct api_route_claim *claim_above(const struct api_route_host *h, struct str path)
 {
     const struct api_route_claim *longest = NULL;
     for (const struct api_route_claim *c = h->claims; c < h->claims + h->n_claims; c++) {
@@ -40,18 +44,6 @@ static const struct api_route_claim *foreign_wildcard_claim(const struct sched *
         if (serving_claim(w, c->path) == c) return c;
     }
     return NULL;
-}
-
-struct str route_present_password(const struct sched *s, const struct api_route *route)
-{
-    const struct api_route_host *h = route_host(s, route->host);
-    if (!h->n_claims) h = wildcard_of(s, route->host);
-    const struct api_route_claim *claim = serving_claim(h, route->path);
-    if (!claim) claim = claim_above(h, route->path);
-
-    const struct routed_job *job = claim ? routes_of_job(s, claim->job) : NULL;
-    const struct api_route *present = job ? route_serving(job->routes, route->host, route->path) : NULL;
-    return present ? route_password_in(present, job->key->environment) : (struct str){ 0 };
 }
 
 const struct api_route_claim *claim_of_loser(const struct sched *s, const struct api_route *route,

@@ -2,8 +2,7 @@
  *
  * A job *wants* the routes of its version, and during an update also those of the versions that it replaces. So new
  * routes apply at the start, old ones end after success, and a rollback restores them. A job that is stopped or killed
- * wants them until it is forgotten. A password stays for as long as any task of a version with it has not terminated,
- * and also guards the routes by which other versions would lead past it to such a task.
+ * wants them until it is forgotten. Passwords are stored apart from the versions (passwords.h).
  *
  * Each wanted route is a *claim* in the stored record of its host (claims.c). A host belongs to one role, and that
  * role's first claim of a path *serves* it. Admission (admit.c) rejects a second claim unless the user takes the route
@@ -42,6 +41,14 @@ void routes_warn(struct command *c, const struct api_task_config *task, enum rou
 /* Follows a command with ROUTES_TAKE. It does nothing after an error or in a dry run. */
 void routes_take(struct command *c, const struct api_task_config *task);
 
+/* ---------------- the secrets of routes: route_secrets.c ---------------- */
+
+/* A sentence on the first secret of a route that is known to be missing; unset: there is none. */
+struct str routes_missing_secret(const struct sched *s, const struct api_task_config *task, struct arena *a);
+/* A host whose private key the task would get with its secret of this name; unset: there is none. */
+struct str host_of_key_secret(const struct sched *s, const struct api_task_config *task, struct str name,
+                              struct arena *a);
+
 /* ---------------- addresses: urls.c ---------------- */
 
 struct url_list {
@@ -76,8 +83,6 @@ struct host_tls routes_host_tls(const struct sched *s, struct str host);
 /* The job of another environment that would get the requests if `job` did not serve the route. NULL: none. */
 const struct api_job_key *route_takes_from(const struct sched *s, const struct api_route *route,
                                            const struct api_job_key *job);
-/* The secret whose passwords the route's requests need now, whichever job gets them. Unset: they need none. */
-struct str route_present_password(const struct sched *s, const struct api_route *route);
 
 /* ---------------- the leader's table: table.c ---------------- */
 
@@ -85,12 +90,11 @@ struct routed_job {
     struct feed_entry entry; /* first member; it changes with its routes, their owners and its endpoints */
     struct api_job_key *key;
     struct route_list routes; /* that it wants. Without any, it only tells edges that they have ended. */
-    const bool *is_lent;      /* for each route: another version has given it its password */
 
     struct map_link in_queue; /* while its routes must be reviewed */
     struct map_link by_age;   /* for walks */
     bool is_queued, takes_over;
-    bool has_guarded_tasks; /* of a version that it no longer wants, and whose password stays for them */
+    bool awaits_tasks;      /* a password ends when those of another version have gone */
     struct str source;      /* the stored form of `routes` */
     struct arena arena, routes_arena;
 };

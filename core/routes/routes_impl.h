@@ -3,7 +3,7 @@
 #define AURORA_CORE_ROUTES_ROUTES_IMPL_H
 
 #include "core/base/limits.h"
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 #include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
 
@@ -18,7 +18,9 @@ struct routes {
     struct buf admitted; /* the key of the job that was last allowed new routes in this step; empty: none */
 
     struct buf last_host; /* that a new leader has cleared of stale claims */
-    bool is_ready;
+    struct buf last_tidied; /* then the key of a record of passwords, of the kind: */
+    uint32_t tidied_kinds;
+    bool has_cleared_hosts, is_ready;
 };
 
 /* ---- table.c ---- */
@@ -26,21 +28,66 @@ struct routes {
 /* Edges must hear of the job again, if it is in the table. */
 void routes_note_change(struct sched *s, const struct api_job_key *key);
 
-/* ---- passwords.c ---- */
+/* The same, and its routes are reviewed. */
+void routes_request_review(struct sched *s, const struct api_job_key *key);
 
-/* The routes of all versions of a job. */
-struct merged_routes {
-    struct route_list list;
-    bool *is_lent; /* for each: it has its password only from another version */
-    uint32_t capacity;
+/* ---- password_records.c ---- */
+
+struct password_list {
+    struct api_route_password *v;
+    uint32_t n;
 };
 
-/* The secret with which a version guards what `route` would reach in its tasks; unset: it has none. */
-struct str password_of_version(struct route_list version, const struct api_route *route, struct str environment);
-/* Whether `route`, which is one of `all`, is open, and leads to the longer path that `guarded` has on another host. */
-bool route_bypasses(struct route_list all, const struct api_route *route, const struct api_route *guarded,
-                    struct str environment);
-void passwords_lend(struct merged_routes *all, struct route_list version, struct str environment);
+/* In the store. There are none if another role has left them. */
+struct password_list host_passwords(const struct sched *s, struct str host, struct str role);
+/* Copies in the step's scratch memory, with capacity for n more passwords and n more open routes. The job's record is
+ * blank if none is stored. */
+struct password_list host_passwords_edit(struct sched *s, struct str host, struct str role, uint32_t n);
+struct api_job_access *job_access_edit(struct sched *s, const struct api_job_key *key, uint32_t n);
+/* Each writes only if something has changed. */
+void host_passwords_save(struct sched *s, struct str host, struct str role, struct password_list all);
+void job_access_save(struct sched *s, struct api_job_access *access);
+/* Remove the record of a host that has been given up, or of a job that is gone, unless a change still needs it. */
+void host_passwords_tidy(struct sched *s, struct str host);
+void job_access_tidy(struct sched *s, const struct api_job_key *key);
+/* Does that for the next record of a new leader. Returns false after the last. */
+bool password_records_tidy_next(struct sched *s);
+
+/* NULL: there is none. `port` is unset for those of a host. */
+struct api_route_password *password_find(struct password_list all, struct str port, struct str path);
+/* Appends it, unless the list has reached LIMIT_ROUTE_PASSWORDS. */
+bool password_add(struct password_list *all, struct api_route_password password);
+/* `access` may be NULL in these two. */
+struct password_list job_passwords(const struct api_job_access *access);
+enum api_openness route_openness(const struct api_job_access *access, const struct api_route *route);
+void route_set_openness(struct api_job_access *access, const struct api_route *route, enum api_openness openness);
+
+/* ---- passwords.c ---- */
+
+/* Whether a password of the path `guarded` covers `path`: also in another letter case, and with a suffix. */
+bool password_covers(struct str guarded, struct str path);
+/* The password of the route's requests for `path`, if the route had this openness. NULL: they need none. */
+const struct api_route_password *password_of_path(const struct sched *s, const struct api_job_key *job,
+                                                  const struct api_route *route, enum api_openness openness,
+                                                  struct str path);
+/* Whether the route's file has opened it, but its deployment has not come that far. */
+bool route_awaits_opening(const struct sched *s, const struct api_job_key *job, const struct api_route *route);
+/* Begins or ends the problem route_undecided. */
+void passwords_report(struct sched *s, const struct routed_job *job);
+
+/* ---- password_changes.c ---- */
+
+/* Ends the job's change, if it has one, so that all passwords stay. */
+void passwords_cancel_change(struct sched *s, const struct api_job_key *key);
+/* Gives a job without a record one. It precedes the review of the claims. */
+void passwords_adopt(struct sched *s, const struct api_job_key *key, struct route_list routes);
+/* Follows a deployment that is no release. Returns whether it waits for the job's tasks. */
+bool passwords_follow_job(struct sched *s, const struct api_job_key *key);
+/* The job's passwords of a port also hold under the name that this version, which may be NULL, has given it. */
+void passwords_follow_ports(struct sched *s, const struct api_job_key *key, struct route_list old,
+                            const struct api_task_config *version);
+/* Stores the passwords of these routes where there is none. It follows the review of the claims. */
+void passwords_complete(struct sched *s, const struct api_job_key *key, struct route_list routes);
 
 /* ---- claims.c ---- */
 
@@ -59,6 +106,10 @@ bool claims_drop_stale(struct sched *s, struct str host);
 
 /* ---- environments.c ---- */
 
+/* The wildcard that would match the host; unset if none can. */
+struct str wildcard_of_host(struct str host, struct arena *a);
+/* The claim that gets the requests for `path` unless that path has a claim itself. NULL: there is none. */
+const struct api_route_claim *claim_above(const struct api_route_host *h, struct str path);
 /* The claim of another environment of the job's role that gets requests which the route asks for. NULL: none. */
 const struct api_route_claim *claim_of_loser(const struct sched *s, const struct api_route *route,
                                              const struct api_job_key *job);
@@ -78,6 +129,13 @@ static inline bool is_first_of_host(struct route_list routes, uint32_t i)
     for (uint32_t k = 0; k < i; k++)
         if (str_eq(routes.v[k].host, routes.v[i].host)) return false;
     return true;
+}
+
+static inline bool leads_to_port(struct route_list routes, struct str port)
+{
+    for (uint32_t i = 0; i < routes.n; i++)
+        if (str_eq(routes.v[i].port, port)) return true;
+    return false;
 }
 
 static inline bool job_has_ended(const struct sched *s, const struct api_job_key *key)

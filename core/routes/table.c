@@ -10,7 +10,6 @@
 enum {
     KEPT_REMOVALS = 1000, /* an edge that has missed more starts again */
     OLD_CONFIGS = 4,      /* of an update, whose routes stay until it ends */
-    GUARDED_CONFIGS = 4,  /* of tasks, whose passwords stay until those tasks have terminated */
     REVIEW_LOOKS = 50,    /* the cost of a job and of each route, for step.sla_looks */
     CHANGE_LOOKS = 100,   /* what a new route adds to that */
 };
@@ -71,11 +70,10 @@ static void forget_removals(struct routes *all)
 
 /* ---------------- what a job wants ---------------- */
 
-/* Configs with different routes. Of two routes with one host and path, the earlier counts. All lend their passwords. */
+/* Configs with different routes. Of two routes with one host and path, the earlier counts. */
 struct sources {
-    const struct api_task_config *v[1 + OLD_CONFIGS + GUARDED_CONFIGS];
+    const struct api_task_config *v[1 + OLD_CONFIGS];
     uint32_t n;
-    uint32_t n_wanted; /* the others are only those of tasks, and count only with their protected routes */
 };
 
 static void add_source(struct sources *all, const struct api_task_config *task)
@@ -97,59 +95,23 @@ static struct sources find_sources(const struct sched *s, const struct job *j)
     const struct api_job_update_instructions *in = j->active_update ? j->active_update->update->instructions : NULL;
     for (uint32_t i = 0; in && i < in->n_initial_state && i < OLD_CONFIGS; i++)
         add_source(&all, in->initial_state[i].task);
-    all.n_wanted = all.n;
     return all;
 }
 
-static bool has_password(struct route_list routes, struct str environment)
-{
-    for (uint32_t i = 0; i < routes.n; i++)
-        if (route_password_in(&routes.v[i], environment).p) return true;
-    return false;
-}
-
-/* Adds the versions with a password that tasks still have: in a rollback, or after an update that has not completed. */
-static void add_guarded_tasks(struct sched *s, const struct routed_job *job, struct sources *all)
-{
-    struct arena a = { 0 };
-    struct task_list tasks = store_job_current_tasks(s->store, job->key, &a);
-    const struct config *last = NULL;
-    for (uint32_t i = 0; i < tasks.n && all->n < all->n_wanted + GUARDED_CONFIGS; i++) {
-        const struct config *config = tasks.v[i]->config;
-        if (config != last && has_password(task_routes(config->api, &a), job->key->environment))
-            add_source(all, config->api);
-        last = config;
-    }
-    s->step.sla_looks += tasks.n;
-    arena_release(&a);
-}
-
-/* Sets job->routes and job->is_lent. */
+/* Sets job->routes. */
 static void merge_sources(struct sched *s, const struct sources *sources, struct routed_job *job)
 {
     struct arena *scratch = &s->step.scratch;
-    struct str environment = job->key->environment;
-    struct route_list *versions = ARENA_ARRAY(scratch, struct route_list, sources->n);
-    struct merged_routes all = { .capacity = (sources->n + 1) * LIMIT_JOB_ROUTES };
-    all.list.v = ARENA_ARRAY(scratch, struct api_route, all.capacity);
-    all.is_lent = ARENA_ARRAY(scratch, bool, all.capacity);
+    struct route_list all = { ARENA_ARRAY(scratch, struct api_route, (size_t)sources->n * LIMIT_JOB_ROUTES + 1), 0 };
     for (uint32_t i = 0; i < sources->n; i++) {
-        versions[i] = task_routes(sources->v[i], scratch);
-        for (const struct api_route *r = versions[i].v; r < versions[i].v + versions[i].n; r++) {
-            bool counts = i < sources->n_wanted || route_password_in(r, environment).p;
-            if (counts && !route_find(all.list, r->host, r->path)) all.list.v[all.list.n++] = *r;
-        }
-    }
-    for (uint32_t i = 0; sources->n > 1 && i < sources->n; i++) {
-        if (!has_password(versions[i], environment)) continue;
-        passwords_lend(&all, versions[i], environment);
-        s->step.sla_looks += all.list.n * versions[i].n;
+        struct route_list version = task_routes(sources->v[i], scratch);
+        for (const struct api_route *r = version.v; r < version.v + version.n; r++)
+            if (!route_find(all, r->host, r->path)) all.v[all.n++] = *r;
     }
 
-    struct api_edge_job holder = { .has_routes = true, .routes = all.list.v, .n_routes = all.list.n };
+    struct api_edge_job holder = { .has_routes = true, .routes = all.v, .n_routes = all.n };
     const struct api_edge_job *copy = thrift_clone(&api_edge_job_desc, &holder, &job->routes_arena);
     job->routes = (struct route_list){ copy->routes, copy->n_routes };
-    job->is_lent = memcpy(ARENA_ARRAY(&job->routes_arena, bool, all.list.n + 1), all.is_lent, all.list.n);
 }
 
 static void review_hosts(struct sched *s, struct routed_job *job, struct route_list routes)
@@ -167,6 +129,8 @@ static void replace_routes(struct sched *s, struct routed_job *job, const struct
     job->routes_arena = (struct arena){ 0 };
     job->source = arena_str(&job->routes_arena, joined);
     merge_sources(s, sources, job);
+    passwords_adopt(s, job->key, job->routes);
+    passwords_follow_ports(s, job->key, old, sources->v[0]);
     s->step.sla_looks += job->routes.n * CHANGE_LOOKS;
 
     all->n_routes = all->n_routes - old.n + job->routes.n;
@@ -183,28 +147,28 @@ static struct str join_sources(struct sched *s, const struct sources *sources)
     struct str joined = STR("");
     for (uint32_t i = 0; i < sources->n; i++) {
         struct str routes = task_option(sources->v[i], OPTION_ROUTES);
-        struct str holds = task_option(sources->v[i], OPTION_ROUTE_HOLDS);
-        const char *mark = i < sources->n_wanted ? "" : "!";
-        joined = arena_strf(&s->step.scratch, "%s%s%.*s%.*s", joined.p, mark, STR_ARG(routes), STR_ARG(holds));
+        struct str details = task_option(sources->v[i], OPTION_ROUTE_DETAILS);
+        joined = arena_strf(&s->step.scratch, "%s%.*s%.*s", joined.p, STR_ARG(routes), STR_ARG(details));
     }
     return joined;
 }
 
+/* The job stays in the queue until the end, so that its own changes of records do not cause another review. */
 static void review_job(struct sched *s, struct routed_job *job)
 {
-    map_remove(&s->routes->queue, &job->in_queue);
-    job->is_queued = job->takes_over = false;
+    job->takes_over = false;
+    job->awaits_tasks = passwords_follow_job(s, job->key);
 
     struct sources sources = find_sources(s, store_job(s->store, job->key));
-
-    /* Visit the tasks only if a password may be about to go: the routes have one, or a new leader does not know yet. */
-    bool may_lose_password = !job->source.p || has_password(job->routes, job->key->environment);
-    if (may_lose_password && !str_eq(join_sources(s, &sources), job->source)) add_guarded_tasks(s, job, &sources);
-    job->has_guarded_tasks = sources.n > sources.n_wanted;
-
     struct str joined = join_sources(s, &sources);
     if (!str_eq(joined, job->source)) replace_routes(s, job, &sources, joined);
     review_hosts(s, job, job->routes);
+
+    passwords_complete(s, job->key, job->routes);
+    job_access_tidy(s, job->key);
+    passwords_report(s, job);
+    map_remove(&s->routes->queue, &job->in_queue);
+    job->is_queued = false;
 }
 
 /* ---------------- the feature ---------------- */
@@ -215,10 +179,25 @@ static void queue_review(struct routes *all, struct routed_job *job)
     job->is_queued = true;
 }
 
+void routes_request_review(struct sched *s, const struct api_job_key *key)
+{
+    struct routed_job *job = find_job(s, key);
+    if (!job) return;
+    queue_review(s->routes, job);
+    feed_note_change(&s->routes->feed, &job->entry);
+}
+
 /* Edges hear of every change of such a job, because they hold its requests only while it is getting an instance. */
 static bool lacks_instance(const struct job *j)
 {
     return j && !job_running_healthy(j);
+}
+
+/* A job may have them after its last route has gone. */
+static bool has_passwords_to_review(const struct sched *s, const struct job *j)
+{
+    const struct api_job_access *access = job_access(s->store, &j->key);
+    return access && (access->change || !j->record);
 }
 
 /* A new leader hears of every job here, as it checks their records. */
@@ -226,7 +205,8 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     struct routed_job *job = find_job(s, key);
     const struct job *j = store_job(s->store, key);
-    if (!job && find_sources(s, j).n) job = add_job(s->routes, j);
+    if (!job && j && (find_sources(s, j).n || has_passwords_to_review(s, j))) job = add_job(s->routes, j);
+    if (!job && !j && s->leading) job_access_tidy(s, key);
     if (!job) return;
     queue_review(s->routes, job);
     if (job->routes.n && lacks_instance(j)) feed_note_change(&s->routes->feed, &job->entry);
@@ -236,8 +216,8 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (!s->routes->feed.entries.first) return;
     struct routed_job *job = find_job(s, task_job(c->task));
+    if (job && job->awaits_tasks) queue_review(s->routes, job);
     if (!job || !job->routes.n) return;
-    if (job->has_guarded_tasks) queue_review(s->routes, job);
 
     const uint32_t listed = ST(RUNNING) | ST(PARTITIONED);
     bool was_listed = c->from >= 0 && status_in((enum api_schedule_status)c->from, listed);
@@ -252,8 +232,8 @@ static void clear_next_host(struct sched *s)
 {
     struct routes *all = s->routes;
     struct str host = arena_str(&s->step.scratch, routes_next_host(s, str_c(buf_cstr(&all->last_host))));
-    all->is_ready = !host.p;
-    if (all->is_ready || !claims_drop_stale(s, host)) return;
+    all->has_cleared_hosts = !host.p;
+    if (!host.p || !claims_drop_stale(s, host)) return;
     buf_reset(&all->last_host);
     buf_add_str(&all->last_host, host);
 }
@@ -269,8 +249,10 @@ static void work(struct sched *s, struct sched_timer *t)
     while (has_work(s) && step_has_capacity(&s->step)) {
         if (all->queue.first)
             review_job(s, container_of(all->queue.first, struct routed_job, in_queue));
-        else
+        else if (!all->has_cleared_hosts)
             clear_next_host(s);
+        else
+            all->is_ready = !password_records_tidy_next(s);
     }
 
     if (!has_work(s))
@@ -320,6 +302,7 @@ static void release(struct sched *s)
     while (all->edges.first) reach_forget_edge(s, all->edges.first->key);
     sched_timer_cancel(s, &all->timer);
     buf_release(&all->last_host);
+    buf_release(&all->last_tidied);
     buf_release(&all->admitted);
     free(all);
 }

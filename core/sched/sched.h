@@ -82,8 +82,9 @@ struct secret_input {
     uint32_t n_encrypted;
     const struct api_feature_record *records; /* reencryptSecrets: the rest of the batch, with sealed parts */
     uint32_t n_records;
-    bool differs;         /* a dry run of setSecret: another value is stored, or one that cannot be read */
     const char *problem;  /* setSecret: why the value is unusable, as in "is empty"; NULL: it is not */
+    /* setSecret and copySecrets: for each of `encrypted`, whether the store has that very value. NULL: for none. */
+    const bool *is_unchanged;
     uint32_t n_remaining; /* after this batch */
     uint32_t n_unreadable;
 };

@@ -180,6 +180,8 @@ struct sched {
     struct edges *edges;
     struct addresses *addresses;
     struct misleading_names *misleading_names;
+    struct shared_users *shared_users;
+    struct kept_ports *kept_ports;
     struct volumes *volumes;
     struct operations *operations;
     struct releases *releases;

@@ -48,6 +48,8 @@ static void record_secret(struct sched *s, struct api_stored_secret secret)
 
 void secret_remove(struct sched *s, struct str role, struct str environment, struct str name)
 {
+    const struct api_stored_secret *old = store_secret(s->store, role, environment, name);
+    if (old) deleted_secret_keep(s, old, RESTORED_FIRST);
     record_secret(s, (struct api_stored_secret){ .role = role, .name = name, .environment = environment });
 }
 
@@ -60,6 +62,21 @@ static void store_value(struct command *c, struct api_stored_secret secret)
     if (old && old->changed_ms >= secret.changed_ms) secret.changed_ms = old->changed_ms + 1;
     secret.user = c->ev->command.user;
     record_secret(c->s, secret);
+}
+
+/* Whether the input with this index replaces another value, or one that cannot be read. */
+static bool replaces_other_value(const struct command *c, const struct api_stored_secret *old, uint32_t index)
+{
+    const bool *is_unchanged = c->ev->command.secrets->is_unchanged;
+    return old && !(is_unchanged && is_unchanged[index]);
+}
+
+/* Keeps the stored value that the input with this index is about to replace. Returns whether there is one. */
+static bool keep_replaced(struct command *c, const struct api_stored_secret *old, uint32_t index)
+{
+    if (!replaces_other_value(c, old, index)) return false;
+    deleted_secret_keep(c->s, old, RESTORED_FIRST);
+    return true;
 }
 
 /* ---------------- setSecret ---------------- */
@@ -105,11 +122,11 @@ static void warn_of_hiding_environments(struct command *c, struct str role, stru
     buf_release(&list);
 }
 
-static void respond_with_comparison(struct command *c, const struct secret_input *in)
+static void respond_with_comparison(struct command *c, const struct api_stored_secret *old)
 {
     struct api_secrets_result *r = ARENA_NEW(c->a, struct api_secrets_result);
     r->has_secrets = true;
-    THRIFT_SET(r, replaces_other_value, in->differs);
+    THRIFT_SET(r, replaces_other_value, replaces_other_value(c, old, 0));
     command_result(c)->secrets_result = r;
 }
 
@@ -164,7 +181,7 @@ void cmd_set_secret(struct command *c)
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
-    if (c->is_dry) respond_with_comparison(c, in);
+    if (c->is_dry) respond_with_comparison(c, old);
     if (command_is_dry(c, "%s the secret %s.", old ? "replace" : "create", text)) {
         preview_setting(c, old, text);
         return;
@@ -174,6 +191,10 @@ void cmd_set_secret(struct command *c)
     struct call_plan plan = plan_setting(c, old, text, c->a);
     if (!plan_settle(c, &plan)) return;
 
+    if (keep_replaced(c, old, 0))
+        command_note(
+            c,
+            arena_strf(c->a, "Replaced another value. 'aurora secret restore %s' brings it back for 30 days.", text).p);
     store_value(c, (struct api_stored_secret){ .role = args->role,
                                                .name = args->name,
                                                .environment = args->environment,
@@ -276,10 +297,12 @@ void cmd_copy_secrets(struct command *c)
         if (in->n_remaining) r->resume_after = name;
 
         /* Keep an existing value by default: a database may have been created with it. */
-        if (!args->replace && store_secret(c->s->store, args->role, args->environment, name)) {
+        const struct api_stored_secret *old = store_secret(c->s->store, args->role, args->environment, name);
+        if (old && !args->replace) {
             r->kept[r->n_kept++] = name;
             continue;
         }
+        (void)keep_replaced(c, old, i);
         store_value(c, in->encrypted[i]);
         r->copied[r->n_copied++] = name;
     }
@@ -334,24 +357,22 @@ void cmd_restore_secret(struct command *c)
     if (!names_ok(c, args->role, args->environment, args->name) || !command_ready(c)) return;
 
     const char *text = secret_text(c, args->role, args->environment, args->name);
-    const struct api_feature_record *r = deleted_secret_find(c->s, args->role, args->environment, args->name);
+    struct api_stored_secret restored = { .role = args->role, .name = args->name, .environment = args->environment };
+    const struct api_feature_record *r = deleted_secret_find(c->s, &restored);
     if (!r) {
-        REJECT(c, "No destruction has deleted the secret %s in the last 30 days. See 'aurora secret list'.", text);
+        REJECT(c, "The secret %s has not been replaced or deleted in the last 30 days. See 'aurora secret list'.",
+               text);
         return;
     }
-    if (store_secret(c->s->store, args->role, args->environment, args->name)) {
-        REJECT(c, "Secret %s has been set again. To return to the earlier value, delete it first.", text);
-        return;
-    }
-    if (!has_room_for(c, args->role, 1) || !long_command_fits(c, r->sealed->ciphertext.n)) return;
+    const struct api_stored_secret *present = store_secret(c->s->store, args->role, args->environment, args->name);
+    if ((!present && !has_room_for(c, args->role, 1)) || !long_command_fits(c, r->sealed->ciphertext.n)) return;
     if (command_is_dry(c, "restore the secret %s.", text)) return;
 
-    store_value(c, (struct api_stored_secret){ .role = args->role,
-                                               .name = args->name,
-                                               .environment = args->environment,
-                                               .key_id = arena_str(c->a, r->sealed->key_id),
-                                               .ciphertext = arena_str(c->a, r->sealed->ciphertext) });
+    restored.key_id = arena_str(c->a, r->sealed->key_id);
+    restored.ciphertext = arena_str(c->a, r->sealed->ciphertext);
     step_remove_record(&c->s->step, API_RECORD_KIND_DELETED_SECRET, arena_str(c->a, r->key));
+    if (present) deleted_secret_keep(c->s, present, RESTORED_LAST);
+    store_value(c, restored);
 }
 
 /* ---------------- reencryptSecrets ---------------- */

@@ -36,32 +36,75 @@ static void watch_expiry(struct sched *s)
         sched_timer_set(s, s->secret_expiry, TIMER_NEEDS_NOTHING, EXPIRY_CHECK_MS, expire);
 }
 
-void deleted_secret_keep(struct sched *s, struct str role, struct str environment, struct str name)
-{
-    const struct api_stored_secret *secret = store_secret(s->store, role, environment, name);
-    assert(secret);
-    if (store_record_count(s->store, KIND) >= LIMIT_STORED_SECRETS)
-        remove_record(s, store_next_record(s->store, KIND, NULL));
-
-    struct api_feature_record r = { .kind = KIND,
-                                    .key = stored_secret_key(secret, &s->step.scratch),
-                                    .sealed = thrift_clone(&api_stored_secret_desc, secret, &s->step.scratch) };
-    THRIFT_SET(&r, expires_ms, s->wall_ms + KEPT_MS);
-    step_save_record(&s->step, &r);
-    watch_expiry(s);
-}
-
 static bool can_be_restored(const struct sched *s, const struct api_feature_record *r)
 {
     return r && r->sealed && r->sealed->ciphertext.p && r->sealed->key_id.p && r->expires_ms > s->wall_ms;
 }
 
-const struct api_feature_record *deleted_secret_find(struct sched *s, struct str role, struct str environment,
-                                                     struct str name)
+/* The kept values of one secret, the highest rank first. */
+struct kept_values {
+    const struct api_feature_record *v[LIMIT_KEPT_VALUES];
+    uint32_t n;
+    struct str free_key; /* unset: all are in use */
+};
+
+/* Their keys are that of the secret, and that key with #1, #2 and so on. */
+static struct kept_values find_values(const struct sched *s, const struct api_stored_secret *secret, struct arena *a)
 {
-    struct api_stored_secret wanted = { .role = role, .name = name, .environment = environment };
-    const struct api_feature_record *r = store_record(s->store, KIND, stored_secret_key(&wanted, &s->step.scratch));
-    return can_be_restored(s, r) ? r : NULL;
+    struct kept_values all = { 0 };
+    struct str first = stored_secret_key(secret, a);
+    for (int slot = 0; slot < LIMIT_KEPT_VALUES; slot++) {
+        struct str key = slot ? arena_strf(a, "%.*s#%d", STR_ARG(first), slot) : first;
+        const struct api_feature_record *r = store_record(s->store, KIND, key);
+        if (!can_be_restored(s, r)) {
+            if (!all.free_key.p) all.free_key = key;
+            continue;
+        }
+
+        uint32_t at = all.n++;
+        for (; at && all.v[at - 1]->rank < r->rank; at--) all.v[at] = all.v[at - 1];
+        all.v[at] = r;
+    }
+    return all;
+}
+
+/* In a full table, an environment first loses a value of its own, so that previews cannot push out production's. */
+static void make_room(struct sched *s, const struct api_stored_secret *secret)
+{
+    const struct api_feature_record *oldest = store_next_record(s->store, KIND, NULL), *r = oldest;
+    for (; r; r = store_next_record(s->store, KIND, r))
+        if (!r->sealed ||
+            (str_eq(r->sealed->role, secret->role) && str_eq(r->sealed->environment, secret->environment)))
+            break;
+    remove_record(s, r ? r : oldest);
+}
+
+void deleted_secret_keep(struct sched *s, const struct api_stored_secret *secret, enum kept_place place)
+{
+    struct arena *a = &s->step.scratch;
+    struct kept_values all = find_values(s, secret, a);
+    struct api_feature_record r = { .kind = KIND,
+                                    .key = all.free_key,
+                                    .sealed = thrift_clone(&api_stored_secret_desc, secret, a) };
+    THRIFT_SET(&r, expires_ms, s->wall_ms + KEPT_MS);
+    if (all.n) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.v[0]->rank + 1 : all.v[all.n - 1]->rank - 1);
+
+    /* A script that runs again and again must not push out the first value, so the second one goes. */
+    static_assert(LIMIT_KEPT_VALUES >= 2, "there is a second one");
+    if (!r.key.p)
+        r.key = arena_str(a, all.v[all.n - 2]->key);
+    else if (store_record_count(s->store, KIND) >= LIMIT_STORED_SECRETS)
+        make_room(s, secret);
+    step_save_record(&s->step, &r);
+    watch_expiry(s);
+}
+
+const struct api_feature_record *deleted_secret_find(const struct sched *s, const struct api_stored_secret *secret)
+{
+    struct arena a = { 0 };
+    struct kept_values all = find_values(s, secret, &a);
+    arena_release(&a);
+    return all.n ? all.v[0] : NULL;
 }
 
 void deleted_secrets_list(const struct sched *s, struct str role, struct str environment,
@@ -71,6 +114,7 @@ void deleted_secrets_list(const struct sched *s, struct str role, struct str env
         const struct api_stored_secret *secret = r->sealed;
         if (!can_be_restored(s, r) || (role.p && !str_eq(role, secret->role))) continue;
         if (environment.p && !str_eq(environment, secret->environment)) continue;
+        if (deleted_secret_find(s, secret) != r) continue;
 
         if (!result->has_deleted)
             THRIFT_SET(result, deleted, ARENA_ARRAY(a, struct api_secret_summary, store_record_count(s->store, KIND)));

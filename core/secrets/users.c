@@ -2,8 +2,8 @@
 
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
+#include "core/routes/passwords.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/task_routes.h"
 
 /* The unit of work is a look at one task. */
 enum { BATCH_WORK = 2 * LIMIT_READ_ROWS, SECRET_WORK = 4, PLAN_WORK = 20, PLAN_BYTES_PER_WORK = 4 };
@@ -156,6 +156,10 @@ static bool visit_record(const struct sched *s, struct secret_search *x)
     bool runs_with_releases = r->kind == API_JOB_KIND_BATCH && job_membership(s, job_key_text(r->key, &x->read.arena));
     if (follows_agents || runs_with_releases || r->goal == API_JOB_GOAL_STOPPED)
         add_config(x, record_job(s, r).task_config);
+
+    /* A password outlasts the version that has named it. */
+    const struct api_job_access *access = r->goal == API_JOB_GOAL_ENDED ? NULL : job_access(s->store, r->key);
+    for (uint32_t i = 0; access && i < access->n_passwords; i++) add_use(x, r->key, access->passwords[i].secret);
     return true;
 }
 

@@ -108,7 +108,7 @@ struct retired_list {
 
 enum { OUTDATED_JOBS = 64 };
 
-enum { RECORD_KINDS = 16 }; /* above every enum api_record_kind */
+enum { RECORD_KINDS = 24 }; /* above every enum api_record_kind */
 
 struct store {
     struct intern_pool strings;

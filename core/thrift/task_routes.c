@@ -92,7 +92,8 @@ static const char *guard_error(const struct api_route *r)
     static_assert(ROUTE_MAX_RATE_PERIOD_SECS == 3600, "the message has the number");
     bool has_rate = r->has_rate_requests || r->has_rate_period_secs;
     if (r->protected_port.p) return "\"protectedPort\" is only for edges";
-    if (r->redirect.p && (r->password_secret.p || has_rate)) return "\"redirect\" excludes \"password\" and \"rate\"";
+    if (r->redirect.p && (r->password_secret.p || r->is_open || has_rate))
+        return "\"redirect\" excludes \"password\" and \"rate\"";
     if (has_rate &&
         (r->rate_requests < 1 || r->rate_period_secs < 1 || r->rate_period_secs > ROUTE_MAX_RATE_PERIOD_SECS))
         return "\"rate\" must be like 100/10s: at least one request, in whole seconds from 1s to 1h";
@@ -108,6 +109,11 @@ struct str route_password_in(const struct api_route *route, struct str environme
     for (uint32_t i = 0; i < route->n_open_environments; i++)
         if (str_eq(route->open_environments[i], environment)) return (struct str){ 0 };
     return route->password_secret;
+}
+
+bool route_is_declared_open(const struct api_route *route, struct str environment)
+{
+    return route->is_open || (route->password_secret.p && !route_password_in(route, environment).p);
 }
 
 const char *route_error(const struct api_route *route, struct route_list earlier)
@@ -194,7 +200,7 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
     for (const struct node *n = list->first; n; n = n->next, routes.n++) {
         struct api_route *route = &routes.v[routes.n];
         if (json_read(n->source.p, n->source.n, &api_route_desc, route, a, JSON_STRICT, NULL)) return malformed;
-        if (route->has_hold_ms) return malformed;
+        if (route->has_hold_ms || route->has_is_open) return malformed;
         route->has_certificate = true;
         const char *error = route_error(route, routes);
         if (error) return error;
@@ -204,7 +210,7 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
 }
 
 /* Skips the entries that it cannot read or match, so that a stored job never loses its routes for them. */
-static void add_holds(struct route_list routes, struct str stored, struct arena *a)
+static void add_details(struct route_list routes, struct str stored, struct arena *a)
 {
     const char *at, *why;
     const struct node *list = stored.n ? node_parse(stored, a, &at, &why) : NULL;
@@ -214,8 +220,11 @@ static void add_holds(struct route_list routes, struct str stored, struct arena 
         struct api_route entry = { 0 };
         if (json_read(n->source.p, n->source.n, &api_route_desc, &entry, a, JSON_STRICT, NULL)) continue;
         const struct api_route *route = route_find(routes, entry.host, entry.path);
-        if (!route || route->redirect.p || !entry.has_hold_ms || entry.hold_ms < 0) continue;
-        THRIFT_SET(&routes.v[route - routes.v], hold_ms, entry.hold_ms);
+        if (!route || route->redirect.p) continue;
+
+        struct api_route *own = &routes.v[route - routes.v];
+        if (entry.has_hold_ms && entry.hold_ms >= 0) THRIFT_SET(own, hold_ms, entry.hold_ms);
+        if (entry.is_open && !own->password_secret.p) THRIFT_SET(own, is_open, true);
     }
 }
 
@@ -223,7 +232,7 @@ struct route_list task_routes(const struct api_task_config *task, struct arena *
 {
     struct route_list routes;
     (void)routes_decode(task_option(task, OPTION_ROUTES), &routes, a);
-    add_holds(routes, task_option(task, OPTION_ROUTE_HOLDS), a);
+    add_details(routes, task_option(task, OPTION_ROUTE_DETAILS), a);
     return routes;
 }
 
@@ -248,19 +257,22 @@ struct str routes_encode(struct route_list routes, struct arena *a)
     struct buf json = { 0 };
     for (uint32_t i = 0; i < routes.n; i++) {
         struct api_route entry = routes.v[i];
-        entry.has_hold_ms = false;
+        entry.has_hold_ms = entry.has_is_open = false;
         add_entry(&json, &entry);
     }
     return finish_list(&json, a);
 }
 
-struct str route_holds_encode(struct route_list routes, struct arena *a)
+struct str route_details_encode(struct route_list routes, struct arena *a)
 {
     struct buf json = { 0 };
     for (uint32_t i = 0; i < routes.n; i++) {
         const struct api_route *r = &routes.v[i];
-        struct api_route entry = { .host = r->host, .path = r->path, .has_hold_ms = true, .hold_ms = r->hold_ms };
-        if (r->has_hold_ms) add_entry(&json, &entry);
+        struct api_route entry = {
+            .host = r->host, .path = r->path, .has_hold_ms = r->has_hold_ms, .hold_ms = r->hold_ms
+        };
+        if (r->is_open) THRIFT_SET(&entry, is_open, true);
+        if (r->has_hold_ms || r->is_open) add_entry(&json, &entry);
     }
     return finish_list(&json, a);
 }
@@ -273,5 +285,5 @@ bool task_has_default_delay(const struct api_task_config *task)
 
 bool metadata_is_route_detail(const struct api_metadata *m)
 {
-    return str_eq(m->key, STR(OPTION_ROUTE_HOLDS)) || str_eq(m->key, STR(OPTION_DELAY_IS_CHOSEN));
+    return str_eq(m->key, STR(OPTION_ROUTE_DETAILS)) || str_eq(m->key, STR(OPTION_DELAY_IS_CHOSEN));
 }

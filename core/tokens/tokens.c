@@ -1,5 +1,7 @@
 #include "core/tokens/tokens.h"
 
+#include "core/base/wildcard.h"
+
 #define DAY_MS INT64_C(86400000)
 
 enum {
@@ -40,6 +42,17 @@ enum api_token_state token_state(const struct api_token *t, int64_t now_ms)
     if (t->revoked_ms) return API_TOKEN_STATE_REVOKED;
     if (t->expires_ms && now_ms >= t->expires_ms) return API_TOKEN_STATE_EXPIRED;
     return API_TOKEN_STATE_VALID;
+}
+
+bool token_deploys_to(const struct api_token *t, struct str role, struct str environment)
+{
+    for (const struct api_grant *g = t->grants; g < t->grants + t->n_grants; g++) {
+        struct str pattern = g->value;
+        if (!g->has_kind || g->kind != API_GRANT_KIND_DEPLOY || !wildcard_matches(str_cut(&pattern, '/'), role))
+            continue;
+        if (!pattern.n || wildcard_matches(str_cut(&pattern, '/'), environment)) return true;
+    }
+    return false;
 }
 
 bool token_has_replaced(const struct api_stored_token *stored, struct str hash)

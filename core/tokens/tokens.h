@@ -16,6 +16,8 @@ const struct api_stored_token *token_of_record(const struct api_feature_record *
 struct api_feature_record token_record(struct api_stored_token *stored);
 
 enum api_token_state token_state(const struct api_token *t, int64_t now_ms);
+/* Whether a --deploy grant covers some job of the environment. */
+bool token_deploys_to(const struct api_token *t, struct str role, struct str environment);
 /* Whether an earlier token of this name had the hash. */
 bool token_has_replaced(const struct api_stored_token *stored, struct str hash);
 /* Whether it is in use, and its users will soon be locked out or just have been. */

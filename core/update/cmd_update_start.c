@@ -14,7 +14,7 @@
 #include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 
 #include <assert.h>
 
@@ -236,10 +236,12 @@ void cmd_start_job_update(struct command *c)
         surge_request_ok(c, r.api->task_config, r.api->metadata, r.api->n_metadata) &&
         error_rate_request_ok(c, r.api) &&
         update_request_accept(&r, c, "Cron jobs may only be created/updated by calling scheduleCronJob.") &&
-        job_is_settled(c, r.api->task_config->job) && routes_admit(c, r.api->task_config, ROUTES_ASK)) {
+        job_is_settled(c, r.api->task_config->job) && routes_admit(c, r.api->task_config, ROUTES_ASK) &&
+        passwords_admit_job(c, r.api->task_config)) {
         bool needs_no_update = changes_only_version(c->s, &r);
         keep_surge(c, r.api);
         struct api_job_update_summary *started = update_start(c, r, args->message);
+        passwords_begin_job(c, r.api->task_config, started ? started->key : NULL);
         if (started) show_started(c, started);
         if (needs_no_update && c->response->response_code == API_RESPONSE_CODE_OK)
             command_note(c, "No running instance has to change, so the version applies without an update.");

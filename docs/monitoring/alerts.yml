@@ -144,6 +144,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No visitor can log in to a route of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }}."
+      - alert: AuroraJobExposed
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"route_undecided|user_shared"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} is more open than it may seem ({{ $labels.kind }})."
       - alert: AuroraCertificateFailing
         expr: max without (instance) (max_over_time(aurora_job_problem{kind="certificate_failing"}[3m])) > 0
         for: 10m

@@ -51,7 +51,7 @@ class AppTest(unittest.TestCase):
         web, = self.c.tasks(jobName="web", statuses=["RUNNING"])
         return json.loads(web["assignedTask"]["task"]["executorConfig"]["data"])["environment"]
 
-    def test_a_revert_names_what_it_opens(self):
+    def test_a_revert_opens_nothing(self):
         def run(route, allow, *options, status=0):
             common = {"command": "exec sleep 999", "cpus": 0.01, "ram": 32, "disk": 8, "update": {"watch": "0s"}}
             jobs = [common | {"job": "www/prod/web", "ports": ["http"], "routes": [route], "allow": allow,
@@ -63,7 +63,7 @@ class AppTest(unittest.TestCase):
         run(route, ["a/b", "c/*"])
         self.assertIn("needs the secret site", run(route | {"password": {"secret": "site"}}, ["a/b"], status=4))
         run(route | {"password": {"secret": "site"}}, ["a/b"], "--even-if-blocked")
-        named = r'(?s)drops the password of shop.example.com.*restores "allow: c/\*"'
+        named = r'(?s)keeps the password of shop.example.com.*does not restore "allow: c/\*"'
         plan = self.aurora(f"app revert --dry-run {APP}")
         self.assertRegex(plan, named)
         self.assertIn("release 1.\nwww/prod/web would change.\nwww/prod/worker would stay as it is.", plan)
@@ -71,10 +71,12 @@ class AppTest(unittest.TestCase):
         self.assertIsNone(self.state(4))
 
         self.assertRegex(self.aurora(f"app revert {APP}"), named)
+        self.assertRegex(self.aurora("route list"), r"shop.example.com .* password ")
+        self.assertNotIn("c/*", self.aurora("job export www/prod/web"))
         self.assertNotIn("password of", self.aurora(f"app revert --even-if-blocked --to 3 {APP}"))
         self.assertRegex(self.aurora("job revert www/prod/web 1"), named)
 
-    def test_a_password_that_goes_with_its_job_or_in_a_rollback_is_named(self):
+    def test_a_password_outlasts_a_rollback_and_its_job(self):
         common = {"cpus": 0.01, "ram": 32, "disk": 8}
 
         def run(name, route, *more_jobs, status=0):
@@ -87,11 +89,11 @@ class AppTest(unittest.TestCase):
         public, private = {"host": "shop.example.com"}, {"host": "shop.example.com", "password": {"secret": "site"}}
         run("old", public)
         smoke_test = {"job": "www/prod/smoke", "service": False, "command": "false"}
-        self.assertIn("without the password of shop.example.com", run("old", private, smoke_test, status=4))
+        run("old", private, smoke_test, status=4)
+        self.assertIn("has a password, and the file names none", run("old", public, status=10))
         run("new", private)
-        plan = self.aurora(f"app revert --dry-run {APP}")
-        self.assertIn("drops the password of shop.example.com, in job old", plan)
-        self.assertIn("www/prod/new would stop.", plan)
+        self.aurora(f"app revert {APP}")
+        self.assertNotRegex(self.aurora("route list"), " public ")
 
     def test_a_release_waits_for_the_check_of_an_unchanged_caller(self):
         def run(edition, status):

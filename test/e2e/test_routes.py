@@ -82,15 +82,18 @@ class GuardsTest(Case):
 
         self.set_secret("www/site", "ann:")
         wait_until(is_locked)
-        self.aurora("job", "run", job=web_job(WEB, [PLAIN]))
+        self.aurora("job", "run", job=web_job(WEB, [PLAIN | {"password": "none"}]))
         wait_until(lambda: not is_locked())
 
     def test_a_password_and_a_rate(self):
         self.start()
         edge = self.edge()
         password = {"secret": "site", "except": ["prod"]}
-        routes = [PLAIN | {"password": password}, {"host": "rated.test", "certificate": "none", "rate": "5/1h"}]
-        self.assertIn("secret set www/test/site", self.aurora("job", "run", job=web_job("www/test/web", routes)))
+        routes = [PLAIN | {"password": password}, {"host": "rated.test", "certificate": "none", "rate": "5/1h",
+                                                   "password": "none"}]
+        guarded = web_job("www/test/web", routes)
+        self.assertIn("secret set www/test/site", self.aurora("job", "run", job=guarded, status=10))
+        self.aurora("job", "run", "--even-if-blocked", job=guarded)
         self.aurora("job", "run", job=web_job(WEB, [PLAIN | {"host": "open.test", "password": password}]))
         edge.wait_for("open.test", 200)
 
@@ -128,8 +131,11 @@ class GuardsTest(Case):
         edge = self.edge()
         routes = [PLAIN, PLAIN | {"path": "/admin", "password": {"secret": "site"}},
                   PLAIN | {"path": "/api", "rate": "2/3s"}]
+        self.set_secret("www/site", "ann:barley")
         self.aurora("job", "run", job=web_job(WEB, routes))
         edge.wait_for(HOST, 200)
+        self.assertEqual([401, 401, 400], [edge.get(HOST, path).status for path in ("/Admin/x", "/admin.json", "/admin%20")])
+        self.assertNotEqual(401, edge.get(HOST, "/administer").status)
         paths = "/admin", "/admin/x", "//admin", "/x/../admin", "/%61dmin", "/admin%2fx", "/admin;x", "/admin\\x"
         self.assertEqual([401] * 2 + [400] * 6, [edge.get(HOST, path).status for path in paths])
         self.assertNotIn(edge.get(HOST, "/a%20b.txt?x=//").status, (400, 401))

@@ -1,11 +1,11 @@
 #include "admin/api/auth/grants.h"
 
 #include "core/base/limits.h"
+#include "core/base/wildcard.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
-#include <fnmatch.h>
-#include <stdio.h>
+#include <strings.h>
 
 struct permission permission_for(const char *domain, const char *action, struct api_job_key scope)
 {
@@ -67,12 +67,7 @@ static bool is_for_deploying(const struct permission *p)
 static bool part_matches(struct str pattern, struct str name)
 {
     if (str_eq(pattern, STR("*")) || str_eq(pattern, name) || name.p == permission_some) return true;
-    if (!identifier_valid(name) || pattern.n > LIMIT_IDENTIFIER_BYTES) return false;
-
-    char pattern_text[LIMIT_IDENTIFIER_BYTES + 1], name_text[LIMIT_IDENTIFIER_BYTES + 1];
-    (void)snprintf(pattern_text, sizeof(pattern_text), "%.*s", STR_ARG(pattern));
-    (void)snprintf(name_text, sizeof(name_text), "%.*s", STR_ARG(name));
-    return fnmatch(pattern_text, name_text, 0) == 0;
+    return identifier_valid(name) && pattern.n <= LIMIT_IDENTIFIER_BYTES && wildcard_matches(pattern, name);
 }
 
 static bool pattern_covers(struct str pattern, const struct permission *p)

@@ -6,6 +6,7 @@
 #include "admin/api/rpc/challenge.h"
 #include "admin/api/rpc/dry_run.h"
 #include "core/base/logline.h"
+#include "core/base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -427,6 +428,31 @@ static bool reject_foreign_host(const struct site *s, struct http_request *r)
     return true;
 }
 
+static bool is_allowed_uid(const struct site *s, uint32_t uid)
+{
+    int64_t allowed;
+    for (uint32_t i = 0; i < s->c.n_allowed_uids; i++)
+        if (text_parse_i64(s->c.allowed_uids[i], &allowed) && allowed == uid) return true;
+    return false;
+}
+
+/* True: -allowed_uids forbids the request, and it has been rejected. Tasks run as other users, and need only the public
+ * pages, which show nothing without a key in their URL. */
+static bool reject_foreign_user(const struct site *s, struct http_request *r, struct str path)
+{
+    if (!s->c.n_allowed_uids) return false;
+    struct str rest;
+    const struct route *route = endpoint_find(path, &rest);
+    if (route && (route->traits & PUBLIC)) return false;
+
+    uint32_t uid;
+    if (!http_request_owner(r, &uid) && is_allowed_uid(s, uid)) return false;
+    rejection_send(r, 403, NULL,
+                   "This scheduler serves only the users of its machine in -allowed_uids, and the kernel does not name "
+                   "you as one. To share a trial, start it with --logins.\n");
+    return true;
+}
+
 /* True: -require_https forbids the request, and the client has been told where to go. */
 static bool reject_plain_http(const struct site *s, struct http_request *r)
 {
@@ -438,6 +464,15 @@ static bool reject_plain_http(const struct site *s, struct http_request *r)
     return true;
 }
 
+static void admit(struct site *s, struct http_request *r, struct str path)
+{
+    if (reject_foreign_user(s, r, path)) return;
+    if (is_guarded(s, r, path))
+        check_login(s, r, path);
+    else
+        serve(s, r, path, (struct str){ 0 });
+}
+
 void site_on_request(struct http_request *r, void *site)
 {
     struct site *s = site;
@@ -447,12 +482,7 @@ void site_on_request(struct http_request *r, void *site)
     struct str shown = memmem(r->path.p, r->path.n, "setSecret", strlen("setSecret")) ? r->path : r->target;
     logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(shown).text,
             r->body.n);
-    if (!reject_foreign_host(s, r) && !reject_plain_http(s, r) && decode_path(r, &decoded)) {
-        struct str path = { buf_cstr(&decoded), (uint32_t)decoded.len };
-        if (is_guarded(s, r, path))
-            check_login(s, r, path);
-        else
-            serve(s, r, path, (struct str){ 0 });
-    }
+    if (!reject_foreign_host(s, r) && !reject_plain_http(s, r) && decode_path(r, &decoded))
+        admit(s, r, (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len });
     buf_release(&decoded);
 }

@@ -45,6 +45,8 @@ struct site_config {
     bool has_backups;         /* -backup_dir */
     struct str executor_user; /* -executor_user */
     struct allowed_hosts allowed_hosts;
+    const struct str *allowed_uids; /* -allowed_uids */
+    uint32_t n_allowed_uids;
     bool require_https;
     const char *secrets_dir;      /* NULL: none */
     int64_t max_job_series;       /* in /metrics */

@@ -215,7 +215,7 @@ const struct verb app_destroy = {
     .name = "destroy",
     .summary = "Stop and forget all jobs of an application, and free their routes",
     .description = "It lists what it will do, and asks. Off-site copies and the secrets of the whole role stay. "
-                   "--with-data first makes a last copy of data that has backups. In production, it keeps the secrets "
+                   "--with-data first makes a last copy of data that has backups. It keeps the secrets "
                    "for 30 days. For --with-data, a token needs --destroy besides --deploy.",
     .options = options,
     .run = destroy,

@@ -20,6 +20,12 @@ static const char *note_of(const struct api_route_status *r)
     return "";
 }
 
+static const char *access_of(const struct api_route_status *r)
+{
+    if (r->route->redirect.p || !r->has_needs_password) return "-";
+    return r->needs_password ? "password" : "public";
+}
+
 struct traffic_cells {
     const char *requests, *errors, *time;
 };
@@ -37,13 +43,13 @@ static struct traffic_cells traffic_cells(const struct api_traffic_figures *f)
 static void print_routes(const struct api_routes_result *all)
 {
     struct table_out table = { 0 };
-    table_row(&table, "HOST", "JOB", "AVAILABLE", "REQUESTS", "ERRORS", "TIME", "CERTIFICATE", "NOTE", NULL);
+    table_row(&table, "HOST", "JOB", "AVAILABLE", "REQUESTS", "ERRORS", "TIME", "ACCESS", "CERTIFICATE", "NOTE", NULL);
     for (const struct api_route_status *r = all->routes; r < all->routes + all->n_routes; r++) {
         const char *host = one_line(str_c(route_text(r->route, &client.arena)));
         const char *available = arena_strf(&client.arena, "%d/%d", r->available, r->instances).p;
         struct traffic_cells traffic = traffic_cells(r->traffic);
         table_row(&table, host, key_text(r->job), available, traffic.requests, traffic.errors, traffic.time,
-                  route_certificate_cell(r), note_of(r), NULL);
+                  access_of(r), route_certificate_cell(r), note_of(r), NULL);
     }
     table_print(&table);
     route_certificates_warn(all);
@@ -106,7 +112,8 @@ const struct verb route_list = {
     .name = "list",
     .summary = "List host names, with the jobs that serve them",
     .description = "Requests, errors (5xx) and the response time are those of the whole job in the last five minutes. "
-                   "It also names the edges, and warns of those that are behind.",
+                   "ACCESS says whether visitors need a password now. It also names the edges, and warns of those that "
+                   "are behind.",
     .options = list_options,
     .run = list,
 };

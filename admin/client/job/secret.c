@@ -162,10 +162,19 @@ static void select_deleted(struct api_secrets_result *all)
     uint32_t n = 0;
     for (uint32_t i = 0; i < all->n_deleted; i++) {
         struct api_job_key any_job = { all->deleted[i].role, all->deleted[i].environment, STR("") };
-        if (any_job.role.p && any_job.environment.p && job_pattern_fits(&o.pattern, &any_job))
-            all->deleted[n++] = all->deleted[i];
+        if (!any_job.environment.p) any_job.environment = str_c(o.pattern.environment);
+        if (any_job.role.p && job_pattern_fits(&o.pattern, &any_job)) all->deleted[n++] = all->deleted[i];
     }
     all->n_deleted = n;
+}
+
+static bool is_listed(const struct api_secrets_result *all, const struct api_secret_summary *wanted)
+{
+    for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++)
+        if (str_eq(s->name, wanted->name) && str_eq(s->environment, wanted->environment) &&
+            str_eq(s->role, wanted->role))
+            return true;
+    return false;
 }
 
 /* Scripts read the table, so these go to standard error. */
@@ -173,7 +182,8 @@ static void print_deleted(const struct api_secrets_result *all)
 {
     (void)fflush(stdout);
     for (const struct api_secret_summary *s = all->deleted; s < all->deleted + all->n_deleted; s++)
-        say("%s is deleted. 'aurora secret restore' brings it back until %s.", path_of(s), time_text(s->expires_ms));
+        say("%s %s. 'aurora secret restore' brings it back until %s.", path_of(s),
+            is_listed(all, s) ? "has had another value" : "is deleted", time_text(s->expires_ms));
 }
 
 static enum status list(void)
@@ -294,7 +304,6 @@ static enum status restore(void)
 {
     enum status st = settle_environment(&secret_restore);
     if (st) return st;
-    if (!o.environment) return usage_error(&secret_restore, "name the secret's environment, as in shop/prod/db");
 
     struct cluster *c = NULL;
     struct api_restore_secret_args args = { .role = str_c(o.secret.role),
@@ -308,7 +317,7 @@ static enum status restore(void)
     if (client.json)
         printf("{}\n");
     else
-        printf("Restored the secret %s.\n", secret_text());
+        printf("Restored the secret %s. Tasks get it when they start.\n", secret_text());
     return STATUS_OK;
 }
 
@@ -320,9 +329,10 @@ static const struct option restore_options[] = {
 
 const struct verb secret_restore = {
     .name = "restore",
-    .summary = "Bring back a secret that 'app destroy' has deleted",
+    .summary = "Bring back a secret's replaced or deleted value",
     .description =
-        "The secrets of a production environment can be restored for 30 days. 'aurora secret list' shows them.",
+        "A value can be restored for 30 days, and 'aurora secret list' shows until when. The present value is "
+        "kept too: each further restore goes one value further back, and in the end returns to that one.",
     .options = restore_options,
     .run = restore,
 };

@@ -1,6 +1,6 @@
 #include "admin/server/certificates/route_logins.h"
 
-#include "core/routes/routes.h"
+#include "core/routes/passwords.h"
 #include "core/status/problems.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/route_login.h"
@@ -57,8 +57,11 @@ void route_logins_fill(const struct store *store, const struct secret_keys *keys
     job.environment = str_cut(&rest, '/');
     job.name = rest;
 
+    struct str name = logins->secret;
+    struct api_job_key owner = password_secret_owner(&job, &name);
+
     struct arena scratch = { 0 };
-    struct logins all = read_logins(store, keys, &job, logins->secret, &scratch);
+    struct logins all = read_logins(store, keys, &owner, name, &scratch);
     if (all.stored) {
         /* The ciphertext has a random nonce, so each value that is set gets another salt. */
         logins->salt = arena_strf(a, "%.*s", SALT_DIGITS, sha256_text(all.stored->ciphertext, &scratch).p);
@@ -103,17 +106,20 @@ void route_logins_warn(const struct store *store, const struct secret_keys *keys
 }
 
 /* Unset if each of the job's passwords admits a visitor. */
-static struct str why_locked(const struct store *store, const struct secret_keys *keys, const struct routed_job *job,
+static struct str why_locked(struct sched *s, const struct secret_keys *keys, const struct routed_job *job,
                              struct arena *a)
 {
+    struct route_list served = routes_as_served(s, job, a);
     struct str last = { 0 };
-    for (const struct api_route *route = job->routes.v; route < job->routes.v + job->routes.n; route++) {
-        struct str name = route_password_in(route, job->key->environment);
+    for (const struct api_route *route = served.v; route < served.v + served.n; route++) {
+        struct str name = route->password_secret;
         if (!name.p || str_eq(name, last)) continue;
         last = name;
-        if (!read_logins(store, keys, job->key, name, a).n)
+
+        struct api_job_key owner = password_secret_owner(job->key, &name);
+        if (!read_logins(sched_store(s), keys, &owner, name, a).n)
             return arena_strf(a, "No visitor can log in to %s. %s.", route_text(route, a),
-                              how_to_admit(job->key, name, a));
+                              how_to_admit(&owner, name, a));
     }
     return (struct str){ 0 };
 }
@@ -127,7 +133,7 @@ void route_logins_look(struct sched *s, const struct secret_keys *keys, struct b
     for (uint32_t n_routes = 0; l && n_routes < ROUTES_PER_LOOK; l = l->next) {
         const struct routed_job *job = (const struct routed_job *)l;
         struct arena a = { 0 };
-        problem_set(s, PROBLEM_ROUTE_LOCKED, l->key, now_ms, why_locked(sched_store(s), keys, job, &a));
+        problem_set(s, PROBLEM_ROUTE_LOCKED, l->key, now_ms, why_locked(s, keys, job, &a));
         arena_release(&a);
         n_routes += 1 + job->routes.n;
     }

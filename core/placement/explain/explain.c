@@ -49,8 +49,9 @@ static void add_values(struct explanation *e, struct obstacle *o, const struct a
 static void add_holder(struct explanation *e, struct obstacle *o, const struct port_obstacle *port)
 {
     const struct task *holder = port->holder;
-    if (port->laggard.p && !o->withheld.p) o->withheld = port_obstacle_text(port, &e->arena);
-    o->not_offering += !holder && !port->laggard.p;
+    bool is_withheld = port->laggard.p || port->keeper;
+    if (is_withheld && !o->withheld.p) o->withheld = port_obstacle_text(port, &e->arena);
+    o->not_offering += !holder && !is_withheld;
     if (!holder || o->n_values == MAX_VALUES) return;
     struct arena scratch = { 0 };
     struct str job = job_key_text(task_job(holder), &scratch);

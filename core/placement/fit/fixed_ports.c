@@ -1,6 +1,7 @@
 #include "core/placement/fit/fixed_ports.h"
 
 #include "core/base/limits.h"
+#include "core/placement/fit/kept_ports.h"
 #include "core/placement/placement_impl.h"
 #include "core/thrift/job_key.h"
 
@@ -111,6 +112,8 @@ struct port_obstacle fixed_port_withheld(const struct sched *s, const struct con
 {
     for (uint32_t i = 0; i < config_fixed_ports(config); i++) {
         const struct fixed_port *port = &config->ports->fixed[i];
+        const struct api_job_key *keeper = port_keeper(s, host, port->number, config->api->job);
+        if (keeper) return (struct port_obstacle){ .port = port, .keeper = keeper };
         if (port_is_withheld(s, host, port->number, config->api->job))
             return (struct port_obstacle){ .port = port, .laggard = freed_ports_laggard(s) };
         if (port_awaits_absent_agent(s, host, port->number, config->api->job)) return absent_agent_obstacle(s, port);
@@ -121,6 +124,10 @@ struct port_obstacle fixed_port_withheld(const struct sched *s, const struct con
 struct str port_obstacle_text(const struct port_obstacle *obstacle, struct arena *a)
 {
     uint32_t number = obstacle->port->number;
+    if (obstacle->keeper) {
+        const char *job = job_key_text(obstacle->keeper, a).p;
+        return arena_strf(a, "Port %u belongs to %s until 'aurora job forget %s'", number, job, job);
+    }
     if (obstacle->laggard_is_absent)
         return arena_strf(a,
                           "%s was another job's, and the absent agent %.*s may still send that job's calls there; "

@@ -33,11 +33,12 @@ struct port_obstacle {
     /* Set instead of `holder` if the port is withheld (freed_ports.h): the agent that is behind. It may be empty. */
     struct str laggard;
     bool laggard_is_absent;
+    const struct api_job_key *keeper; /* likewise if a stopped job keeps it (kept_ports.h); in the store */
 };
 /* Whether no change on the agent would give the task its port. */
 static inline bool port_is_not_offered(const struct port_obstacle *obstacle)
 {
-    return obstacle->port && !obstacle->holder && !obstacle->laggard.p;
+    return obstacle->port && !obstacle->holder && !obstacle->laggard.p && !obstacle->keeper;
 }
 /* A fixed port that is free on the host, but withheld from the config's job. */
 struct port_obstacle fixed_port_withheld(const struct sched *s, const struct config *config, struct str host);

@@ -2,6 +2,7 @@
 
 #include "core/launch/variables.h"
 #include "core/placement/placement_impl.h"
+#include "core/routes/routes.h"
 #include "core/store/secret_records.h"
 
 #include <assert.h>
@@ -77,6 +78,20 @@ void secrets_release(struct sched *s)
     sched_timer_cancel(s, &reads->timeout);
 }
 
+/* Unset if the task may have all its secrets. With the key of a wildcard, a preview could pass for production. */
+static struct str why_withheld(struct sched *s, const struct api_task_config *task, struct secret_list secrets)
+{
+    struct arena *a = &s->step.scratch;
+    for (const struct secret *secret = secrets.v; secret < secrets.v + secrets.n; secret++) {
+        struct str host = host_of_key_secret(s, task, secret->name, a);
+        if (host.p)
+            return arena_strf(
+                a, "Secret %s is the certificate of %.*s, whose key only edges get (give the job a secret of its own)",
+                secret_path_in_job(task->job, secret, a), STR_ARG(host));
+    }
+    return (struct str){ 0 };
+}
+
 void secrets_on_read(struct sched *s, const struct secret_read *result)
 {
     struct secret_reads *reads = &s->placement->pending.secrets;
@@ -87,6 +102,7 @@ void secrets_on_read(struct sched *s, const struct secret_read *result)
     if (r) {
         struct secret_read checked = *result;
         struct arena *a = &s->step.scratch;
+        if (r->task && !checked.error.p) checked.error = why_withheld(s, r->task, checked.secrets);
         if (r->task && !checked.error.p) {
             const struct launch_plan *plan = launch_plan_make(r->task, a);
             if (r->earlier) variables_reuse_files(*r->earlier, &checked.secrets);

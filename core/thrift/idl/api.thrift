@@ -1141,7 +1141,7 @@ struct SecretSummary {
   9: optional string environment
   /** Set if a token of another environment could read it: one of the production jobs that use it. */
   15: optional JobKey exposedJob
-  /** Only of a deleted secret: until when it can be restored. */
+  /** Only of a replaced or deleted value: until when it can be restored. */
   16: optional i64 expiresMs
 }
 
@@ -1150,7 +1150,7 @@ struct SecretsResult {
   1: list<SecretSummary> secrets
   /** The key that encrypts new values. Unset if the leader has no -secrets_key_file. */
   2: optional string keyId
-  /** Those that restoreSecret can bring back. Unset if there are none. */
+  /** For each secret, the value that restoreSecret would bring back. Unset if there are none. */
   3: optional list<SecretSummary> deleted
   /** Only from a dry run of setSecret: whether it would replace a stored value that differs, or cannot be read. */
   4: optional bool replacesOtherValue
@@ -2388,6 +2388,8 @@ struct Route {
   12: optional i32 ratePeriodSecs
   /** Edges get it in place of `port` if the route needs a password, so that those of 0.8.0 let no visitor in. */
   13: optional string protectedPort
+  /** It has `password: none`. */
+  14: optional bool isOpen
 }
 
 enum CertificateSource {
@@ -2452,6 +2454,8 @@ struct RouteStatus {
   6: optional JobKey servedBy
   /** Set if the requests would go to this job of another environment, were it not for this route. */
   7: optional JobKey takesFrom
+  /** Whether visitors must log in now, for whichever job has named the password. */
+  8: optional bool needsPassword
   /** Unset for plain HTTP. */
   10: optional CertificateStatus certificate
 
@@ -2502,6 +2506,8 @@ struct EdgeRequest {
   7: optional list<UnreachablePort> unreachablePorts
   /** The endpoints to which it has not connected, at most 1000. Unset unless it has applied all changes up to `cursor`. */
   8: optional list<string> unreachedTasks
+  /** Set while nearly all of its connections are in use: how many it can have. */
+  12: optional i32 fullAt
 }
 
 struct EdgeJob {
@@ -2534,6 +2540,8 @@ struct EdgeState {
   8: optional bool takesUnreachablePorts
   /** The leader accepts EdgeRequest.unreachedTasks. */
   9: optional bool takesUnreachedTasks
+  /** The leader accepts EdgeRequest.fullAt. */
+  12: optional bool takesFullAt
 }
 
 /** Not in Aurora. */
@@ -2966,7 +2974,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes, 5: string environment)
   /** Deletes a stored secret. One that a job uses needs `force`. */
   Response deleteSecret(1: string role, 2: string name, 3: bool force, 4: string environment)
-  /** Brings back a secret that destroyApplication has deleted. It needs its permission, or setSecret. */
+  /** Brings back the value that a secret had before it was last replaced or deleted. It needs its permission, or setSecret. */
   Response restoreSecret(1: string role, 2: string name, 3: string environment)
   /** Copies the secrets of the environment `source`, in batches. It needs its permission, or setSecret, for both environments. */
   Response copySecrets(1: string role, 2: string source, 3: string environment, 4: bool replace, 5: string after)

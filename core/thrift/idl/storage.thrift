@@ -374,6 +374,70 @@ struct RouteHost {
   2: list<RouteClaim> claims
 }
 
+/** See core/routes/passwords.h. */
+struct RoutePassword {
+  1: string path
+  2: string secret
+  /** It has named the secret. */
+  3: api.JobKey job
+  /** Only in JobAccess. */
+  4: optional string port
+  /** Release 0.10.0 has stored its route, and let no other route inherit it. */
+  5: optional bool isAdopted
+  /** The job whose AccessChange ends it. */
+  6: optional api.JobKey endedBy
+  /** That change is in effect, but may still be rolled back. */
+  7: optional bool isLifted
+}
+
+struct HostPasswords {
+  1: string role
+  2: list<RoutePassword> passwords
+}
+
+enum Openness {
+  /** The route has the passwords that cover it. It is not stored. */
+  INHERITS = 0,
+  OPEN = 1,
+  /** It is open while the job's AccessChange is in effect. */
+  OPENING = 2,
+  /** It was open under release 0.10.0, so adopted passwords leave it open. */
+  UNDECIDED = 3
+}
+
+struct OpenRoute {
+  1: string host
+  2: string path
+  3: Openness openness
+}
+
+/** The deployment of a file, until it has succeeded or failed. */
+struct AccessChange {
+  /** Set if it is a release. */
+  1: optional api.JobKey application
+  /** Otherwise its update, if it has one. */
+  2: optional string updateId
+  /** The job's old and new hosts that have passwords. */
+  3: list<string> hosts
+  /** The release has replaced all its services. */
+  4: optional bool isInEffect
+}
+
+struct JobAccess {
+  1: api.JobKey job
+  2: list<RoutePassword> passwords
+  3: list<OpenRoute> openRoutes
+  4: optional AccessChange change
+}
+
+/** See core/placement/fit/kept_ports.h. */
+struct KeptPort {
+  1: api.JobKey job
+  2: i32 instance
+  3: string host
+  4: i32 port
+}
+
 /** See core/addresses/addresses.h. */
 struct StoredAddress {
   1: api.JobKey job
@@ -384,7 +448,7 @@ struct StoredAddress {
   4: optional i32 instance
 }
 
-/** Below 16. */
+/** Below 24. */
 enum RecordKind {
   APPLICATION = 0,
   RELEASE = 1,
@@ -405,6 +469,10 @@ enum RecordKind {
   CERTIFICATE = 9,
   SECRET_CERTIFICATE = 10,
   CERTIFICATE_ISSUER = 11,
+  HOST_PASSWORDS = 20,
+  JOB_ACCESS = 21,
+
+  KEPT_PORT = 22,
 
   OFFSITE = 12
 }
@@ -426,6 +494,8 @@ struct FeatureRecord {
   21: optional StoredSecret environmentSecret
   /** Of a DELETED_SECRET, which is in `sealed`. */
   22: optional i64 expiresMs
+  /** Of the kept values of one secret, restoreSecret takes that with the highest. */
+  23: optional i64 rank
 
   // 50 to 54: core/volumes/restore.h.
   50: optional api.Restore restore
@@ -435,9 +505,14 @@ struct FeatureRecord {
   // 60 to 64: addresses of jobs.
   60: optional StoredAddress jobAddress
 
+  // 70 to 74: placement.
+  70: optional KeptPort keptPort
+
   // 30 to 39: routes.
   30: optional RouteHost routeHost
   31: optional api.Edge edge
+  32: optional HostPasswords hostPasswords
+  33: optional JobAccess jobAccess
   35: optional StoredCertificate certificate
   /** See core/store/sealed_records.h. */
   36: optional StoredSecret sealed
