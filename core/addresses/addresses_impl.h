@@ -69,7 +69,7 @@ void addresses_follow_brake(struct sched *s);
 /* ---- wall.c ---- */
 
 /* Whether its processes run as the Unix user of its role. `task` may be NULL. */
-bool runs_as_role(const struct api_task_config *task);
+bool config_has_role_user(const struct api_task_config *task);
 bool wall_accepts_config(struct command *c, const struct api_task_config *task);
 /* Adds who may call the job, and how its tasks are recognized. */
 void wall_describe_job(struct command *c, const struct job *j, struct api_addressed_job *out);

@@ -22,7 +22,7 @@ static bool is_command(const struct sched *s, const struct job *j)
 {
     if (!j || !j->record) return false;
     if (j->record->goal == API_JOB_GOAL_ENDED && j->n_tasks == j->n_terminal) return false;
-    return runs_as_role(record_job(s, j->record).task_config);
+    return config_has_role_user(record_job(s, j->record).task_config);
 }
 
 struct search {
@@ -54,7 +54,7 @@ static struct search find_foreign_command(const struct sched *s, const struct ap
 /* A job that is a command already can still be deployed, so that an upgrade stops no pipeline. */
 static bool accepts_config(struct command *c, const struct api_task_config *task)
 {
-    if (!runs_as_role(task) || !command_is_confined(c) || is_command(c->s, store_job(c->s->store, task->job)))
+    if (!config_has_role_user(task) || !command_is_confined(c) || is_command(c->s, store_job(c->s->store, task->job)))
         return true;
 
     const struct job *other = find_foreign_command(c->s, task->job, c->user).found;

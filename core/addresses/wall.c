@@ -65,7 +65,7 @@ bool wall_accepts_config(struct command *c, const struct api_task_config *task)
     return true;
 }
 
-bool runs_as_role(const struct api_task_config *task)
+bool config_has_role_user(const struct api_task_config *task)
 {
     return task && !(task->container && task->container->docker);
 }
@@ -73,9 +73,9 @@ bool runs_as_role(const struct api_task_config *task)
 void wall_describe_job(struct command *c, const struct job *j, struct api_addressed_job *out)
 {
     const struct api_task_config *wanted = j->record ? record_job(c->s, j->record).task_config : NULL;
-    bool has_commands = runs_as_role(wanted);
+    bool has_commands = config_has_role_user(wanted);
     for (const struct task *t = NULL; !has_commands && (t = store_job_previous(j, t));)
-        has_commands = runs_as_role(t->config->api);
+        has_commands = config_has_role_user(t->config->api);
     if (has_commands) THRIFT_SET(out, runs_as_role, true);
 
     struct str list = task_option(wanted, OPTION_ALLOW);

@@ -213,6 +213,8 @@ void passwords_follow_ports(struct sched *s, const struct api_job_key *key, stru
 void passwords_keep(struct sched *s, const struct api_task_config *restored)
 {
     passwords_cancel_change(s, restored->job);
+    const struct routed_job *present = routes_of_job(s, restored->job);
+    if (present) passwords_follow_ports(s, restored->job, present->routes, restored);
     passwords_complete(s, restored->job, task_routes(restored, &s->step.scratch));
 }
 

@@ -216,6 +216,8 @@ static enum api_openness judge_omission(struct reading *x, const struct file_job
         object_to_route(x, route, "leads to a port that has a password");
     else if (leaves_guarded_wildcard(x, job, route))
         object_to_route(x, route, "takes its requests from a wildcard that has a password");
+    else if (is_public(job, route) && password_of_path(x->s, job->key, route, present, route->path))
+        return API_OPENNESS_OPEN; /* another route has served it in public, beside a password that is about to end */
     return present;
 }
 
@@ -232,7 +234,8 @@ static bool closes_dropped_route(const struct reading *x, const struct file_job 
     if (route_find(job->routes, old->host, old->path)) return false;
     if (host_will_guard(x, job, old, old->path)) return true;
 
-    const struct api_route *guard = port_guard(job, old->port, old->path);
+    const struct api_route *successor = route_serving(job->routes, old->host, old->path);
+    const struct api_route *guard = port_guard(job, successor ? successor->port : old->port, old->path);
     return guard && (guard->path.n > 1 || !password_find(job_passwords(job->access), guard->port, guard->path));
 }
 
@@ -279,6 +282,24 @@ static void name_password(struct reading *x, struct password_list *all, const st
                              LIMIT_ROUTE_PASSWORDS));
 }
 
+/* The present routes lead to the new tasks under their own name for the port, until the deployment has ended. */
+static void guard_earlier_ports(struct password_list *own, const struct file_job *job, const struct api_route *named)
+{
+    for (const struct api_route *old = job->served.v; old < job->served.v + job->served.n; old++) {
+        if (!old->port.p || leads_to_port(job->routes, old->port) || password_find(*own, old->port, named->path))
+            continue;
+        const struct api_route *successor = route_serving(job->routes, old->host, old->path);
+        if (!successor || !str_eq(successor->port, named->port)) continue;
+
+        struct api_route_password p = { .path = named->path,
+                                        .secret = route_password_in(named, job->key->environment),
+                                        .job = job->access->job,
+                                        .port = old->port,
+                                        .ended_by = job->access->job };
+        (void)password_add(own, p);
+    }
+}
+
 /* Those of the file replace all others, which guard the job until its deployment has replaced the old tasks. */
 static void read_job_passwords(struct reading *x, struct file_job *job)
 {
@@ -294,8 +315,11 @@ static void read_job_passwords(struct reading *x, struct file_job *job)
     /* A file that a queued release could not foresee ends nothing. */
     for (uint32_t i = 0; x->objection.p && i < own.n; i++) own.v[i].ended_by = NULL;
 
-    for (const struct api_route *r = job->routes.v; r < job->routes.v + job->routes.n; r++)
-        if (names_password(job, r)) name_password(x, &own, job, r, r->port);
+    for (const struct api_route *r = job->routes.v; r < job->routes.v + job->routes.n; r++) {
+        if (!names_password(job, r)) continue;
+        name_password(x, &own, job, r, r->port);
+        guard_earlier_ports(&own, job, r);
+    }
     job->access->n_passwords = own.n;
     for (uint32_t i = 0; i < own.n; i++) x->has_changes |= own.v[i].ended_by != NULL;
 }
@@ -394,7 +418,7 @@ static void load_job(struct reading *x, struct file_job *job, const struct api_t
                                        served.n };
 
     if (job->routes.n || job_access(x->s->store, job->key))
-        job->access = job_access_edit(x->s, job->key, job->routes.n);
+        job->access = job_access_edit(x->s, job->key, LIMIT_ROUTE_PASSWORDS);
 }
 
 static void load_file(struct reading *x)

@@ -1,15 +1,15 @@
 /* Which password a request needs now. */
 #include "core/routes/routes_impl.h"
 
-#include "core/status/problems.h"
-
 #include <assert.h>
-#include <strings.h>
+#include <ctype.h>
 
 /* admin/edge/guards.py does the same for requests. Of the characters of a route's path, only a dot begins a suffix. */
 bool password_covers(struct str guarded, struct str path)
 {
-    if (guarded.n > path.n || strncasecmp(guarded.p, path.p, guarded.n) != 0) return false;
+    if (guarded.n > path.n) return false;
+    for (uint32_t i = 0; i < guarded.n; i++)
+        if (tolower((unsigned char)guarded.p[i]) != tolower((unsigned char)path.p[i])) return false;
     return guarded.n == 1 || guarded.n == path.n || path.p[guarded.n] == '/' || path.p[guarded.n] == '.';
 }
 
@@ -140,7 +140,7 @@ struct route_list routes_as_served(const struct sched *s, const struct routed_jo
 
 /* ---------------- the problem ---------------- */
 
-static struct str describe_undecided(struct sched *s, const struct routed_job *job)
+struct str routes_describe_undecided(const struct sched *s, const struct routed_job *job, struct arena *a)
 {
     const struct api_job_access *access = job_access(s->store, job->key);
     if (!access || !access->n_open_routes) return (struct str){ 0 };
@@ -149,15 +149,10 @@ static struct str describe_undecided(struct sched *s, const struct routed_job *j
         if (route_openness(access, r) != API_OPENNESS_UNDECIDED) continue;
         if (!password_of_path(s, job->key, r, API_OPENNESS_INHERITS, r->path)) continue;
         if (password_of_path(s, job->key, r, API_OPENNESS_UNDECIDED, r->path) || route_rival(s, r, job->key)) continue;
-        return arena_strf(&s->step.scratch,
+        return arena_strf(a,
                           "Route %s is public, although its host or its port has a password. Give the route a "
                           "\"password\", or \"password: none\", and run its file.",
-                          route_text(r, &s->step.scratch));
+                          route_text(r, a));
     }
     return (struct str){ 0 };
-}
-
-void passwords_report(struct sched *s, const struct routed_job *job)
-{
-    problem_set(s, PROBLEM_ROUTE_UNDECIDED, job->entry.by_name.key, s->wall_ms, describe_undecided(s, job));
 }

@@ -26,6 +26,8 @@
 struct route_list routes_as_served(const struct sched *s, const struct routed_job *job, struct arena *a);
 /* Turns such a name into a plain one, and returns a key with the environment that has the secret. */
 struct api_job_key password_secret_owner(const struct api_job_key *job, struct str *name);
+/* The reason of the problem route_undecided; unset: the job does not have it. */
+struct str routes_describe_undecided(const struct sched *s, const struct routed_job *job, struct arena *a);
 /* NULL: the job has no record. */
 const struct api_job_access *job_access(const struct store *store, const struct api_job_key *key);
 

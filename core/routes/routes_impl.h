@@ -72,8 +72,6 @@ const struct api_route_password *password_of_path(const struct sched *s, const s
                                                   struct str path);
 /* Whether the route's file has opened it, but its deployment has not come that far. */
 bool route_awaits_opening(const struct sched *s, const struct api_job_key *job, const struct api_route *route);
-/* Begins or ends the problem route_undecided. */
-void passwords_report(struct sched *s, const struct routed_job *job);
 
 /* ---- password_changes.c ---- */
 

@@ -166,7 +166,6 @@ static void review_job(struct sched *s, struct routed_job *job)
 
     passwords_complete(s, job->key, job->routes);
     job_access_tidy(s, job->key);
-    passwords_report(s, job);
     map_remove(&s->routes->queue, &job->in_queue);
     job->is_queued = false;
 }

@@ -134,6 +134,7 @@ void route_logins_look(struct sched *s, const struct secret_keys *keys, struct b
         const struct routed_job *job = (const struct routed_job *)l;
         struct arena a = { 0 };
         problem_set(s, PROBLEM_ROUTE_LOCKED, l->key, now_ms, why_locked(s, keys, job, &a));
+        problem_set(s, PROBLEM_ROUTE_UNDECIDED, l->key, now_ms, routes_describe_undecided(s, job, &a));
         arena_release(&a);
         n_routes += 1 + job->routes.n;
     }
