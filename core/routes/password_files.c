@@ -216,7 +216,7 @@ static enum api_openness judge_omission(struct reading *x, const struct file_job
         object_to_route(x, route, "leads to a port that has a password");
     else if (leaves_guarded_wildcard(x, job, route))
         object_to_route(x, route, "takes its requests from a wildcard that has a password");
-    else if (is_public(job, route) && password_of_path(x->s, job->key, route, present, route->path))
+    else if (is_public(job, route) && bypasses_stored_password(x, job, route))
         return API_OPENNESS_OPEN; /* another route has served it in public, beside a password that is about to end */
     return present;
 }

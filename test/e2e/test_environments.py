@@ -22,7 +22,7 @@ class EnvironmentsTest(unittest.TestCase):
         c = self.c = self.enterContext(Cluster(start=False, simulate=True))
         require_logins(c, "-private_reads=true", f"-secrets_key_file={write(c.dir, 'key', 'A' * 43 + '=')}")
         c.scheduler.argv += ["-preemption_delay=200ms", "-preemption_slot_search_interval=200ms",
-                             "-preemption_slot_search_initial_delay=200ms"]
+                             "-preemption_slot_search_initial_delay=200ms", "-allowed_container_types=MESOS,DOCKER"]
         c.start()
         write(c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
 
@@ -47,6 +47,8 @@ class EnvironmentsTest(unittest.TestCase):
         login = {"host": "shop.test", "path": "/login"}
         self.aurora("job run", service("www/prod/web", routes=["shop.test"]), prod)
 
+        self.assertIn("would share its Unix user", self.aurora("job run", service("www/test/web"), test, fails=True))
+        self.aurora("job run", service("www/test/web"))
         alone = service("www/test/web", routes=[login])
         application = {"application": "www/test/shop", "jobs": [alone]}
         for command, file in (("job run --take-routes", alone), ("job create", alone), ("job plan", application),
@@ -96,7 +98,7 @@ class EnvironmentsTest(unittest.TestCase):
         self.assertNotIn("does not get", self.aurora("job restart --if-outdated --watch-secs 1 'www/*'"))
 
         self.aurora("secret delete --force www/prod/db")
-        self.assertNotIn("www/prod/", self.aurora("secret list www"))
+        self.assertRegex(self.aurora("secret list www"), r"^(?!(?s:.*)www/prod/db  )(?s:.*)www/prod/db is deleted")
 
     def test_a_token_of_one_environment_preempts_nothing_in_another(self):
         def status(key):
@@ -108,7 +110,7 @@ class EnvironmentsTest(unittest.TestCase):
         self.aurora("job run", service("www/prod/first"))
         host = self.c.tasks(jobName="first")[0]["assignedTask"]["slaveHost"]
         self.aurora("job killall www/prod/first")
-        self.aurora("job run", large("www/prod/web"))
+        self.aurora("job run", large("www/prod/web", docker={"image": "localhost/web"}))
         self.aurora("set_quota local www 9 9GB 9GB", program="aurora_admin")
 
         test = self.token("test", "--deploy www/test")

@@ -11,9 +11,9 @@ static const struct cause {
     enum certificate_outcome outcome;
     const char *words;
 } causes[] = {
-    /* Under load, Let's Encrypt sends this status with the type rateLimited, although no limit has been reached. */
-    { "acme: error: 503 ", CERTIFICATE_REJECTED, "The CA is busy, or down for maintenance." },
-    { "acme:error:rateLimited", CERTIFICATE_RATE_LIMITED, "The CA's rate limit has been reached." },
+    { "acme: error: 429 ", CERTIFICATE_RATE_LIMITED, "The CA's rate limit has been reached." },
+    /* Under load, Let's Encrypt sends this type without that status, although no limit has been reached. */
+    { "acme:error:rateLimited", CERTIFICATE_REJECTED, "The CA is busy." },
     { "Could not create client", CERTIFICATE_NOT_ASKED,
       "The leading scheduler cannot reach the CA, or does not trust it." },
     { "Could not complete registration", CERTIFICATE_REJECTED, "The CA has not accepted the account of -acme_email." },
