@@ -28,6 +28,8 @@ class TasksTest(TokenCase):
 
         shows = {"service": False, "command": "echo $DB $(cat file)", "secrets": {"DB": "db"},
                  "files": {"file": {"template": True, "text": "%secret:db%"}}}
+        for name in "prod", "staging":  # a token could not create the second command of the role
+            self.aurora(f"job run www-data/{name}/a -", job={"service": False, "command": "true"})
         for name, token, value in (("prod", prod, "of-prod"), ("staging", staging, "of-the-role")):
             self.assertIn(f"{value} {value}", self.aurora(f"job run www-data/{name}/a -", token, job=shows).stdout)
 
