@@ -1,9 +1,10 @@
 """HAProxy's configuration. Hosts are in maps and backends are numbered slots, so that they change without a reload."""
 from dataclasses import dataclass
 
-from .connections import CONNECTIONS_TABLE, Capacity, connection_rules
+from .connections import CONNECTION_TABLES, Capacity, connection_rules, stream_rules
 from .guards import (
     AGAIN,
+    FOR_RATE,
     GUARD_MAPS,
     GUARD_TABLE,
     LOGIN_RULES,
@@ -185,6 +186,11 @@ def backend_rules(settings: Settings, scheme: str) -> str:
 """
 
 
+def socket_of(scheme: str, listener: str) -> str:
+    """The workers of an earlier release, which outlast a reload, also send requests to that of AGAIN."""
+    return f"{scheme}.sock" if listener == AGAIN else f"{scheme}-{listener}.sock"
+
+
 def frontend(settings: Settings, scheme: str) -> str:
     """It waits for a body, or for a full buffer, so that a stalled visitor occupies no worker of the job. GET is
     exempt, because a WebSocket over HTTP/2 is a GET whose body never ends. So is a large upload that asks first, which
@@ -197,18 +203,20 @@ def frontend(settings: Settings, scheme: str) -> str:
     if scheme == "https":
         port, options = settings.https_port, f" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1"
 
-    text = f"\nfrontend {scheme} from frontends\n  bind unix@{scheme}.sock accept-proxy name {AGAIN}\n"
+    text = f"\nfrontend {scheme} from frontends\n"
+    text += "".join(f"  bind unix@{socket_of(scheme, name)} accept-proxy name {name}\n" for name in (AGAIN, FOR_RATE))
     for address in settings.addresses:
         text += f"  bind {address}:{port}{' v6only' if ':' in address else ''}{options}\n"
     for network in settings.proxy_protocol_from:
         text += f"  tcp-request connection expect-proxy layer4 if {{ src {network} }}\n"
-    text += connection_rules(settings.capacity, AGAIN, settings.proxy_protocol_from, settings.trusted_proxies)
+    text += connection_rules(settings.capacity, settings.proxy_protocol_from, settings.trusted_proxies)
     return text + f"""\
   monitor-uri {HEALTH_PATH}
   acl is_up str(health),map({HEALTH_MAP}) -m str up
   monitor fail unless is_up
   http-request set-var(txn.host) req.fhdr(host),field(1,:/),lower,rtrim(.)
   http-request set-var(txn.path) path
+{stream_rules(settings.capacity)}\
   acl is_large req.body_size gt 30000
   http-request wait-for-body time 5m unless METH_GET || {{ req.hdr(expect) -m found }} is_large
   http-request set-log-level info if !METH_GET is_large
@@ -223,7 +231,8 @@ def frontend(settings: Settings, scheme: str) -> str:
   option forwardfor
   http-request allow unless {{ var(txn.backend),map({CHECKED_MAP}) -m found }}
 {SPELLING_RULES}{RATE_RULES}{SALT_RULES}{PENDING_RULES if scheme == "http" else ""}{LOGIN_RULES}{HOLD_RULES}\
-  use_backend next_{scheme} if {{ stopping }} is_up || {{ var(txn.was_held) -m found }}
+  use_backend {FOR_RATE}_{scheme} if {{ var(txn.lacks_counter) -m found }}
+  use_backend {AGAIN}_{scheme} if {{ stopping }} is_up || {{ var(txn.was_held) -m found }}
   use_backend %[var(txn.backend)]
   default_backend unknown
 """
@@ -258,18 +267,18 @@ backend redirect from own
 {redirect_to("%[var(txn.scheme)]://%[var(txn.target)]%[var(txn.port)]")}"""
 
 
-def next_worker(scheme: str) -> str:
+def next_worker(scheme: str, listener: str) -> str:
     """Routes a request again, in the newest worker. After a reload, each idle connection of the old worker may still
     send one request, but that worker takes no more changes. The route of a held request may have changed too.
 
     A request from a trusted proxy is given the form in which it came, so that the visitor is found again."""
     return f"""
-backend next_{scheme} from own
+backend {listener}_{scheme} from own
   http-request set-log-level silent
   http-request add-header X-Forwarded-For %[src] if {{ var(txn.peer) -m found }}
   http-request set-src var(txn.peer)
   option abortonclose
-  server next unix@{scheme}.sock send-proxy
+  server next unix@{socket_of(scheme, listener)} send-proxy
 """
 
 
@@ -281,7 +290,8 @@ def render(settings: Settings, slots: dict[str, list[str]]) -> str:
     else:
         parts += [FRONTEND_DEFAULTS, "  option dontlog-normal\n"]
     parts += [LOG_RULES, frontend(settings, "http"), frontend(settings, "https"), own_backends(settings)]
-    parts += [HOLD_TABLE, GUARD_TABLE, CONNECTIONS_TABLE, TIMING_TABLE, next_worker("http"), next_worker("https")]
+    parts += [HOLD_TABLE, GUARD_TABLE, CONNECTION_TABLES, TIMING_TABLE]
+    parts += [next_worker(scheme, listener) for scheme in ("http", "https") for listener in (AGAIN, FOR_RATE)]
     parts += [BACKEND_DEFAULTS, "\n"]
     for name, servers in slots.items():
         parts.append(f"backend {name} from jobs\n")

@@ -8,6 +8,7 @@ PASSWORDS_MAP, LOGINS_MAP, RATES_MAP, STRICT_MAP = "passwords.map", "logins.map"
 SPELLINGS_MAP = "spellings.map"  # the backends of the hosts that have one in STRICT_MAP, by paths in lower case
 GUARD_MAPS = STRICT_MAP, SPELLINGS_MAP, PASSWORDS_MAP, LOGINS_MAP, RATES_MAP
 AGAIN = "again"  # the listener for requests that have already passed a frontend
+FOR_RATE = "rate"  # the same for those whose rate has yet to be checked
 NO_LOGINS = "none"  # a salt for which LOGINS_MAP has no hash
 
 
@@ -26,11 +27,14 @@ LoginsBySecret = Mapping[tuple[str, str], Logins]  # by the job and the secret's
 
 # A visitor's period begins with the first request. gpt0 has its end, in milliseconds modulo 2**32, and gpc0 the count.
 # The rate comes first, so that it also limits the guessing of passwords.
+# HAProxy 2.6 has three counters for a request. Over HTTP/2 all are in use, so the request is sent to FOR_RATE.
 RATE_RULES = f"""\
   http-request set-var(txn.rated) var(txn.backend)
   http-request set-var(txn.rated) var(txn.meant) if {{ var(txn.meant),map({RATES_MAP}) -m found }}
   http-request set-var(txn.rate) var(txn.rated),map({RATES_MAP}) unless {{ so_name -m str {AGAIN} }}
   acl has_rate var(txn.rate) -m found
+  http-request set-var(txn.lacks_counter) bool(true) if has_rate {{ sc2_tracked }}
+  http-request allow if {{ var(txn.lacks_counter) -m found }}
   http-request set-var(txn.visitor) src,ipmask(32,64) if has_rate
   http-request track-sc2 var(txn.rated),concat(/,txn.visitor) table visitors if has_rate
   http-request set-var(txn.limit) var(txn.rate),field(1,/),add(0) if has_rate

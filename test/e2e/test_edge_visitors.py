@@ -3,6 +3,7 @@ import collections
 import contextlib
 import csv
 import http.client
+import os
 import re
 import socket
 import struct
@@ -13,13 +14,15 @@ from pathlib import Path
 
 import test_edge
 from cluster import wait_until
+from edges import Edge
 from slow_line import SlowLine
 from test_edge import job, route
 from tiers import extended
 
 TIER = "ci"
 
-PROXY, VISITOR = "127.0.0.9", "192.0.2.7"
+PROXY, GREEDY, VISITOR = "127.0.0.9", "127.0.0.8", "192.0.2.7"
+HTTP2, PREFACE = "--http2-prior-knowledge", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 
 def held(edge):
@@ -42,6 +45,73 @@ def response_on(s):
     with contextlib.closing(s), http.client.HTTPResponse(s) as response:
         response.begin()
         return response.status, response.read()
+
+
+def frame(kind, flags, stream, payload=b""):
+    """Of HTTP/2."""
+    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def stalled_uploads(host, n):
+    """A connection of HTTP/2 whose n requests never get their bodies."""
+    post = b"\x83\x86\x84\x01" + bytes([len(host)]) + host.encode()
+    return PREFACE + frame(4, 0, 0) + b"".join(frame(1, 4, 2 * i + 1, post) for i in range(n))
+
+
+class LimitsTest(test_edge.Case):
+    PER_ADDRESS = 100
+
+    def start_small(self):
+        edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"], options=[f"--trusted-proxies={PROXY}"])
+        edge.argv[:0] = ["/usr/bin/prlimit", f"--nofile={8 * self.PER_ADDRESS}"]
+        self.enterContext(edge)
+        self.publish(web=job([route("a.test"), route("rated.test", rateRequests=3, ratePeriodSecs=3600)], self.a))
+        return edge
+
+    def connect(self, edge, source):
+        return self.enterContext(socket.create_connection(("127.0.0.1", edge.http_port), 60, (source, 0)))
+
+    def status(self, edge, source, host="a.test", version="--http1.1"):
+        """0: the connection was closed."""
+        return int(subprocess.run(["curl", "-s", version, "--noproxy", "*", "--interface", source, "-o", os.devnull,
+                                   "-w", "%{http_code}", "-H", f"Host: {host}", f"http://127.0.0.1:{edge.http_port}/"],
+                                  capture_output=True, timeout=120, check=False).stdout)
+
+    def test_one_address_gets_a_share_of_the_connections(self):
+        edge = self.start_small()
+        own = [self.connect(edge, GREEDY) for _ in range(self.PER_ADDRESS)]
+        wait_until(lambda: f"conn_cur={self.PER_ADDRESS}" in edge.ask("show table connections"))
+        self.assertEqual([0, 200], [self.status(edge, source) for source in (GREEDY, "127.0.0.1")])
+        own.pop().close()
+        wait_until(lambda: self.status(edge, GREEDY) == 200)
+
+        # A trusted proxy can fill the edge, which then tells the scheduler.
+        most = int(re.search(r"(?m)^Maxconn: (\d+)", edge.ask("show info"))[1])
+        self.assertNotIn("fullAt", self.scheduler.last)
+        own += [self.connect(edge, PROXY) for _ in range(most - len(own) - 10)]
+        self.assertGreater(len(own), 3 * self.PER_ADDRESS)
+        self.assertEqual(200, self.status(edge, PROXY))
+        wait_until(lambda: self.scheduler.last.get("fullAt") == most)
+        for s in own:
+            s.close()
+        wait_until(lambda: "fullAt" not in self.scheduler.last)
+
+    def test_one_address_gets_as_many_streams(self):
+        edge = self.start_small()
+        greedy = [self.connect(edge, source) for source in (GREEDY, GREEDY, PROXY, PROXY)]
+        for s in greedy:
+            s.sendall(stalled_uploads("a.test", self.PER_ADDRESS * 3 // 4))
+        wait_until(lambda: f"conn_cur={self.PER_ADDRESS}" in edge.ask("show table streams"))
+        self.assertEqual([429, 200, 200], [self.status(edge, source, version=HTTP2)
+                                           for source in (GREEDY, PROXY, "127.0.0.1")])
+        greedy[0].close()
+        wait_until(lambda: self.status(edge, GREEDY, version=HTTP2) == 200)
+
+        # Both versions of HTTP count toward one rate, once, and for their own visitor.
+        self.assertEqual([200, 200, 200, 429, 429], [self.status(edge, GREEDY, "rated.test", version)
+                                                     for version in (HTTP2, "--http1.1", HTTP2, HTTP2, "--http1.1")])
+        self.assertEqual(200, self.status(edge, "127.0.0.1", "rated.test", HTTP2))
+        wait_until(lambda: (edge.state / "access.log").read_text().count('"rated.test"') == 6)
 
 
 class VisitorsTest(test_edge.Case):
@@ -172,6 +242,17 @@ class VisitorsTest(test_edge.Case):
             self.assertEqual(503, edge.get("a.test").status)
         self.publish(web=job(routes))
         wait_until(lambda: not held(edge))
+
+    @extended
+    def test_the_held_requests_of_all_jobs_are_bounded(self):
+        edge = self.start("--trusted-proxies=127.0.0.1")
+        hosts = [f"h{i}.test" for i in range(5)]
+        self.publish(**{host: job([route(host, holdMs=600000)]) | {"isStarting": True} for host in hosts})
+        with contextlib.ExitStack() as stack:
+            for host in hosts * 800:
+                stack.enter_context(send(edge, f"GET / HTTP/1.1\r\nHost: {host}\r\n\r\n"))
+            wait_until(lambda: held(edge) == 4000)
+            self.assertEqual(503, edge.get(hosts[0]).status)
 
     def test_a_job_that_is_down_has_a_page(self):
         page = Path(self.dir, "page.html")
