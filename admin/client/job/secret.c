@@ -90,6 +90,7 @@ static enum status set(void)
     if (st) return st;
 
     warn_of_hashes(args.bytes);
+    if (r->n_details) say("%s", one_line(rpc_messages(r, &client.arena)));
     if (client.json)
         printf("{}\n");
     else

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #define KEY "{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"%s\"}"
+#define REPLACED(path) "OK: Replaced another value. 'aurora secret restore " path "' brings it back for 30 days."
 #define TEXT(...) arena_strf(&texts, __VA_ARGS__).p
 
 static struct arena texts;
@@ -185,7 +186,7 @@ static void limits_count_names_not_values(void **state)
     assert_non_null(strstr(set_secret(r, "role", "beyond", "x"), "A role can have at most 1000"));
     assert_string_equal(set_secret(r, "other", "last", "x"), "OK");
     assert_non_null(strstr(set_secret(r, "other", "beyond", "x"), "The cluster can have at most 10000"));
-    assert_string_equal(set_secret(r, "role", "db", "second"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "second"), REPLACED("role/db"));
     assert_int_equal(list(r)->n_secrets, LIMIT_ROLE_SECRETS);
     assert_int_equal(rig_call_json(r, "listSecrets", "{}")->result->secrets_result->n_secrets, LIMIT_STORED_SECRETS);
 }
@@ -225,14 +226,14 @@ static void a_waiting_task_gets_the_new_value(void **state)
     rig_run(r, 10);
 
     /* The group's value is still fresh by its age. */
-    assert_string_equal(set_secret(r, "role", "db", "second"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "second"), REPLACED("role/db"));
     assert_int_equal(count_older_secrets(r), 0);
     rig_offer(r, "a", 10, 1000, 1000, NULL);
     expect_launch_with_second_value(r);
     assert_int_equal(count_older_secrets(r), 0);
 
     rig_run(r, 10);
-    assert_string_equal(set_secret(r, "role", "db", "third"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "third"), REPLACED("role/db"));
     assert_int_equal(count_older_secrets(r), 1);
 }
 
@@ -254,7 +255,7 @@ static void a_booked_task_gets_the_new_value(void **state)
     rig_run(r, 1);
     assert_int_equal(r->launched, 2);
 
-    assert_string_equal(set_secret(r, "role", "db", "second"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "second"), REPLACED("role/db"));
     rig_offer(r, "a", 9, 1000, 1000, NULL);
     expect_launch_with_second_value(r);
 }
@@ -268,11 +269,11 @@ static const char *value_in(struct rig *r, const char *job_environment)
 static void an_environment_hides_its_role(void **state)
 {
     struct rig *r = *state;
-    assert_string_equal(set_secret(r, "role", "db", "shared"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "shared"), REPLACED("role/db"));
     apply(r, "j", "db", 1, "");
     environment = "prod";
     assert_string_equal(set_secret(r, "role", "db", "first"), "OK");
-    assert_string_equal(set_secret(r, "role", "db", "own"), "OK");
+    assert_string_equal(set_secret(r, "role", "db", "own"), REPLACED("role/prod/db"));
 
     rig_fail_over(r, 0);
     rig_lead(r);
@@ -285,6 +286,45 @@ static void an_environment_hides_its_role(void **state)
     assert_string_equal(value_in(r, "prod"), "shared");
 }
 
+static const char *call_on_db(struct rig *r, const char *method)
+{
+    return rig_answer(r, rig_call_json(r, method, "{\"role\":\"role\",\"name\":\"db\"}"));
+}
+
+static const char *restore(struct rig *r)
+{
+    assert_string_equal(call_on_db(r, "restoreSecret"), "OK");
+    return value_in(r, "prod");
+}
+
+static void restores_go_back_through_all_earlier_values(void **state)
+{
+    struct rig *r = *state;
+    assert_non_null(strstr(call_on_db(r, "restoreSecret"), "has not been replaced or deleted"));
+    assert_string_equal(set_secret(r, "role", "db", "second"), REPLACED("role/db"));
+    set_secret(r, "role", "db", "third");
+    assert_string_equal(call_on_db(r, "deleteSecret"), "OK");
+    rig_fail_over(r, 0);
+    rig_lead(r);
+
+    static const char *const order[] = { "third", "second", "first", "third" };
+    for (size_t i = 0; i < sizeof(order) / sizeof(*order); i++) assert_string_equal(restore(r), order[i]);
+
+    r->clock_set_ms = INT64_C(30) * 24 * 3600 * 1000 - 60 * 1000;
+    assert_int_equal(list(r)->n_deleted, 1);
+    r->clock_set_ms += 2 * 60 * 1000;
+    assert_non_null(strstr(call_on_db(r, "restoreSecret"), "has not been replaced or deleted"));
+}
+
+static void many_new_values_do_not_push_out_the_first(void **state)
+{
+    struct rig *r = *state;
+    for (int i = 0; i < 2 * LIMIT_KEPT_VALUES; i++) set_secret(r, "role", "db", TEXT("v%d", i));
+    for (int i = 2 * LIMIT_KEPT_VALUES - 2; i >= LIMIT_KEPT_VALUES; i--)
+        assert_string_equal(restore(r), TEXT("v%d", i));
+    assert_string_equal(restore(r), "first");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +335,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_environment_hides_its_role, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_waiting_task_gets_the_new_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_booked_task_gets_the_new_value, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(restores_go_back_through_all_earlier_values, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(many_new_values_do_not_push_out_the_first, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
