@@ -15,11 +15,13 @@ import stored_peaks
 from checker import SEED, World, check, start_load
 from clock import shift_clock
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 from interface import observe
 from releases import RELEASES, build_release, newest_changes
 from schedules import NOT_DUE
 from stored_files import ENDS, all_tasks, archive_of, call
 from test_ha import FLAGS
+from test_stored_secrets import keyed_cluster
 from tiers import extended
 from tree import ROOT
 
@@ -110,6 +112,74 @@ class ReleasesTest(unittest.TestCase):
         check(self, self.c, self.world)
         self.assertGreater(sum(j.created == "told" for _, j in self.world.jobs.values()), len(self.led))
         print(f"{len(self.led)} leaders: " + " ".join("new" if p == self.new else "old" for p in self.led), flush=True)
+
+
+class PasswordsTest(unittest.TestCase):
+    """The last release kept passwords in versions, and let no route inherit one."""
+    SITE = {"host": "shop.test", "certificate": "none"}
+
+    def switch_to(self, build):
+        self.c.scheduler.stop()
+        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
+        self.c.scheduler.start()
+
+    def aurora(self, *words, **options):
+        done = run_aurora(*words, env=client_env(self.c.scheduler.http_port), **options)
+        return done.stdout + done.stderr
+
+    def deploy(self, name, route, **more):
+        return self.c.rpc("applyJob", job=f"www/prod/{name}", command="true", ports=["http"], cpus=0.1,
+                          routes=[self.SITE | route], **more)
+
+    def guarded_paths(self):
+        """Whether an edge demands a login, for each path that it serves."""
+        def table():
+            edge = {"name": "e", "httpPort": 80, "httpsPort": 443}
+            return self.c.rpc("getEdgeState", request={"edge": edge, "leaves": True}).get("result")
+
+        return {r["path"]: "protectedPort" in r for job in wait_until(table)["edgeState"]["jobs"] for r in job["routes"]}
+
+    def test_an_open_path_below_a_password_in_an_upgrade_and_back(self):
+        def is_undecided():
+            return self.c.scheduler.var("problems_route_undecided")
+
+        old = build_release(RELEASES[-1])
+        self.c = self.enterContext(keyed_cluster(simulate=True))
+        self.c.scheduler.argv[0] = f"{old}/aurora-scheduler"
+        self.c.start()
+        self.c.rpc("setSecret", role="www", name="site", value="ann:barley")
+        self.deploy("web", {"password": {"secret": "site"}})
+        self.deploy("hooks", {"path": "/hooks"})
+        wait_until(lambda: self.guarded_paths() == {"/": True, "/hooks": False})
+
+        # The path keeps serving, and is a problem until its file decides.
+        self.switch_to(self.c.build)
+        wait_until(is_undecided)
+        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False})
+        self.assertIn("is public, although its host", str(self.deploy("hooks", {"path": "/hooks"}, ram=33)))
+        self.assertEqual(self.deploy("hooks", {"path": "/hooks", "password": "none"})["responseCode"], "OK")
+        wait_until(lambda: not is_undecided())
+
+        # A new path inherits the password, which it would lose on the way back.
+        self.deploy("api", {"path": "/api"})
+        wait_until(lambda: self.guarded_paths() == {"/": True, "/hooks": False, "/api": True})
+        report = self.aurora("check", "--rollback-to=0.10.0", program="aurora_admin", status=1)
+        self.assertEqual(re.findall(r"(\S+) would become public", report), ["shop.test/api"])
+
+        # The last release also reads the records of a stopped job's port, and of a secret's earlier values.
+        self.c.rpc("applyJob", job="www/prod/db", command="true", ports={"sql": {"host": 31000}}, cpus=0.1)
+        wait_until(lambda: self.c.tasks(jobName="db", statuses=["RUNNING"]))
+        self.aurora("job", "stop", "www/prod/db")
+        for value in "bob:oats", "eve:rye":
+            self.aurora("secret", "set", "www/site", input=value)
+        self.switch_to(old)
+        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False, "/api": False})
+
+        # This snapshot has none of the new records.
+        self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
+        self.switch_to(self.c.build)
+        wait_until(is_undecided)
+        self.assertEqual(self.guarded_paths(), {"/": True, "/hooks": False, "/api": False})
 
 
 # What the last release had and this version lacks, with the name under which the changelog gives the upgrade step.

@@ -7,6 +7,7 @@
 #include "core/base/group_features.h"
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/transfer/transfer.h"
 #include "core/thrift/task_backup.h"
@@ -371,11 +372,44 @@ static void find_remapped_volumes(struct check *c)
                               job_text(c->cluster->name, v->job), v->instance);
 }
 
+/* Whether the job's own file gives the route a password. */
+static bool names_own_password(const struct api_job_summary_result *jobs, const struct api_route_status *r)
+{
+    for (uint32_t i = 0; i < jobs->n_summaries; i++) {
+        const struct api_job_configuration *job = jobs->summaries[i].job;
+        if (!job || !job->key || !job_key_eq(job->key, r->job)) continue;
+
+        const struct api_route *own =
+            route_serving(task_routes(job->task_config, &client.arena), r->route->host, r->route->path);
+        return own && route_password_in(own, r->job->environment).p;
+    }
+    return false;
+}
+
+/* The previous release knows only the passwords in a job's config, and lets no route inherit one. */
+static void find_inherited_passwords(struct check *c)
+{
+    const struct api_routes_result *all =
+        ask(c, API_METHOD_LIST_ROUTES, &(struct api_list_routes_args){ 0 }).routes_result;
+    const struct api_job_summary_result *jobs =
+        ask(c, API_METHOD_GET_JOB_SUMMARY, &(struct api_get_job_summary_args){ 0 }).job_summary_result;
+    for (uint32_t i = 0; all && jobs && i < all->n_routes; i++) {
+        const struct api_route_status *r = &all->routes[i];
+        if (!r->needs_password || r->served_by || names_own_password(jobs, r)) continue;
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "%s would become public. Give it a route with a \"password\" in the file of %s.",
+                          route_text(r->route, &client.arena), job_text(c->cluster->name, r->job));
+    }
+}
+
 void check_rollback(struct check *c)
 {
     bool has_leader = check_finds_leader(c), is_to_java = strcmp(chosen, "java") == 0;
     if (has_leader && is_to_java) find_losses_under_java(c);
-    if (has_leader && !is_to_java) find_remapped_volumes(c);
+    if (has_leader && !is_to_java) {
+        find_remapped_volumes(c);
+        find_inherited_passwords(c);
+    }
 
     check_print_answer(c,
                        arena_strf(&client.arena, "A rollback to %s would keep all jobs, secrets and data.", chosen).p,
