@@ -94,8 +94,8 @@ struct routed_job {
     struct map_link in_queue; /* while its routes must be reviewed */
     struct map_link by_age;   /* for walks */
     bool is_queued, takes_over;
-    bool awaits_tasks;      /* a password ends when those of another version have gone */
-    struct str source;      /* the stored form of `routes` */
+    bool awaits_tasks; /* a password ends when those of another version have gone */
+    struct str source; /* the stored form of `routes` */
     struct arena arena, routes_arena;
 };
 

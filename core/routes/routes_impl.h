@@ -17,7 +17,7 @@ struct routes {
     struct sched_timer timer;
     struct buf admitted; /* the key of the job that was last allowed new routes in this step; empty: none */
 
-    struct buf last_host; /* that a new leader has cleared of stale claims */
+    struct buf last_host;   /* that a new leader has cleared of stale claims */
     struct buf last_tidied; /* then the key of a record of passwords, of the kind: */
     uint32_t tidied_kinds;
     bool has_cleared_hosts, is_ready;

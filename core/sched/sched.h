@@ -82,7 +82,7 @@ struct secret_input {
     uint32_t n_encrypted;
     const struct api_feature_record *records; /* reencryptSecrets: the rest of the batch, with sealed parts */
     uint32_t n_records;
-    const char *problem;  /* setSecret: why the value is unusable, as in "is empty"; NULL: it is not */
+    const char *problem; /* setSecret: why the value is unusable, as in "is empty"; NULL: it is not */
     /* setSecret and copySecrets: for each of `encrypted`, whether the store has that very value. NULL: for none. */
     const bool *is_unchanged;
     uint32_t n_remaining; /* after this batch */

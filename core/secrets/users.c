@@ -159,7 +159,8 @@ static bool visit_record(const struct sched *s, struct secret_search *x)
 
     /* A password outlasts the version that has named it. */
     const struct api_job_access *access = r->goal == API_JOB_GOAL_ENDED ? NULL : job_access(s->store, r->key);
-    for (uint32_t i = 0; access && i < access->n_passwords; i++) add_use(x, r->key, access->passwords[i].secret, USE_AS_PASSWORD);
+    for (uint32_t i = 0; access && i < access->n_passwords; i++)
+        add_use(x, r->key, access->passwords[i].secret, USE_AS_PASSWORD);
     return true;
 }
 

@@ -63,6 +63,44 @@ class EnvironmentsTest(unittest.TestCase):
         self.aurora("job run --take-routes", service("www/prod/web", routes=["shop.test", login]), prod)
         self.assertIn("served by www/prod/web", self.aurora("route list www/test/web"))
 
+    def test_commands_that_share_a_unix_user(self):
+        def shared():
+            found = json.loads(self.aurora("status --json"))["problems"]
+            return [p["reason"] for p in found if p["kind"] == "user_shared"]
+
+        test, image = self.token("test", "--deploy www/test"), {"image": "localhost/web"}
+        self.aurora("job run", service("www/test/web"), test)
+        self.aurora("job run", service("www/prod/web"))
+        self.assertIn("shares its Unix user with www/prod/web", wait_until(shared, pause=0.5)[0])
+
+        # The pair can still be deployed, but gets no further command.
+        self.aurora("job run", service("www/test/web", ram=33), test)
+        application = {"application": "www/test/shop", "jobs": [service("www/test/worker")]}
+        self.assertIn("would share its Unix user", self.aurora("job run", application, test, fails=True))
+        self.aurora("job run", service("www/test/worker", docker=image), test)
+        self.aurora("job plan", service("www/test/mail"), self.token("both", "--deploy www/test --deploy www/prod"))
+
+        self.aurora("job run", service("www/prod/web", docker=image))
+        wait_until(lambda: not shared(), pause=0.5)
+
+    def test_the_tokens_of_machines_outlast_their_creator(self):
+        grants = {"edge": "--edge", "agent": "--permission thrift.AuroraAdmin:getAddressState:node1",
+                  "edge-ci": "--deploy www", "mixed": "--permission thrift.AuroraAdmin:getAddressState --read www"}
+        for name, options in grants.items():
+            self.token(name, options)
+        self.aurora("token revoke --created-by root")
+        self.assertEqual({t["name"]: t["state"] for t in json.loads(self.aurora("token list --json"))["tokens"]},
+                         {"edge": "VALID", "agent": "VALID", "edge-ci": "REVOKED", "mixed": "REVOKED"})
+
+    def test_the_same_value_again_is_no_earlier_one(self):
+        self.aurora("secret set www/prod/db", input="barley")
+        self.assertNotIn("Replaced", self.aurora("secret set www/prod/db", input="barley"))
+        self.aurora("secret restore www/prod/db", fails=True)
+        self.assertIn("'aurora secret restore www/prod/db'", self.aurora("secret set www/prod/db", input="oats"))
+        self.assertIn("www/prod/db has had another value", self.aurora("secret list www"))
+        self.aurora("secret restore www/prod/db")
+        self.assertNotIn("Replaced", self.aurora("secret set www/prod/db", input="barley"))
+
     def test_a_secret_of_the_whole_role(self):
         job = service("www/prod/web", secrets={"DB": "db"})
         self.aurora("secret set www/db", input="barley")

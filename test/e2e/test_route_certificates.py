@@ -300,6 +300,25 @@ class NotOrdered(Case):
         edge = self.enterContext(self.new_edge("late"))
         self.assertEqual(len({self.wait_served(host, edges=[edge]) for host in hosts}), len(hosts))
 
+    def test_no_task_gets_the_key_of_a_route(self):
+        self.prepare()
+        self.start()
+        ca = Authority(self.c.dir)
+        self.tls = ssl.create_default_context(cafile=ca.cert)
+        pem = "".join(Path(path).read_text() for path in ca.issue("own", "DNS:*.example.com"))
+        self.aurora("secret", "set", "www-data/tls", input=pem)
+        self.run_job({"host": SHOP, "certificate": {"secret": "tls"}})
+        self.wait_served(SHOP)
+
+        reader = {"job": "www-data/test/reader", "service": False, "command": "cat key", "files": {"key": {"secret": "tls"}}}
+        self.aurora("job", "run", "--detach", "-", job=reader, status=None)
+        wait_until(lambda: f"is the certificate of {SHOP}" in self.aurora("job", "status", reader["job"]).stdout, pause=0.2)
+        self.assertEqual([t["status"] for t in self.c.tasks(jobName="reader")], ["PENDING"])
+
+        # A secret of its environment has only the same name.
+        self.aurora("secret", "set", "www-data/test/tls", input="barley")
+        wait_until(lambda: self.c.tasks(jobName="reader", statuses=["FINISHED"]))
+
     def test_a_secret_replaces_the_certificate_only_if_it_is_usable(self):
         self.prepare()
         self.start()
@@ -312,7 +331,8 @@ class NotOrdered(Case):
         def set_secret(text, *options):
             self.aurora("secret", "set", *options, "www-data/tls", input=text)
 
-        self.run_job(*({"host": host, "certificate": {"secret": "tls"}} for host in (SHOP, "*.example.com")))
+        routes = [{"host": host, "certificate": {"secret": "tls"}} for host in (SHOP, "*.example.com")]
+        self.aurora("job", "run", "--even-if-blocked", "-", job=web_job(JOB, routes))
         self.wait_error(SHOP, "Its secret is missing")
         served = None
         for arrange in (lambda cert, key: cert + key, lambda cert, key: cert.strip() + key,

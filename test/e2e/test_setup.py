@@ -92,6 +92,7 @@ class InitTest(ServerTest):
         self.server.run("md5sum --check /srv/sums")
         self.assertEqual(self.server.run("journalctl -u aurora-scheduler").stdout.count("dns-agent-loopback"), 1)
         self.assertRegex(output, r"files +passed")
+        self.assertTrue(self.is_closed())
         self.assertTrue(output.endswith(f"https://{SERVER}:8443/scheduler\n"), output)
         self.assertRegex(output, "Warning: .*--notify.\nWarning: .*--heartbeat")
         self.assertNotIn(".netrc", output)
@@ -207,6 +208,35 @@ class InitTest(ServerTest):
         self.assertEqual(refusal.returncode, 1)
         self.assertRegex(refusal.stdout, "nothing was changed.*\n.* it runs 0.9.0.* Install the packages of 0.10.0")
         self.assertEqual((self.files(), self.pids()), before)
+
+    def is_closed(self) -> bool:
+        return "bridge aurora-addresses" in self.server.run("nft list tables").stdout
+
+    @extended
+    def test_the_upgrade_of_an_open_server_asks_once(self) -> None:
+        def upgrade(options: str = "", status: int = 0) -> str:
+            p = self.server.run(f"SUDO_USER=ops aurora-setup upgrade {options}", check=False)
+            self.assertEqual(p.returncode, status, p.stdout)
+            return p.stdout
+
+        install_build(self.server, Path(build_release(RELEASES[-1])))
+        self.init()
+        self.run_listener()
+        install_build(self.server)
+        upgrade("--dry-run")
+
+        self.type("""aurora job run www-data/staging/idle - <<<'{"command": "sleep 1d", "update": {"watch": 0}}'""")
+        before = self.files(), self.pids()
+        self.assertRegex(upgrade(status=1), "nothing was changed.*\n.* www-data/production and www-data/staging")
+        self.assertIn("would wait until the environments are closed", upgrade("--closed-environments --dry-run"))
+        self.assertEqual((self.files(), self.pids()), before)
+
+        upgrade("--closed-environments=off")
+        upgrade()
+        self.init()
+        self.assertFalse(self.is_closed())
+        upgrade("--closed-environments")
+        self.assertTrue(self.is_closed())
 
     def test_trusted_proxies_reach_a_running_edge(self) -> None:
         self.server.run("echo EDGE_FLAGS=--leave-seconds=0 >>/etc/default/aurora-edge")
@@ -350,11 +380,13 @@ class InitTest(ServerTest):
     def test_new_credentials_and_a_new_name(self) -> None:
         self.init()
         old = self.type(f"head -1 {PASSWORDS}")
+        self.type("aurora token create --edge spare")
         self.server.run("hostname renamed")
         (_, commands), = steps("docs/reference/one-server.md")
         for command in commands:
             self.server.run(command.text.replace("sudo ", "SUDO_USER=ops "))
         self.assertNotEqual(self.type(f"head -1 {PASSWORDS}"), old)
+        self.assertEqual(re.findall(r"(?m)^(edge-\S+|spare) +valid ", self.type("aurora token list")), ["edge-renamed"])
         self.run_listener()
         self.until("the edge follows", lambda: "server" in self.type("aurora route list --json"))
         for path in "/run/aurora-local/own.pem", "/run/aurora-scheduler/https.pem", "/etc/aurora-bundles/ca.pem":

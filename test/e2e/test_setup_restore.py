@@ -184,6 +184,7 @@ class RestoreTest(unittest.TestCase):
             self.assertNotIn(secret, output)
         self.assertRegex(new.run("aurora token list").stdout, r"edge-new +valid .*\nedge-old +revoked ")
         self.shop.compare(new)
+        self.assertIn("192.0.2.0/24", new.run("grep from_proxy /var/lib/aurora-edge/haproxy.cfg").stdout)
 
     @extended
     def test_each_step_is_interrupted_and_the_result_is_restored_again(self) -> None:

@@ -89,6 +89,13 @@ class TrialTest(unittest.TestCase):
         done = self.aurora("job", "run", "sync/test/a", "-", job={"service": False, "command": "true"})
         self.assertEqual("without a login shell" in done.stdout + done.stderr, os.geteuid() == 0, done)
 
+    def check_other_users(self):
+        """Only root can become another user."""
+        for user, expected in [(None, b"200"), ("nobody", b"403")] if os.geteuid() == 0 else [(None, b"200")]:
+            status = subprocess.check_output(["curl", "-qs", "--noproxy", "*", "-o", os.devnull, "-w", "%{http_code}",
+                                              f"http://127.0.0.1:{self.port}/api/v1/getJobs"], user=user)
+            self.assertEqual(status, expected, user)
+
     def test_only_its_owner_controls_it(self):
         (self.state / "secrets/www-data").mkdir(parents=True)
         (self.state / "secrets/www-data/db").write_text("swordfish\n")
@@ -100,6 +107,7 @@ class TrialTest(unittest.TestCase):
         self.port = int(re.search(r"http://127\.0\.0\.1:(\d+)/scheduler", trial.log)[1])
 
         self.check_web_pages()
+        self.check_other_users()
         self.check_libprocess_ports()
         self.check_files()
         self.check_accounts()

@@ -106,7 +106,7 @@ class Shop:
             install -Do aurora -m600 /dev/stdin /srv/secrets/www-data/$(printf 'long%.0s' {1..30}) <<<from-a-file
             echo 'CLUSTER_NAME=shop EXTRA_SCHEDULER_ARGS="-max_tasks_per_job=77 -secrets_dir=/srv/secrets"' \\
                 >>/etc/default/aurora-scheduler
-            aurora-setup init --offsite /srv/restic.env""")
+            aurora-setup init --offsite /srv/restic.env --trusted-proxies 192.0.2.0/24""")
         put(self.old, "/srv/shop.yaml", JOBS)
         self.old.run(f"aurora secret set www-data/db <<<{DB_PASSWORD} && aurora job run /srv/shop.yaml")
 

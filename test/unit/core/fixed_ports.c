@@ -211,6 +211,35 @@ static void a_restart_waits_for_one_allocation(void **state)
     assert_string_equal(rig_tasks(r), "t0 FAILED; t1 ASSIGNED");
 }
 
+/* Returns the job that has the port afterwards, or "nobody". */
+static const char *holder_after(struct rig *r, const char *method)
+{
+    const char *job = "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"db\"}}";
+    assert_int_equal(rig_call_json(r, method, job)->response_code, API_RESPONSE_CODE_OK);
+    allocate(r, 1, 5);
+    struct task_list tasks = tasks_on(r, "a");
+    if (tasks.n && tasks.v[0]->status == API_SCHEDULE_STATUS_KILLING)
+        rig_status_of(r, &(struct status_update){ .task_id = arena_str(&arena, tasks.v[0]->id), .state = RIG_KILLED });
+
+    rig_fail_over(r, 0);
+    rig_lead(r);
+    allocate(r, 1, 60);
+    tasks = tasks_on(r, "a");
+    return tasks.n ? task_job(tasks.v[0])->name.p : "nobody";
+}
+
+static void a_stopped_service_keeps_its_port_until_it_is_forgotten(void **state)
+{
+    struct rig *r = *state;
+    create(r, "db", "'ports':{'sql':{'host':31002}}");
+    allocate(r, 1, 5);
+    create(r, "preview", "'ports':{'sql':{'host':31002}}");
+    assert_string_equal(holder_after(r, "stopJob"), "nobody");
+    assert_string_equal(holder_after(r, "startJob"), "db");
+    assert_string_equal(holder_after(r, "stopJob"), "nobody");
+    assert_string_equal(holder_after(r, "forgetJob"), "preview");
+}
+
 static void a_wanted_port_is_assigned_to_others_last(void **state)
 {
     struct rig *r = *state;
@@ -380,6 +409,7 @@ int main(void)
         PORT_TEST(one_number_serves_tcp_and_udp),
         PORT_TEST(a_task_is_not_in_its_own_way),
         PORT_TEST(a_restart_waits_for_one_allocation),
+        PORT_TEST(a_stopped_service_keeps_its_port_until_it_is_forgotten),
         PORT_TEST(a_wanted_port_is_assigned_to_others_last),
         PORT_TEST(low_ports_are_picked_last),
         PORT_TEST(only_the_holder_of_the_port_is_preempted),

@@ -645,6 +645,20 @@ static void an_edge_that_fails_or_falls_silent_is_a_problem(void **state)
     assert_null(edge_problem());
 }
 
+static void a_full_edge_is_a_problem(void **state)
+{
+    (void)state;
+    CLUSTER(1);
+    small_call(m, "getEdgeState", "{'request':{" EDGE ",'fullAt':8000}}");
+    small_run(m, 10 * SECOND);
+    const struct problem *p = problem_of(m->rig.s, PROBLEM_EDGE_FULL, STR(""));
+    assert_has(p ? p->reason.p : NULL, "Edge e1 uses nearly all of its 8000 connections");
+
+    (void)edge_state("");
+    small_run(m, 10 * SECOND);
+    assert_null(problem_of(m->rig.s, PROBLEM_EDGE_FULL, STR("")));
+}
+
 static void a_stopped_edge_is_missed_until_its_token_is_revoked(void **state)
 {
     (void)state;
@@ -748,6 +762,7 @@ int main(void)
         TEST(the_default_surge_covers_updates_restarts_and_drains),
         TEST(the_default_surge_needs_no_room),
         TEST(an_edge_that_fails_or_falls_silent_is_a_problem),
+        TEST(a_full_edge_is_a_problem),
         TEST(a_stopped_edge_is_missed_until_its_token_is_revoked),
         TEST(a_waiting_edge_hears_of_a_change_at_once),
         TEST(a_host_is_taken_while_other_work_waits),

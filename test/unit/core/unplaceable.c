@@ -86,16 +86,33 @@ static void a_job_that_can_never_start_is_rejected_with_the_reason(void **state)
 static void a_job_that_only_has_to_wait_is_accepted_at_any_moment(void **state)
 {
     (void)state;
-    const char *all = "ram: 400\nports: {sql: {host: 31005}}";
     expect("first", "ram: 300\nports: {sql: {host: 31005}}", "OK");
     for (int tick = 0; tick < 60; tick++) {
         if (tick == 20) small_fail_over(m);
         if (tick == 40) assert_string_equal(small_call_on(m, "killTasks", "first"), "OK");
         small_run(m, 500);
         m->rig.options.dry_run = true;
-        expect("second", all, "OK");
+        expect("second", "ram: 400\nports: {sql: {host: 31006}}", "OK");
         m->rig.options.dry_run = false;
     }
+}
+
+static void a_fixed_port_belongs_to_its_job_until_that_is_forgotten(void **state)
+{
+    (void)state;
+    const char *port = "ports: {sql: {host: 31005}}", *taken = "the host port 31005 belongs to role/prod/first";
+    expect("first", port, "OK");
+    small_run(m, MINUTE);
+    expect("second", port, taken);
+
+    assert_string_equal(small_call_on(m, "stopJob", "first"), "OK");
+    small_run(m, MINUTE);
+    small_fail_over(m);
+    small_run(m, MINUTE);
+    expect("second", port, taken);
+
+    assert_string_equal(small_call_on(m, "forgetJob", "first"), "OK");
+    expect("second", port, "OK");
 }
 
 int main(void)
@@ -103,6 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_job_that_can_never_start_is_rejected_with_the_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_job_that_only_has_to_wait_is_accepted_at_any_moment, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_fixed_port_belongs_to_its_job_until_that_is_forgotten, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
