@@ -126,7 +126,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "env_files": ("list", one_or_list(STRING, object_of(["secret"], secret=STRING), object_of(["values"], values=MAP))),
     "routes": ("list", one_or_list(STRING, object_of(
         ["host"], host=STRING, path=STRING, port=STRING, redirect=STRING, timeout=WORD, hold=WORD, rate=STRING,
-        password=object_of(["secret"], secret=STRING, **{"except": one_or_list(WORD)}),
+        password={"anyOf": [{"enum": ["none"]}, object_of(["secret"], secret=STRING, **{"except": one_or_list(WORD)})]},
         certificate={"anyOf": [STRING, object_of(["secret"], secret=STRING)]}))),
     "backup": ("boolean or object", {"anyOf": [BOOLEAN, object_of(
         [], cron=STRING, time_limit=WORD, **{"while": STRING},
