@@ -167,6 +167,9 @@ class Shop:
         queue = f"http://{OUTSIDE}:{QUEUE_PORT}/{self.environment}"
         client = {"PGHOST": "db", "PGUSER": "postgres", "PGDATABASE": self.database, "PGCONNECT_TIMEOUT": "60"}
         password = {"secret": "site"} | ({} if is_private else {"except": [self.environment]})
+        if not is_private:
+            # Only a route of its own opens a path that an earlier file has guarded.
+            paths = tuple(sorted({*paths, *(path for choice in PATHS for path in choice if path != "/")}))
         return {"application": self.key("store"), "jobs": [
             self.db(),
             self.job("migrate", app, QUEUE=queue, **client) | {
