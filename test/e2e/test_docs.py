@@ -63,7 +63,7 @@ NOT_RUN = {
     r"sudo aurora-setup (upgrade|replace-server|remove-agent)|aurora_admin check --may-stop": "test_setup_machines",
     r"sudo aurora-setup (add-servers aurora4|rotate-credentials)": "test_one_master",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
-    r"sudo aurora-setup init --closed-environments --email": "test/server.py",
+    r"sudo aurora-setup init --email": "test/server.py",
     r"sudo aurora-setup init --closed-environments": "test_closed_environments",
     r".*(init --job-addresses|AuroraAdmin:getAddressState)": "test_job_addresses; this cluster has no real agents",
     r"make (run|run-ha|demo)": "test_run, test_demo",

@@ -51,7 +51,7 @@ class Server(ServerTest):
         self.type("sudo apt install -y ./aurora-*.deb")
         flags = f'LOCAL_FLAGS="--agent-resources=cpus:8;mem:{SERVER_MB};disk:20000;ports:[31000-32000]"'
         self.server.run(f"echo '{flags}' >>/etc/default/aurora-local")
-        self.type("sudo aurora-setup init --closed-environments --offsite restic.env")
+        self.type("sudo aurora-setup init --offsite restic.env")
 
         add_postgres(Docker(self.server), "localhost/postgres:plain")
         self.server.run("mkdir /srv/postgres")
