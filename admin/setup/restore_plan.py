@@ -6,7 +6,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from . import paths, restore_accounts, restore_copies, restore_settings
+from . import closed, paths, restore_accounts, restore_copies, restore_settings
 from .machine import Failure, Machine
 from .restore_copies import STATE, Copy, Repository, State, choose_state, is_directory, newest_data, states_like
 from .steps import say
@@ -177,6 +177,9 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool, has_network: bool) ->
         return
     if names := restore_settings.left_out(machine, plan.state, is_rehearsal):
         say(f"These settings are not restored: {', '.join(names)}.")
+    if closed.is_closed(machine) and plan.state.flags.get(closed.FLAG, "false") == "false":
+        say("The old environments were open, and these stay closed. Calls between them need `allow`, or `aurora-setup "
+            "init --closed-environments=off`.")
     if not is_rehearsal and (ports := restore_settings.old_variable(plan.state, paths.LOCAL_SETTINGS, "OPEN_PORTS")):
         say(f"The old server had opened the ports {ports} to all machines. Unless this one is a server already, it "
             "does too.")

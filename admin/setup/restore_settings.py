@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 
 from edge.text import decode
 
-from . import closed, credentials, paths, proxies, settings
+from . import credentials, paths, proxies, settings
 from .machine import Failure, Machine
 from .restore_copies import State
 from .steps import Step, file_step
@@ -117,8 +117,6 @@ def left_out(machine: Machine, state: State, is_rehearsal: bool) -> list[str]:
              if name not in restored or present.get(name, restored[name]) != restored[name]]
     if old_variable(state, paths.EDGE_SETTINGS, "EDGE_FLAGS"):
         names.append("EDGE_FLAGS")
-    if closed.is_closed(machine) and closed.FLAG not in restored:
-        names.append("--closed-environments=off")
 
     # Its files are in the copy, but not on the new machine.
     if "-offsite_include" in own_flags_text(state) and "offsite_include" not in present:
