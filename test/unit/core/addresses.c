@@ -314,6 +314,13 @@ static void catch_up(const char *host, const char *error)
 
 #define ON_A0 "\nwhere: {host: host-a0}"
 
+/* A job that is only stopped would keep its fixed ports. */
+static void drop_ports(const char *name)
+{
+    deploy(name, "ports: [other]" ON_A0);
+    small_run(m, MINUTE);
+}
+
 static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
 {
     (void)state;
@@ -327,8 +334,7 @@ static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
     small_run(m, MINUTE);
     assert_int_equal(small_available(m, "first"), 1);
 
-    assert_has(small_call_on(m, "stopJob", "first"), "OK");
-    small_run(m, MINUTE);
+    drop_ports("first");
     deploy("second", fixed);
     for (int leader = 0; leader < 2; leader++) {
         catch_up("host-a0", "");
@@ -353,7 +359,7 @@ static void another_environment_waits_for_an_absent_agent(void **state)
 {
     (void)state;
     static const char fixed[] = "ports: {sql: {host: 31005, container: 5432}}" ON_A0;
-    static const char staged[] = "{'job':{'role':'role','environment':'staging','name':'cache'}}";
+    static const char staged[] = "{'job':{'role':'role','environment':'staging','name':'next'}}";
     start_cluster(RANGE);
     deploy("staging/old", fixed);
     catch_up("host-a1", "");
@@ -361,15 +367,13 @@ static void another_environment_waits_for_an_absent_agent(void **state)
     rig_step(&m->rig, &(struct sched_event){ .type = EV_AGENT_LOST, .agent_lost = { STR("a1") } });
 
     /* Its own environment gets the port. */
-    assert_has(small_call(m, "stopJob", "{'job':{'role':'role','environment':'staging','name':'old'}}"), "OK");
-    small_run(m, MINUTE);
+    drop_ports("staging/old");
     catch_up("host-a0", "");
-    deploy("staging/cache", fixed);
+    deploy("staging/next", fixed);
     assert_has(small_call(m, "getJobStatus", staged), "OK");
     assert_null(m->rig.reply->result->job_status_result->pending_task_id.p);
 
-    assert_has(small_call(m, "stopJob", staged), "OK");
-    small_run(m, MINUTE);
+    drop_ports("staging/next");
     deploy("cache", fixed);
     for (int leader = 0; leader < 2; leader++) {
         catch_up("host-a0", "");
