@@ -152,14 +152,16 @@ def choice_problems(here: Machine, options: argparse.Namespace) -> Iterator[str]
 
 def open_configs(here: Machine, agents: Sequence[Machine]) -> dict[str, Any]:
     """The jobs with a container that is not behind the wall, but would be after a restart."""
+    tasks = [task for task in live_tasks(here) if task["task"].get("container", {}).get("docker")]
+    if not tasks:
+        return {}  # Docker need not run on a machine that has only commands
+
     lines = [line for machine in agents for line in machine.run(*bash(LIST_CONTAINERS)).splitlines()]
     directories = {name for line in lines if not line.startswith(MAC_PREFIX) for name in re.split("[ /]", line)}
     found = {}
-    for task in live_tasks(here):
-        docker = task["task"].get("container", {}).get("docker")
-        if not docker or task["taskId"] not in directories:
-            continue
-        if not OWN_NETWORK & {parameter["name"] for parameter in docker.get("parameters", [])}:
+    for task in tasks:
+        parameters = {parameter["name"] for parameter in task["task"]["container"]["docker"].get("parameters", [])}
+        if task["taskId"] in directories and not OWN_NETWORK & parameters:
             found[key_of(task["task"])] = task["task"]
     return found
 
