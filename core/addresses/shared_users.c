@@ -51,11 +51,9 @@ static struct search find_foreign_command(const struct sched *s, const struct ap
     return x;
 }
 
-/* A job that is a command already can still be deployed, so that an upgrade stops no pipeline. */
 static bool accepts_config(struct command *c, const struct api_task_config *task)
 {
-    if (!config_has_role_user(task) || !command_is_confined(c) || is_command(c->s, store_job(c->s->store, task->job)))
-        return true;
+    if (!config_has_role_user(task) || !command_is_confined(c)) return true;
 
     const struct job *other = find_foreign_command(c->s, task->job, c->user).found;
     if (!other) return true;

@@ -11,6 +11,7 @@ from secured import require_logins, write
 
 REJECTED = "needs the permission for the whole role"
 EXPOSED = "a token of another environment could read"
+IMAGE = {"image": "localhost/web"}
 
 
 def service(key, **fields):
@@ -45,10 +46,8 @@ class EnvironmentsTest(unittest.TestCase):
     def test_a_path_of_another_environment(self):
         prod, test = (self.token(name, f"--deploy www/{name}") for name in ("prod", "test"))
         login = {"host": "shop.test", "path": "/login"}
-        self.aurora("job run", service("www/prod/web", routes=["shop.test"]), prod)
+        self.aurora("job run", service("www/prod/web", routes=["shop.test"], docker=IMAGE), prod)
 
-        self.assertIn("would share its Unix user", self.aurora("job run", service("www/test/web"), test, fails=True))
-        self.aurora("job run", service("www/test/web"))
         alone = service("www/test/web", routes=[login])
         application = {"application": "www/test/shop", "jobs": [alone]}
         for command, file in (("job run --take-routes", alone), ("job create", alone), ("job plan", application),
@@ -60,7 +59,7 @@ class EnvironmentsTest(unittest.TestCase):
         self.assertEqual(self.notes(), [
             "environments: www/test/web takes the requests for https://shop.test/login from www/prod/web."])
 
-        self.aurora("job run --take-routes", service("www/prod/web", routes=["shop.test", login]), prod)
+        self.aurora("job run --take-routes", service("www/prod/web", routes=["shop.test", login], docker=IMAGE), prod)
         self.assertIn("served by www/prod/web", self.aurora("route list www/test/web"))
 
     def test_commands_that_share_a_unix_user(self):
@@ -68,19 +67,18 @@ class EnvironmentsTest(unittest.TestCase):
             found = json.loads(self.aurora("status --json"))["problems"]
             return [p["reason"] for p in found if p["kind"] == "user_shared"]
 
-        test, image = self.token("test", "--deploy www/test"), {"image": "localhost/web"}
+        test = self.token("test", "--deploy www/test")
         self.aurora("job run", service("www/test/web"), test)
         self.aurora("job run", service("www/prod/web"))
         self.assertIn("shares its Unix user with www/prod/web", wait_until(shared, pause=0.5)[0])
 
-        # The pair can still be deployed, but gets no further command.
-        self.aurora("job run", service("www/test/web", ram=33), test)
         application = {"application": "www/test/shop", "jobs": [service("www/test/worker")]}
-        self.assertIn("would share its Unix user", self.aurora("job run", application, test, fails=True))
-        self.aurora("job run", service("www/test/worker", docker=image), test)
+        for file in service("www/test/web", ram=33), application:
+            self.assertIn("would share its Unix user", self.aurora("job run", file, test, fails=True))
+        self.aurora("job run", service("www/test/worker", docker=IMAGE), test)
         self.aurora("job plan", service("www/test/mail"), self.token("both", "--deploy www/test --deploy www/prod"))
 
-        self.aurora("job run", service("www/prod/web", docker=image))
+        self.aurora("job run", service("www/prod/web", docker=IMAGE))
         wait_until(lambda: not shared(), pause=0.5)
 
     def test_the_tokens_of_machines_outlast_their_creator(self):
@@ -148,7 +146,7 @@ class EnvironmentsTest(unittest.TestCase):
         self.aurora("job run", service("www/prod/first"))
         host = self.c.tasks(jobName="first")[0]["assignedTask"]["slaveHost"]
         self.aurora("job killall www/prod/first")
-        self.aurora("job run", large("www/prod/web", docker={"image": "localhost/web"}))
+        self.aurora("job run", large("www/prod/web", docker=IMAGE))
         self.aurora("set_quota local www 9 9GB 9GB", program="aurora_admin")
 
         test = self.token("test", "--deploy www/test")

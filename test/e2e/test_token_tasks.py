@@ -28,10 +28,9 @@ class TasksTest(TokenCase):
 
         shows = {"service": False, "command": "echo $DB $(cat file)", "secrets": {"DB": "db"},
                  "files": {"file": {"template": True, "text": "%secret:db%"}}}
-        for name in "prod", "staging":  # a token could not create the second command of the role
-            self.aurora(f"job run www-data/{name}/a -", job={"service": False, "command": "true"})
         for name, token, value in (("prod", prod, "of-prod"), ("staging", staging, "of-the-role")):
             self.assertIn(f"{value} {value}", self.aurora(f"job run www-data/{name}/a -", token, job=shows).stdout)
+            self.aurora(f"job forget www-data/{name}/a")  # the other token may have no command beside it
 
     def test_data_and_commands(self):
         self.prepare("-mesos_role=aurora", "-enable_task_exec", simulate=False).start()

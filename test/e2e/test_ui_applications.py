@@ -41,7 +41,8 @@ class Case(unittest.TestCase):
 
     def prepare(self):
         self.c = self.enterContext(Cluster(start=False, agents=2, master_flags=["--allocation-interval=100ms"]))
-        require_logins(self.c, *self.flags, f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
+        require_logins(self.c, *self.flags, "-allowed_container_types=MESOS,DOCKER",
+                       f"-secrets_key_file={write(self.c.dir, 'key', 'A' * 43 + '=')}")
 
     def setUp(self):
         self.prepare()
@@ -284,7 +285,7 @@ class LoginTest(Case):
             self.assertEqual(self.buttons(), [], path)
 
         self.b.open(f"{PAGE}?new")
-        self.paste(FILE.replace("999", "998"))
+        self.paste(FILE.replace("    cpus:", "    docker: {image: localhost/shop}\n    cpus:"))  # prod has commands
         self.b.wait("lacks the grant --deploy www/prod.")
         self.assertFalse(self.is_enabled())
         self.b.type("input[name=value-env]", "test")
