@@ -202,7 +202,7 @@ groups:
         annotations:
           summary: "The scheduler {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
       - alert: AuroraClusterProblem
-        expr: max without (instance) (max_over_time(aurora_problems{kind=~"earlier_framework|data_disk_missing|data_awaited|scheduler_missing|zookeeper_missing|master_missing|settings_differ|edge_missing|backup_failing|backup_overdue|backup_corrupt|offsite_failing|offsite_overdue|offsite_rival|offsite_ended|offsite_shrunk|offsite_password|offsite_cleanup_failing|snapshot_failing|log_nearly_full|edge_behind|addresses_behind|addresses_missing|name_misleads|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_problems{kind=~"earlier_framework|data_disk_missing|data_awaited|scheduler_missing|zookeeper_missing|master_missing|settings_differ|edge_missing|backup_failing|backup_overdue|backup_corrupt|offsite_failing|offsite_overdue|offsite_rival|offsite_ended|offsite_shrunk|offsite_password|offsite_cleanup_failing|snapshot_failing|log_nearly_full|edge_behind|edge_full|addresses_behind|addresses_missing|name_misleads|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
