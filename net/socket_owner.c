@@ -24,17 +24,21 @@ struct response {
     };
 };
 
-static void copy_end(const struct sockaddr_storage *from, __be32 address[4], __be16 *port)
+union end {
+    struct sockaddr_in6 v6; /* first, so that an initializer clears all */
+    struct sockaddr_in v4;
+    struct sockaddr any;
+};
+
+static void copy_end(const union end *from, __be32 address[4], __be16 *port)
 {
-    if (from->ss_family == AF_INET) {
-        const struct sockaddr_in *v4 = (const struct sockaddr_in *)from;
-        address[0] = v4->sin_addr.s_addr;
-        *port = v4->sin_port;
+    if (from->any.sa_family == AF_INET) {
+        address[0] = from->v4.sin_addr.s_addr;
+        *port = from->v4.sin_port;
         return;
     }
-    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)from;
-    memcpy(address, &v6->sin6_addr, sizeof(v6->sin6_addr));
-    *port = v6->sin6_port;
+    memcpy(address, &from->v6.sin6_addr, sizeof(from->v6.sin6_addr));
+    *port = from->v6.sin6_port;
 }
 
 static int ask_kernel(const struct question *q, struct response *ret)
@@ -52,14 +56,14 @@ static int ask_kernel(const struct question *q, struct response *ret)
 
 int socket_peer_owner(int fd, uint32_t *ret_uid)
 {
-    struct sockaddr_storage own = { 0 }, peer = { 0 };
+    union end own = { 0 }, peer = { 0 };
     socklen_t own_size = sizeof(own), peer_size = sizeof(peer);
-    if (getsockname(fd, (struct sockaddr *)&own, &own_size) != 0) return ERR_CLOSED;
-    if (getpeername(fd, (struct sockaddr *)&peer, &peer_size) != 0) return ERR_CLOSED;
+    if (getsockname(fd, &own.any, &own_size) != 0) return ERR_CLOSED;
+    if (getpeername(fd, &peer.any, &peer_size) != 0) return ERR_CLOSED;
 
     struct question q = {
         .header = { .nlmsg_len = sizeof(q), .nlmsg_type = SOCK_DIAG_BY_FAMILY, .nlmsg_flags = NLM_F_REQUEST },
-        .request = { .sdiag_family = (uint8_t)own.ss_family,
+        .request = { .sdiag_family = (uint8_t)own.any.sa_family,
                      .sdiag_protocol = IPPROTO_TCP,
                      .id.idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE } },
     };

@@ -90,8 +90,8 @@ def problems(here: Machine, options: argparse.Namespace) -> Iterator[str]:
         if options.allow_host_ports:
             yield "--allow-host-ports has no effect without --closed-environments. Give both."
     elif not options.job_range:
-        yield ("closed environments need the addresses of jobs. Give --job-addresses, or let every task reach every job "
-               "with --closed-environments=off.")
+        yield ("closed environments need the addresses of jobs. Give --job-addresses, or let every task reach every "
+               "job with --closed-environments=off.")
     elif IPv4Network(options.job_range).prefixlen > 24:
         yield f"closed environments need --job-addresses of /24 or larger (got {options.job_range})."
     elif is_closed(here) and options.job_range != addresses.present_range(here):

@@ -48,8 +48,8 @@ def token_file(machine: Machine) -> str:
 
 
 def revoke_rotated_tokens(here: Machine, held: str) -> None:
-    """One server has no `rotate-credentials`. Its rotation ends with a new token for its edge, and all those from before
-    the CA end with it, whatever the machine was called then. held: the one that the edge still uses."""
+    """One server has no `rotate-credentials`. Its rotation ends with a new token for its edge, and all those from
+    before the CA end with it, whatever the machine was called then. held: the one that the edge still uses."""
     rotated_ms = float(here.run("stat", "-c", "%.3Y", CA)) * 1000
     for name, created_ms in sorted(tokens.of_edges(here).items()):
         if created_ms < rotated_ms and name != held:
@@ -66,7 +66,8 @@ def token_step(here: Machine, machine: Machine) -> Step:
         is_one_server = settings.read(here, SCHEDULER_SETTINGS).get("MESOS_LOCAL") == "true"
         if is_one_server:
             revoke_rotated_tokens(here, tokens.name_of(present))
-        tokens.renew(here, present, name, ["--edge"], lambda token: machine.write(path, token, 0o640, "root:aurora-edge"))
+        tokens.renew(here, present, name, ["--edge"],
+                     lambda token: machine.write(path, token, 0o640, "root:aurora-edge"))
         if is_one_server and credentials.names_replaced_ca(here, present) and tokens.name_of(present) != name:
             tokens.revoke(here, tokens.name_of(present))
 

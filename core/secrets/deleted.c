@@ -72,6 +72,7 @@ static struct kept_values find_values(const struct sched *s, const struct api_st
 static void make_room(struct sched *s, const struct api_stored_secret *secret)
 {
     const struct api_feature_record *oldest = store_next_record(s->store, KIND, NULL), *r = oldest;
+    assert(oldest);
     for (; r; r = store_next_record(s->store, KIND, r))
         if (!r->sealed ||
             (str_eq(r->sealed->role, secret->role) && str_eq(r->sealed->environment, secret->environment)))

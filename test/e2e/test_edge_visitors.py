@@ -62,7 +62,8 @@ class LimitsTest(test_edge.Case):
     PER_ADDRESS = 100
 
     def start_small(self):
-        edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"], options=[f"--trusted-proxies={PROXY}"])
+        edge = Edge(self.dir, [f"http://127.0.0.1:{self.scheduler.server_port}"],
+                    options=[f"--trusted-proxies={PROXY}"])
         edge.argv[:0] = ["/usr/bin/prlimit", f"--nofile={8 * self.PER_ADDRESS}"]
         self.enterContext(edge)
         self.publish(web=job([route("a.test"), route("rated.test", rateRequests=3, ratePeriodSecs=3600)], self.a))

@@ -137,7 +137,8 @@ class PasswordsTest(unittest.TestCase):
             edge = {"name": "e", "httpPort": 80, "httpsPort": 443}
             return self.c.rpc("getEdgeState", request={"edge": edge, "leaves": True}).get("result")
 
-        return {r["path"]: "protectedPort" in r for job in wait_until(table)["edgeState"]["jobs"] for r in job["routes"]}
+        jobs = wait_until(table)["edgeState"]["jobs"]
+        return {r["path"]: "protectedPort" in r for job in jobs for r in job["routes"]}
 
     def test_an_open_path_below_a_password_in_an_upgrade_and_back(self):
         def is_undecided():

@@ -310,9 +310,11 @@ class NotOrdered(Case):
         self.run_job({"host": SHOP, "certificate": {"secret": "tls"}})
         self.wait_served(SHOP)
 
-        reader = {"job": "www-data/test/reader", "service": False, "command": "cat key", "files": {"key": {"secret": "tls"}}}
-        self.aurora("job", "run", "--detach", "-", job=reader, status=None)
-        wait_until(lambda: f"is the certificate of {SHOP}" in self.aurora("job", "status", reader["job"]).stdout, pause=0.2)
+        reader = {"job": "www-data/test/reader", "service": False, "command": "cat key",
+                  "files": {"key": {"template": True, "text": "%secret:tls%"}}}
+        self.aurora("job", "run", "--detach", "--even-if-blocked", "-", job=reader)
+        reason = f"is the certificate of {SHOP}"
+        wait_until(lambda: reason in self.aurora("job", "status", reader["job"]).stdout, pause=0.2)
         self.assertEqual([t["status"] for t in self.c.tasks(jobName="reader")], ["PENDING"])
 
         # A secret of its environment has only the same name.

@@ -134,7 +134,8 @@ class GuardsTest(Case):
         self.set_secret("www/site", "ann:barley")
         self.aurora("job", "run", job=web_job(WEB, routes))
         edge.wait_for(HOST, 200)
-        self.assertEqual([401, 401, 400], [edge.get(HOST, path).status for path in ("/Admin/x", "/admin.json", "/admin%20")])
+        self.assertEqual([401, 401, 400],
+                         [edge.get(HOST, path).status for path in ("/Admin/x", "/admin.json", "/admin%20")])
         self.assertNotEqual(401, edge.get(HOST, "/administer").status)
         paths = "/admin", "/admin/x", "//admin", "/x/../admin", "/%61dmin", "/admin%2fx", "/admin;x", "/admin\\x"
         self.assertEqual([401] * 2 + [400] * 6, [edge.get(HOST, path).status for path in paths])
