@@ -425,17 +425,17 @@ class SurvivalTest(SecretsTest):
         # Only the leader has the new key, which is the mistake that the manual warns of.
         key = new_key()
         self.give_keys(leader, key, c.key)
-        self.assertIn("Encrypted 62 secrets", self.admin("secret", "reencrypt"))
+        self.assertIn("Encrypted 63 secrets", self.admin("secret", "reencrypt"))  # with the deleted one
         self.assertIn("Encrypted 0 secrets", self.admin("secret", "reencrypt"))
         for s in standbys:
-            wait_until(lambda s=s: s.var("secrets_unreadable") == 62, DEADLINE_S, what="the standby's metric")
+            wait_until(lambda s=s: s.var("secrets_unreadable") == 63, DEADLINE_S, what="the standby's metric")
         leader.kill9()
         c.leader()
         self.use("before", until="PENDING")
         self.wait_reason("before", f"-secrets_key_file lacks the key {self.listed()['before']['keyId']}")
-        self.assertIn("secrets-unreadable secrets=62", c.scheduler.log)
+        self.assertIn("secrets-unreadable secrets=63", c.scheduler.log)
         self.assertIn(b"cannot decrypt 2 secrets", self.aurora("secret", "list", self.ROLE).stderr)
-        self.assertIn("cannot decrypt 62 secrets", self.admin("secret", "reencrypt", status=1))
+        self.assertIn("cannot decrypt 63 secrets", self.admin("secret", "reencrypt", status=1))
         self.aurora("secret", "delete", "many/n0")
 
         self.give_keys(c.scheduler, key)
