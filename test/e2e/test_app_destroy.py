@@ -213,11 +213,15 @@ class DestroyTest(DirectoryCase):
         self.wait_tidy()
         self.assertEqual((os.listdir(self.scope / "up"), (self.files("db") / "rows").read_text()), (["seen"], "x"))
 
+        def active():
+            return [t for t in self.listed("transfers") if t["phase"] not in ("SUCCEEDED", "FAILED")]
+
         for target in ("--shared @up", "@db/0"):
             client = self.spawn(f"volume import --stop --yes {target} -")
             client.stdin.write(archive(("large", bytes(50000)))[:40000])
             client.stdin.flush()
-        self.wait(lambda: self.copies() and len(self.listed("volumes")) == 2, "both imports have begun")
+        self.wait(lambda: len(active()) == 2 and (self.copies() or len(self.listed("volumes")) == 2),
+                  "one import has begun, and the other waits for it")
         self.aurora("app destroy --yes --with-data @store")
         self.wait(lambda: not self.listed("volumes") and not self.scope.exists(), "the files are gone")
 
