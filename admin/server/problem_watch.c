@@ -356,7 +356,8 @@ static void on_timer(uv_timer_t *t)
     }
     standby_problems_expire(w->standbys);
     census_tick(app->census);
-    if (driver_connected(app->driver)) earlier_framework_tick(app->earlier_framework, sched_framework_id(app->sched));
+    if (steps_run(app) && driver_connected(app->driver))
+        earlier_framework_tick(app->earlier_framework, sched_framework_id(app->sched));
     if (store_volume_count(sched_store(app->sched))) survey_watch_volumes(app->survey);
     machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
     route_logins_look(app->sched, &app->settings->secret_keys, &w->next_routed_job, app_now_ms(NULL));
