@@ -113,12 +113,13 @@ static uint32_t fill_configs(void *arg, struct answer_tasks *tasks, struct arena
 struct job_details {
     struct api_job_configuration config;
     struct api_job_stats stats;
+    struct api_killed_tasks killed;
 };
 
-static void add_extras(const struct job *j, struct api_job_summary *summary)
+static void add_extras(const struct job *j, struct api_job_summary *summary, struct api_killed_tasks *killed)
 {
-    int32_t n_killed = count_in(j, ST(KILLED));
-    if (n_killed) THRIFT_SET(summary, killed_task_count, n_killed);
+    THRIFT_SET(killed, count, count_in(j, ST(KILLED)));
+    if (killed->count) summary->killed_tasks = killed;
     if (job_is_stopped(j) && j->record->stopped) summary->stopped_schedule = j->record->stopped->cron_schedule;
 }
 
@@ -137,7 +138,7 @@ static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct are
         if (row->job.cron && !answer->no_cron && row->job.next_run_ms)
             THRIFT_SET(summary, next_cron_run_ms, row->job.next_run_ms);
         if (job_is_stopped(&row->job)) THRIFT_SET(summary, reason_code, API_JOB_REASON_STOPPED);
-        if (answer->has_extras) add_extras(&row->job, summary);
+        if (answer->has_extras) add_extras(&row->job, summary, &details->killed);
         details++;
     }
     return r->n_summaries;

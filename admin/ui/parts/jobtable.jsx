@@ -49,8 +49,8 @@ export function describeJob(s, failing, updates, attention, problem) {
         placed: active,
         bad,
         running: Math.max(0, total - Math.max(bad, pending)), // a throttled instance is both
-        finished: finished - (s.killedTaskCount ?? 0),
-        killed: s.killedTaskCount ?? 0,
+        finished: finished - (s.killedTasks?.count ?? 0),
+        killed: s.killedTasks?.count ?? 0,
         state,
         failing: f,
         attention,

@@ -337,6 +337,11 @@ struct JobStats {
   4: i32 pendingTaskCount
 }
 
+/** A struct of its own, because /apibeta shows every number of Aurora's structs, even an unset one. */
+struct KilledTasks {
+  1: i32 count
+}
+
 struct JobSummary {
   1: JobConfiguration job
   2: JobStats stats
@@ -344,7 +349,7 @@ struct JobSummary {
   /** STOPPED for a job that stopJob has stopped; otherwise unset. Not in Aurora. */
   20: optional JobReason reasonCode
   /** Only in /api/v1: those of stats.finishedTaskCount that were killed. Unset if there are none. */
-  140: optional i32 killedTaskCount
+  140: optional KilledTasks killedTasks
   /** Only in /api/v1: the schedule to which a stopped cron job returns. */
   141: optional string stoppedSchedule
 }
