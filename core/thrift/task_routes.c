@@ -6,6 +6,7 @@
 #include "core/thrift/availability_options.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
+#include "core/thrift/value.h"
 
 #include <assert.h>
 
@@ -192,14 +193,18 @@ const char *routes_decode(struct str stored, struct route_list *ret, struct aren
 {
     static const char malformed[] = "it is not a JSON list of routes";
     *ret = (struct route_list){ 0 };
-    const char *at, *why;
-    const struct node *list = stored.n ? node_parse(stored, a, &at, &why) : NULL;
-    if (!list || list->kind != NODE_ARRAY || !list->first || node_count(list) > LIMIT_JOB_ROUTES) return malformed;
+    if (!stored.n || memchr(stored.p, 0, stored.n)) return malformed;
 
-    struct route_list routes = { ARENA_ARRAY(a, struct api_route, node_count(list)), 0 };
-    for (const struct node *n = list->first; n; n = n->next, routes.n++) {
+    /* Read the list in one pass, as the only field of a struct. */
+    struct api_edge_job holder = { 0 };
+    struct str json = arena_strf(a, "{\"routes\":%.*s}", STR_ARG(stored));
+    if (json_read(json.p, json.n, &api_edge_job_desc, &holder, a, JSON_STRICT, NULL)) return malformed;
+    if (tdesc_count_set(&api_edge_job_desc, &holder) != 1) return malformed;
+    if (!holder.n_routes || holder.n_routes > LIMIT_JOB_ROUTES) return malformed;
+
+    struct route_list routes = { holder.routes, 0 };
+    for (; routes.n < holder.n_routes; routes.n++) {
         struct api_route *route = &routes.v[routes.n];
-        if (json_read(n->source.p, n->source.n, &api_route_desc, route, a, JSON_STRICT, NULL)) return malformed;
         if (route->has_hold_ms || route->has_is_open) return malformed;
         route->has_certificate = true;
         const char *error = route_error(route, routes);
