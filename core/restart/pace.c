@@ -492,7 +492,8 @@ static bool give_way(const struct sched *s, const struct job *j, struct api_job_
 
     /* The update would count restarted instances as unavailable, and replaces most of them anyway. The restart waits
      * for one that only adds instances. */
-    if (gate_rival(s, GATE_RESTART, j, NULL) && j->active_update->update->instructions->n_initial_state) {
+    const struct api_job_update_details *rival = gate_rival(s, GATE_RESTART, j, NULL) ? j->active_update : NULL;
+    if (rival && rival->update->instructions->n_initial_state) {
         r->state = API_RESTART_STATE_ABORTED;
         r->cause = STR("because an update of the job has begun");
         return true;

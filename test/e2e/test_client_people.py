@@ -162,7 +162,7 @@ class OnACluster(unittest.TestCase):
     def test_a_plan_names_the_missing_secret_of_a_certificate(self):
         self.start()
         web = SERVICE | {"ports": ["http"], "routes": [{"host": "a.test", "certificate": {"secret": "tls"}}]}
-        self.assertIn("secret set --file PEM www/prod/tls", self.aurora("job plan @web", web))
+        self.assertIn("secret set --file PEM www/prod/tls", self.aurora("job plan @web", web, status=10))
         self.assertNotIn("secret set", self.aurora("job plan @web", web | {"routes": "a.test"}))
 
     @extended

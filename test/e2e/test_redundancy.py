@@ -70,7 +70,8 @@ class Redundancy(CheckTest):
         self.group(agents=1, master_flags=[f"--agent-hostname={HOSTS[1]}"]).start()
         job = {"command": "sleep 9999", "update": {"watch": "0s"}}
         self.aurora("job", "run", "www-data/prod/web", "-", stdin=json.dumps(job).encode())
-        self.assert_finding(self.check("--may-stop", HOSTS[1], status=1), "WARNING", "www-data/prod/web/0 can run nowhere else")
+        report = self.check("--may-stop", HOSTS[1], status=1)
+        self.assert_finding(report, "WARNING", "www-data/prod/web/0 can run nowhere else")
 
     def test_a_server_may_not_stop_with_the_only_instance_of_a_database(self) -> None:
         c = self.group(agents=1, flags=["-mesos_role=aurora"], master_flags=[f"--agent-hostname={HOSTS[1]}"])
