@@ -1,5 +1,5 @@
-/* Which edges there are, and the problems edge_behind, edge_full and edge_missing. Their names are stored, so that a new
- * leader misses them too. The record of the last one stays without its name, and says that the cluster has had an
+/* Which edges there are, and the problems edge_behind, edge_full and edge_missing. Their names are stored, so that a
+ * new leader misses them too. The record of the last one stays without its name, and says that the cluster has had an
  * edge. */
 #include "core/edges/edges_impl.h"
 

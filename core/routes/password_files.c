@@ -228,7 +228,7 @@ static enum api_openness choose_openness(struct reading *x, const struct file_jo
     return is_public(job, route) ? API_OPENNESS_OPEN : API_OPENNESS_OPENING;
 }
 
-/* Whether the file drops an open route, and guards its place. The route leads to the new tasks until the update ends. */
+/* Whether the file drops an open route, and guards its place. That route leads to new tasks until the update ends. */
 static bool closes_dropped_route(const struct reading *x, const struct file_job *job, const struct api_route *old)
 {
     if (route_find(job->routes, old->host, old->path)) return false;

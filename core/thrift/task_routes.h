@@ -7,7 +7,7 @@
 
 /* In TaskConfig.metadata: a JSON list of Route, in the order of the file. */
 #define OPTION_ROUTES "aurora.routes"
-/* The host, path, holdMs and isOpen of the routes that set `hold` or `password: none`, in the same form. They are stored
+/* The host, path, holdMs and isOpen of the routes with `hold` or `password: none`, in the same form. They are stored
  * apart, because earlier releases drop all routes of a job if one has a field that they do not know, and here only that
  * entry. */
 #define OPTION_ROUTE_DETAILS "aurora.route_holds"

@@ -154,13 +154,13 @@ class CopiesTest(TransferCase):
     def test_a_live_export_of_sqlite_is_consistent(self):
         self.prepare().start()
         self.aurora("job run @db", service(size=200))
-        home, copy, modes = self.files("db") / "home", Path(self.c.dir, "copy"), ("delete", "wal")
-        home.mkdir(0o700)
-        os.chown(home, 4321, 4321)
+        site, copy, modes = self.files("db") / "site", Path(self.c.dir, "copy"), ("delete", "wal")
+        site.mkdir(0o700)
+        os.chown(site, 4321, 4321)
         upload = b"SQLite format 3\0" + os.urandom(5000)
-        (home / "upload").write_bytes(upload)
-        os.utime(home / "upload", (0, 0))
-        writers = [self.enterContext(subprocess.Popen([sys.executable, "-c", SQLITE_WRITER, home, mode],
+        (site / "upload").write_bytes(upload)
+        os.utime(site / "upload", (0, 0))
+        writers = [self.enterContext(subprocess.Popen([sys.executable, "-c", SQLITE_WRITER, site, mode],
                                                       stdout=subprocess.PIPE)) for mode in modes]
         for writer in writers:
             self.addCleanup(writer.kill)
@@ -170,17 +170,17 @@ class CopiesTest(TransferCase):
             self.aurora("volume export --live @db/0 db.tar")
             subprocess.run("rm -rf copy; mkdir copy; tar -xf db.tar -C copy", shell=True, cwd=self.c.dir, check=True)
             for mode in modes:
-                with contextlib.closing(sqlite3.connect(copy / "home" / mode)) as db:
+                with contextlib.closing(sqlite3.connect(copy / "site" / mode)) as db:
                     self.assertEqual(db.execute("pragma integrity_check").fetchall(), [("ok",)])
                     self.assertEqual(db.execute("select count(*), sum(balance) from accounts").fetchone(), (3000, 0))
             with tarfile.open(Path(self.c.dir, "db.tar")) as tar:
                 self.assertEqual({entry.name: entry.uid for entry in tar if entry.isfile()},
-                                 {"./home/delete": 4321, "./home/wal": 4321, "./home/upload": 0})
-            self.assertEqual((copy / "home/upload").read_bytes(), upload)
+                                 {"./site/delete": 4321, "./site/wal": 4321, "./site/upload": 0})
+            self.assertEqual((copy / "site/upload").read_bytes(), upload)
         self.assertEqual([writer.poll() for writer in writers], [None, None])
 
-        (home / "upload-wal").touch()
-        self.assertIn("cannot copy the SQLite database ./home/upload",
+        (site / "upload-wal").touch()
+        self.assertIn("cannot copy the SQLite database ./site/upload",
                       self.aurora("volume export --live @db/0 db.tar", status=4))
 
     @extended
