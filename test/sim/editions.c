@@ -181,7 +181,13 @@ static void send_file(struct world *w, int edition)
     for (uint32_t i = 0; i < request.n_jobs; i++)
         request.jobs[i] = (struct api_deploy_request){ .description = specs[i].job, .settings = specs[i].settings };
     struct str shown = arena_strf(a, "edition %d with flaw %d", edition, w->flaws[edition]);
-    assert_true(model_call_with(w->m, "startRelease", &(struct api_start_release_args){ &request }, shown.p));
+
+    /* As the client does, try again while a new leader is not ready. */
+    struct api_start_release_args args = { &request };
+    for (int i = 0; !model_call_with(w->m, "startRelease", &args, shown.p); i++) {
+        assert_true(i < 10 && w->m->rig.reply->response_code == API_RESPONSE_CODE_ERROR_TRANSIENT);
+        model_run(w->m, SECOND);
+    }
 }
 
 /* Returns whether the newest release has succeeded. */
