@@ -54,7 +54,7 @@ static bool is_leaver(const struct plan *p, const struct api_release_job *j)
 
 static enum wave wave_of(const struct plan *p, const struct api_release_job *j)
 {
-    if (p->x->is_postponed && p->x->is_postponed[j - p->r->jobs]) return WAVE_POSTPONED;
+    if (j->is_postponed) return WAVE_POSTPONED;
     if (!is_leaver(p, j) && !execution_goes_back(p->x)) return WAVE_DEPLOYED;
 
     const struct api_task_config *task = job_config(p->s, j->key);
@@ -79,18 +79,16 @@ static bool advance(const struct plan *p, struct api_release_job *j)
 
 bool order_postpone(struct sched *s, struct execution *x, struct api_release_job *j)
 {
-    if (!execution_goes_back(x) || j->is_resuming) return false;
-    if (!x->is_postponed) x->is_postponed = ARENA_ARRAY(&x->op.arena, bool, x->release->n_jobs);
-    if (x->is_postponed[j - x->release->jobs]) return false;
+    if (!execution_goes_back(x) || j->is_resuming || j->is_postponed) return false;
 
-    x->is_postponed[j - x->release->jobs] = true;
+    THRIFT_SET(j, is_postponed, true);
+    x->is_changed = true;
     if (!release_job_is_changing(j)) return true;
 
     /* Its next turn begins it again. */
     j->state = execution_is_turned_back(x) ? API_RELEASE_JOB_STATE_IN_PROGRESS : API_RELEASE_JOB_STATE_WAITING;
     j->update_id = (struct str){ 0 };
     j->newest_version = record_load(s, j->key, &s->step.scratch)->newest_release;
-    x->is_changed = true;
     return true;
 }
 

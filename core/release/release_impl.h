@@ -160,7 +160,6 @@ struct execution {
     bool services_are_judged;        /* the last round has left none undecided */
     struct service_times *times;     /* for each job; may be NULL */
     struct api_release_failure down; /* for a service that was down before, and still is; job NULL: there is none */
-    bool *is_postponed;              /* for each job: order_postpone(). NULL: none is */
     struct image_check images;
     struct secret_check secrets;
     uint64_t wait;         /* a hash of what it waits for */

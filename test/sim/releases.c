@@ -959,7 +959,7 @@ static void an_application_is_released_as_one(void **state)
 
     /* A restart, a drain or a failover meets a release. */
     static const uint64_t once_failed[] = { 920620,   950287,   127000123, 14000063, 14000066,
-                                            14000129, 14001684, 15000190,  15001000 };
+                                            14000129, 14001684, 15000190,  15001000, 16001183 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 

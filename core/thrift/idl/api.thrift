@@ -1918,6 +1918,8 @@ struct ReleaseJob {
   /** Before the release changed any job, no instance of the service worked; or at least one was failing. */
   40: optional bool wasDown
   41: optional bool wasFailing
+  /** It could not go back in its turn, and gets one more attempt after the other jobs. */
+  42: optional bool isPostponed
 }
 
 struct ReleaseFailure {
