@@ -176,6 +176,7 @@ const struct method method_table[] = {
     REMOVES(DELETE_RECOVERY_TASKS, .query = "query"),
     WRITES(RELOCATE_RECOVERY),
     READS(GET_RESTORE, .needs_leader = true, .run = cmd_get_restore),
+    WRITES(MARK_DATA_LOST, .optional = "volumeId shared", .excludes_java = true, .run = cmd_mark_data_lost),
     WRITES(COMMIT_RECOVERY),
     WRITES(UNLOAD_RECOVERY),
     WRITES(START_MAINTENANCE, .urgent = true, .run = cmd_start_maintenance),

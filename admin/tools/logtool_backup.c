@@ -8,6 +8,7 @@
 #include "core/json/write.h"
 #include "core/launch/plan.h"
 #include "core/store/feature_records.h"
+#include "core/store/volume_records.h"
 #include "core/store/secret_records.h"
 #include "core/store/task_status.h"
 #include "core/thrift/job_key.h"
@@ -161,12 +162,34 @@ static void add_unloadable(struct buf *out, const struct store *state)
     arena_release(&a);
 }
 
+/* The agents, each with the instances that have their volumes there. */
+static void add_agents(struct buf *out, const struct store *state)
+{
+    struct arena a = { 0 };
+    json_begin_array_field(out, "agents");
+    for (const struct api_host_attributes *h = store_next_host(state, (struct str){ 0 }); h;
+         h = store_next_host(state, h->host)) {
+        json_begin_object_element(out);
+        json_add_string_field(out, "host", h->host);
+        json_add_string_field(out, "id", h->slave_id.p ? h->slave_id : STR(""));
+        json_begin_array_field(out, "data");
+        for (const struct api_persistent_volume *v = store_first_volume(state, VOLUMES_OF_HOST, h->host); v;
+             v = store_next_volume(state, VOLUMES_OF_HOST, v))
+            if (v == store_instance_volume(state, v->job, v->instance))
+                json_add_string_element(out, arena_strf(&a, "%s/%d", job_key_text(v->job, &a).p, v->instance));
+        json_end_array(out);
+        json_end_object(out);
+    }
+    json_end_array(out);
+    arena_release(&a);
+}
+
 /* What a restore onto new machines would wait for. It changes the state. */
 static void add_data(struct buf *out, struct store *state)
 {
     struct arena a = { 0 };
     uint32_t n;
-    relocation_await_data(state);
+    relocation_await_data(state, &(struct api_restore){ 0 });
     const struct str *names = restore_awaited(state, UINT32_MAX, &n, &a);
     json_begin_array_field(out, "data");
     for (uint32_t i = 0; i < n; i++) json_add_string_element(out, names[i]);
@@ -193,6 +216,7 @@ enum logtool_status logtool_verify_backup(struct logtool *t)
     add_jobs(&t->line, state);
     add_changes(&t->line, state);
     add_unloadable(&t->line, state);
+    add_agents(&t->line, state);
     add_data(&t->line, state);
     json_end_object(&t->line);
     logtool_print(t);

@@ -128,14 +128,22 @@ static bool is_of_earlier_agent(const struct store *store, const struct api_pers
            !str_eq(host->slave_id, v->agent_id);
 }
 
-static bool is_remapped(struct command *c, const struct api_persistent_volume *v)
+/* Adds what an earlier release would not mount. */
+static void describe_mounts(struct command *c, const struct api_persistent_volume *v,
+                            struct api_persistent_volume *shown)
 {
     const struct task *user = volume_user(c->s->store, v);
-    const struct api_task_config *last = user || !v->n_layout ? NULL : volumes_last_config(c->s->store, v->job);
-    if (!user && !last) return false;
+    const struct api_task_config *last = user ? NULL : volumes_last_config(c->s->store, v->job);
+    const struct launch_plan *plan = last ? launch_plan_make(last, c->a) : NULL;
+    if (user) plan = config_plan(user->config);
 
-    const struct launch_plan *plan = user ? config_plan(user->config) : launch_plan_make(last, c->a);
-    return !layout_includes(layout_of_plan(plan, c->a), volume_layout_for(v, plan, c->a));
+    /* Only Docker has VOLUMEs, and only a report of the agent shows them. */
+    if (shown->has_used_bytes || !plan || plan->kind != LAUNCH_DOCKER)
+        THRIFT_SET(shown, keeps_image_files, volume_keeps_image_files(c->s, v));
+
+    if (!plan || (!user && !v->n_layout)) return;
+    if (!layout_includes(layout_of_plan(plan, c->a), volume_layout_for(v, plan, c->a)))
+        THRIFT_SET(shown, remapped, true);
 }
 
 void cmd_list_volumes(struct command *c)
@@ -170,7 +178,7 @@ void cmd_list_volumes(struct command *c)
         bool has_new_agent = !user && is_of_earlier_agent(store, v);
         shown->used_bytes = has_new_agent ? -1 : volume_used_bytes(c->s, v);
         shown->has_used_bytes = shown->used_bytes >= 0;
-        if (is_remapped(c, v)) THRIFT_SET(shown, remapped, true);
+        describe_mounts(c, v, shown);
         if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
         if (has_new_agent || volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
@@ -203,24 +211,25 @@ static void warn_of_deletion(struct command *c, const struct api_persistent_volu
                           v->instance));
 }
 
-void cmd_delete_volume(struct command *c)
+/* The volume that a call gives up. Returns NULL, with the response, if that cannot be done now or has been done. */
+static const struct api_persistent_volume *find_unused_volume(struct command *c, const struct api_job_key *job,
+                                                              struct str id)
 {
-    const struct api_delete_volume_args *args = c->args;
-    if (!job_key_valid(args->job) || !args->volume_id.n) {
+    if (!job_key_valid(job) || !id.n) {
         REJECT(c, "job (role/environment/name) and volumeId are required.");
-        return;
+        return NULL;
     }
-    if (!command_ready(c)) return;
+    if (!command_ready(c)) return NULL;
 
     /* Permissions are checked for the job, so the id alone must not select a volume. */
-    const struct api_persistent_volume *v = store_volume(c->s->store, args->volume_id);
-    if (!v || !job_key_eq(v->job, args->job)) {
-        REJECT(c, "Job %s has no volume with this id.", job_key_text(args->job, c->a).p);
-        return;
+    const struct api_persistent_volume *v = store_volume(c->s->store, id);
+    if (!v || !job_key_eq(v->job, job)) {
+        REJECT(c, "Job %s has no volume with this id.", job_key_text(job, c->a).p);
+        return NULL;
     }
     if (!volume_is_kept(v)) {
         command_note(c, "The volume has been deleted already.");
-        return;
+        return NULL;
     }
 
     /* A backup, as the one that follows a restore, needs only the volume that it reads. */
@@ -228,14 +237,23 @@ void cmd_delete_volume(struct command *c)
     bool is_backup = t && t->api.offsite && t->api.kind == API_TRANSFER_KIND_EXPORT;
     if (t && (!is_backup || str_eq(t->api.source_id, v->id))) {
         REJECT(c, "A transfer of the instance's volume is in progress. Wait, or run 'aurora volume abort'.");
-        return;
+        return NULL;
     }
     const struct task *user = volume_user(c->s->store, v);
     if (user && !task_awaits_agent(c->s, user)) {
         REJECT(c, "The volume is in use: instance %d is %s on %.*s. Stop the job, or kill the instance, first.",
                v->instance, status_name(user->status), STR_ARG(user->slave_host));
-        return;
+        return NULL;
     }
+    return v;
+}
+
+void cmd_delete_volume(struct command *c)
+{
+    const struct api_delete_volume_args *args = c->args;
+    const struct api_persistent_volume *v = find_unused_volume(c, args->job, args->volume_id);
+    if (!v) return;
+
     warn_of_deletion(c, v);
     if (command_is_dry(c, "delete the volume of instance %d on %.*s, with its data.", v->instance, STR_ARG(v->host)))
         return;
@@ -247,11 +265,42 @@ void cmd_delete_volume(struct command *c)
                                    "the data stays on %.*s, because the volume's id is unknown; delete it again when "
                                    "the agent has offered it",
                                    STR_ARG(v->host)));
+    const struct task *user = volume_user(c->s->store, v);
     if (user) task_give_up(c->s, user, STR("Its volume was deleted."));
 
     /* The instance's next volume has seen no migration. */
     if (store_instance_volume(c->s->store, v->job, v->instance) == v) (void)runs_undo_since(c->s, v->job, 0);
     placement_delete_volume(c->s, v);
+}
+
+/* ---------------- markDataLost ---------------- */
+
+static void lose_directory(struct command *c, const struct api_job_key *key)
+{
+    const struct api_shared_directory *d = directory_find(c->s->store, key);
+    if (!d)
+        REJECT(c, "There is no such directory. See 'aurora volume list --shared'.");
+    else if (transfer_of_instance(c->s, key, SHARED_DIRECTORY))
+        REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
+    else if (directory_has_files(d) && !command_is_dry(c, "let the directory's jobs wait for a restore."))
+        directory_mark_lost(c->s, key);
+}
+
+void cmd_mark_data_lost(struct command *c)
+{
+    const struct api_mark_data_lost_args *args = c->args;
+    if (args->shared && job_key_valid(args->job)) {
+        if (command_ready(c)) lose_directory(c, args->job);
+        return;
+    }
+
+    const struct api_persistent_volume *v = find_unused_volume(c, args->job, args->volume_id);
+    if (!v || command_is_dry(c, "take the volume of instance %d on %.*s as lost.", v->instance, STR_ARG(v->host)))
+        return;
+
+    const struct task *user = volume_user(c->s->store, v);
+    volume_mark_lost(c->s, v);
+    if (user) task_give_up(c->s, user, STR("Its volume is lost."));
 }
 
 /* ---------------- drains ---------------- */

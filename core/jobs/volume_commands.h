@@ -6,6 +6,7 @@
 
 void cmd_list_volumes(struct command *c);
 void cmd_delete_volume(struct command *c);
+void cmd_mark_data_lost(struct command *c);
 
 /* For a task that is otherwise valid. Returns false with the reason in the response. */
 bool data_accept(struct command *c, const struct api_task_config *task);

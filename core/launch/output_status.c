@@ -58,17 +58,19 @@ struct output_status output_status_parse(struct str line, int64_t now_secs)
 
 void volume_line_write(struct buf *out, struct volume_line volume)
 {
-    /* It has a line of its own, which release 0.10.0 skips. */
+    /* These have lines of their own, which release 0.10.0 skips. */
+    if (volume.keeps_image_files) buf_addf(out, "%.*s image-files\n", STR_ARG(volume.id));
     if (volume.empty.n) buf_addf(out, "%.*s empty %.*s\n", STR_ARG(volume.id), STR_ARG(volume.empty));
     buf_addf(out, "%.*s %19lld bytes\n", STR_ARG(volume.id), (long long)volume.used_bytes);
 }
 
 bool volume_line_next(struct str *lines, struct volume_line *ret)
 {
-    struct str empty_id = { 0 }, empty = { 0 };
+    struct str empty_id = { 0 }, empty = { 0 }, image_files_id = { 0 };
     while (lines->n) {
         struct str line = str_cut(lines, '\n');
         ret->id = str_cut(&line, ' ');
+        if (str_eq(line, STR("image-files"))) image_files_id = ret->id;
         if (str_has_prefix(line, "empty ")) {
             (void)str_cut(&line, ' ');
             empty_id = ret->id;
@@ -76,6 +78,7 @@ bool volume_line_next(struct str *lines, struct volume_line *ret)
             continue;
         }
         ret->empty = empty_id.p && str_eq(empty_id, ret->id) ? empty : STR("");
+        ret->keeps_image_files = image_files_id.p && str_eq(image_files_id, ret->id);
 
         /* The unit shows that the number is complete. */
         if (line.n && next_number(&line, INT64_MAX, &ret->used_bytes) && str_eq(line, STR("bytes"))) return true;

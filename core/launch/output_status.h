@@ -46,6 +46,7 @@ struct volume_line {
     int64_t used_bytes;
     /* Its directories without a file, as in "/ /a /b ". The image's VOLUMEs that no mount covers do not count. */
     struct str empty;
+    bool keeps_image_files; /* IMAGE_FILES_DIRECTORY has a list */
 };
 void volume_line_write(struct buf *out, struct volume_line volume);
 /* Takes the next one from the lines after the first, and skips what it cannot read. Returns false at the end. */

@@ -12,6 +12,8 @@
 #define DATA_DIRECTORY "data"
 /* In a volume: the VOLUMEs of the image that no mount covers (admin/packaging/mesos/image_volumes.sh). */
 #define IMAGE_VOLUMES_DIRECTORY ".aurora-rescued"
+/* In that: a list for each VOLUME in which an image has files. */
+#define IMAGE_FILES_DIRECTORY IMAGE_VOLUMES_DIRECTORY "/.image-files"
 
 /* In place of an instance's number: the job key is that of a shared directory (core/volumes/directories.h). */
 enum { SHARED_DIRECTORY = -1 };

@@ -218,16 +218,21 @@ void directory_note_absent(struct sched *s, const struct api_job_key *key)
     save(s, d);
 }
 
+const struct api_shared_directory *directory_mark_lost(struct sched *s, const struct api_job_key *key)
+{
+    struct api_shared_directory *d = edit(s, key);
+    d->lost = true;
+    save(s, d);
+    return d;
+}
+
 bool directories_mark_lost(struct sched *s)
 {
     int n_marked = 0;
     for (const struct api_shared_directory *d = NULL; (d = directory_next(s->store, d));) {
         if (!directory_has_files(d)) continue;
         if (n_marked++ == MARKED_PER_STEP) return false;
-        struct api_shared_directory *lost = edit(s, d->key);
-        lost->lost = true;
-        save(s, lost);
-        d = lost;
+        d = directory_mark_lost(s, d->key);
     }
     return true;
 }

@@ -49,6 +49,8 @@ const struct api_shared_directory *directory_forget_path(struct sched *s, const 
 /* After either of these the directory is not lost. */
 void directory_note_present(struct sched *s, const struct api_job_key *key);
 void directory_note_absent(struct sched *s, const struct api_job_key *key);
+/* Returns a copy of the new record. */
+const struct api_shared_directory *directory_mark_lost(struct sched *s, const struct api_job_key *key);
 /* Marks a batch of those that have files as lost. Returns whether none is left. */
 bool directories_mark_lost(struct sched *s);
 /* Adds or changes a copy. DELETED removes it. */

@@ -5,7 +5,9 @@
 #include "core/thrift/job_key.h"
 #include "core/volumes/directories.h"
 
-static const struct api_restore *stored_restore(const struct store *s)
+#define NO_MACHINE "-"
+
+const struct api_restore *restore_find(const struct store *s)
 {
     const struct api_feature_record *r = store_record(s, API_RECORD_KIND_RESTORE, STR(RESTORE_KEY));
     return r ? r->restore : NULL;
@@ -13,8 +15,27 @@ static const struct api_restore *stored_restore(const struct store *s)
 
 bool restore_is_rehearsal(const struct store *s)
 {
-    const struct api_restore *restore = stored_restore(s);
+    const struct api_restore *restore = restore_find(s);
     return restore && restore->rehearsal;
+}
+
+bool restore_has_survivor(const struct api_restore *restore, struct str host)
+{
+    for (uint32_t i = 0; i < restore->n_survivors; i++)
+        if (str_eq(restore->survivors[i], host)) return true;
+    return false;
+}
+
+struct api_persistent_volume volume_as_lost(const struct api_persistent_volume *v)
+{
+    struct api_persistent_volume lost = *v;
+    lost.host = lost.agent_id = STR(NO_MACHINE);
+    lost.mesos_role = (struct str){ 0 };
+    lost.inferred = lost.has_inferred = lost.undecided = lost.has_undecided = false;
+    lost.incomplete = lost.has_incomplete = false;
+    THRIFT_SET(&lost, state, API_VOLUME_STATE_READY);
+    THRIFT_SET(&lost, lost, true);
+    return lost;
 }
 
 static struct str volume_name(const struct api_persistent_volume *v, struct arena *a)
@@ -31,7 +52,7 @@ static bool find_live_job(const struct job *j, void *found)
     return !is_live;
 }
 
-struct str restore_obstacle(const struct store *s, struct arena *a)
+struct str restore_obstacle(const struct store *s, const struct api_restore *restore, struct arena *a)
 {
     const struct job *live = NULL;
     store_each_job(s, (struct str){ 0 }, find_live_job, (void *)&live);
@@ -39,7 +60,7 @@ struct str restore_obstacle(const struct store *s, struct arena *a)
 
     for (const struct api_persistent_volume *v = store_first_volume(s, VOLUMES_OF_CLUSTER, STR("")); v;
          v = store_next_volume(s, VOLUMES_OF_CLUSTER, v))
-        if (volume_is_kept(v))
+        if (volume_is_kept(v) && !restore_has_survivor(restore, v->host))
             return arena_strf(a, "This cluster has volumes, such as that of %s.", volume_name(v, a).p);
     return (struct str){ 0 };
 }
@@ -72,10 +93,12 @@ void cmd_get_restore(struct command *c)
     const struct store *s = c->s->store;
     struct api_restore_result *result = ARENA_NEW(c->a, struct api_restore_result);
     command_result(c)->restore_result = result;
-    result->obstacle = restore_obstacle(s, c->a);
-    if (!stored_restore(s)) return;
+    const struct api_get_restore_args *args = c->args;
+    struct api_restore planned = { .survivors = args->survivors, .n_survivors = args->n_survivors };
+    result->obstacle = restore_obstacle(s, &planned, c->a);
+    if (!restore_find(s)) return;
 
-    struct api_restore *restore = thrift_clone(&api_restore_desc, stored_restore(s), c->a);
+    struct api_restore *restore = thrift_clone(&api_restore_desc, restore_find(s), c->a);
     THRIFT_SET(restore, awaited, restore_awaited(s, UINT32_MAX, &restore->n_awaited, c->a));
     result->restore = restore;
 }

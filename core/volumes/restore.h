@@ -8,9 +8,15 @@
 /* Of the record of the last restore. admin/server/backup/lineage.h has the other records of the kind RESTORE. */
 #define RESTORE_KEY "restore"
 
+/* NULL: the cluster has not begun with one. */
+const struct api_restore *restore_find(const struct store *s);
 bool restore_is_rehearsal(const struct store *s);
-/* Why such a restore must not replace this state; unset: it may. */
-struct str restore_obstacle(const struct store *s, struct arena *a);
+bool restore_has_survivor(const struct api_restore *restore, struct str host);
+/* Why that restore must not replace this state; unset: it may. */
+struct str restore_obstacle(const struct store *s, const struct api_restore *restore, struct arena *a);
+
+/* The record that awaits the volume's data. It keeps the id, so it ends if an agent offers the volume after all. */
+struct api_persistent_volume volume_as_lost(const struct api_persistent_volume *v);
 
 /* At most `max` names, as in Restore.awaited. */
 struct str *restore_awaited(const struct store *s, uint32_t max, uint32_t *ret_n, struct arena *a);

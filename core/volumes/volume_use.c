@@ -14,6 +14,7 @@ struct measured_volume {
     struct map_link by_id; /* first member */
     int64_t reported_ms;   /* on the monotonic clock */
     struct stat *used_bytes, *size_mb;
+    bool keeps_image_files;
     char empty[OUTPUT_EMPTY_BYTES + 1]; /* volume_line.empty */
     char name[];                        /* ID/ROLE/ENVIRONMENT/NAME/INSTANCE */
 };
@@ -43,6 +44,12 @@ bool volume_lacks_files(const struct sched *s, const struct api_persistent_volum
         if (str_eq(empty, STR("/")) || str_eq(empty, directory)) return true;
     }
     return false;
+}
+
+bool volume_keeps_image_files(const struct sched *s, const struct api_persistent_volume *v)
+{
+    const struct measured_volume *m = find_measured(s, v->id);
+    return m && m->keeps_image_files;
 }
 
 static struct measured_volume *new_measured(struct sched *s, const struct api_persistent_volume *v)
@@ -93,6 +100,7 @@ static void note_use(struct sched *s, const struct api_persistent_volume *v, str
     m->reported_ms = s->mono_ms;
     (void)snprintf(m->empty, sizeof(m->empty), "%.*s", line.empty.n < sizeof(m->empty) ? (int)line.empty.n : 0,
                    line.empty.p);
+    m->keeps_image_files = line.keeps_image_files;
     stat_set(m->used_bytes, line.used_bytes);
 
     /* The job's problem may begin, change or end. */

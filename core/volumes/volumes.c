@@ -6,6 +6,7 @@
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/layout.h"
+#include "core/volumes/restore.h"
 #include "core/volumes/volumes_impl.h"
 
 #include <assert.h>
@@ -190,6 +191,18 @@ void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v)
 {
     set_state(s, v, v->inferred || v->lost ? API_VOLUME_STATE_DELETED : API_VOLUME_STATE_DELETING);
     sweep_later(s);
+}
+
+/* A spare is only forgotten, so that it is adopted if its agent returns after all. */
+void volume_mark_lost(struct sched *s, const struct api_persistent_volume *v)
+{
+    assert(volume_is_kept(v));
+    if (store_instance_volume(s->store, v->job, v->instance) != v) {
+        volume_forget(s, v);
+        return;
+    }
+    forget_idle(s, v->id);
+    job_changed(s, volume_save(s, volume_as_lost(v))->job);
 }
 
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v)

@@ -42,6 +42,8 @@ const struct api_persistent_volume *volume_begin(struct sched *s, const struct c
 /* A task with this config is launched on the volume, which takes over its quota class. */
 void volume_on_launch(struct sched *s, const struct api_persistent_volume *v, const struct config *config);
 void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v);
+/* Its disk is gone. If it is the instance's volume, its data is awaited (restore.h). */
+void volume_mark_lost(struct sched *s, const struct api_persistent_volume *v);
 
 /* Brings the records in line with the offer. */
 void volumes_on_offer(struct sched *s, const struct offer *o);

@@ -44,6 +44,15 @@ static void list_empty(const char *volume, struct buf *out)
     if (list) closedir(list);
 }
 
+static bool keeps_image_files(const char *volume)
+{
+    DIR *top = opendir(volume);
+    if (!top) return false;
+    DIR *lists = path_list_beneath(dirfd(top), IMAGE_FILES_DIRECTORY);
+    closedir(top);
+    return lists && !lacks_files(lists, "", &(int){ MAX_EMPTY_DIRECTORIES });
+}
+
 static void measure_volumes(void *meter)
 {
     struct volume_meter *m = meter;
@@ -59,7 +68,8 @@ static void measure_volumes(void *meter)
 
         struct buf empty = { 0 };
         if (found.gl_pathc <= MAX_VOLUMES_WITH_NAMES) list_empty(found.gl_pathv[i], &empty);
-        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), str_c(buf_cstr(&empty)) });
+        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use), str_c(buf_cstr(&empty)),
+                                                                keeps_image_files(found.gl_pathv[i]) });
         buf_release(&empty);
         n++;
     }

@@ -190,6 +190,14 @@ class AgentTest(TransferCase):
         expected = "lib/code:second lib/upload:own new:second settings:edited lib new settings 1234 1234"
         self.assertEqual(found, [expected.split()] * 2)
 
+        def rollback_report():
+            return self.aurora("check --rollback-to=0.10.0", program="aurora_admin", status=None)
+
+        wait_until(lambda: "db/0 would start without what it has written" in rollback_report(), DEADLINE_S, pause=1)
+        self.c.scheduler.kill9()
+        self.c.scheduler.start()
+        self.assertNotIn("OK: ", rollback_report())
+
     def test_below_one_of_several_mounts_and_below_storage(self):
         self.start()
         self.run_job(data={"size": 50, "mounts": {"all": "/srv"}})

@@ -152,7 +152,7 @@ class MeteredCluster(Cluster):
             wait_until(lambda: b".test" in self.send("listRoutes", {"job": job_key}), 60, 0.01, "the route")
         if method == "forgetJob":
             self.rpc("stopJob", job=job_key)
-        if method in ("deleteVolume", "exportVolume", "moveVolume", "useVolume"):
+        if method in ("deleteVolume", "markDataLost", "exportVolume", "moveVolume", "useVolume"):
             known["volume_id"] = self.prepare_volume(job_key)
         if method in ("deleteSecret", "listSecrets"):
             self.rpc("setSecret", **Requests(job_key).arguments("setSecret"))

@@ -447,6 +447,30 @@ static void an_instance_waits_until_its_lost_volume_is_deleted(void **state)
     assert_int_equal(list_volumes(m)->n_volumes, 1);
 }
 
+static void a_volume_that_is_marked_lost_is_awaited_and_not_destroyed(void **state)
+{
+    struct model *m = *state;
+    int agent = m->processes[0].agent;
+    const char *id = TEXT(m, ",'volumeId':'%s'", list_volumes(m)->volumes->id.p);
+    assert_false(call_on_job(m, "markDataLost", 0, id));
+    assert_says(rig_answer(&m->rig, m->rig.reply), "The volume is in use");
+
+    model_lose_agent(m, agent);
+    model_run(m, 10 * SECOND);
+    assert_true(call_on_job(m, "markDataLost", 0, id));
+    model_fail_over(m);
+    model_run(m, 1200 * SECOND);
+    assert_int_equal(m->n_processes, 1);
+    assert_true(list_volumes(m)->volumes->lost);
+    assert_says(explanation(m, 0), "Waiting for its data to be restored");
+
+    model_return_agent(m, agent, true);
+    model_run(m, 60 * SECOND);
+    assert_int_equal(m->n_processes, 2);
+    assert_int_equal(m->processes[1].agent, agent);
+    assert_false(list_volumes(m)->volumes->lost);
+}
+
 static void a_volume_counts_once_in_the_quota(void **state)
 {
     struct model *m = *state;
@@ -880,6 +904,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(instances_keep_their_data),
         cmocka_unit_test_setup_teardown(an_instance_preempts_only_at_its_volume, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_instance_waits_until_its_lost_volume_is_deleted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_volume_that_is_marked_lost_is_awaited_and_not_destroyed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_volume_counts_once_in_the_quota, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_task_that_a_backup_lacks_keeps_its_volume, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_task_that_a_backup_has_as_pending_keeps_its_volume, set_up, tear_down),

@@ -359,17 +359,31 @@ static void find_losses_under_java(struct check *c)
     check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/migrating.md.");
 }
 
-/* The previous release mounts by the names in a config. */
-static void find_remapped_volumes(struct check *c)
+/* The previous release mounts by the names in a config, and leaves a VOLUME with files of the image to Docker. */
+static void find_unmounted_files(struct check *c, const struct api_persistent_volume *v)
+{
+    if (v->spare || v->lost || v->state != API_VOLUME_STATE_READY) return;
+
+    const char *name = data_name(c->cluster, v->job, v->instance);
+    if (v->remapped)
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "%s would start without some of its files. Give each path of its volume the name in "
+                          "\"data.mounts\" that it had when it was added.",
+                          name);
+    if (v->keeps_image_files)
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "%s would start without what it has written to a VOLUME in which its image has files. The "
+                          "next upgrade brings that back.",
+                          name);
+    if (!v->has_keeps_image_files)
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The agent %s has not reported the volume of %s.", v->host.p, name);
+}
+
+static void find_in_mounts(struct check *c)
 {
     const struct api_volumes_result *all =
         ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
-    for (const struct api_persistent_volume *v = all ? all->volumes : NULL; v && v < all->volumes + all->n_volumes; v++)
-        if (v->remapped)
-            check_add_finding(c, LEVEL_WARNING, NULL,
-                              "%s/%d would start without some of its files. Give each path of its volume the name in "
-                              "\"data.mounts\" that it had when it was added.",
-                              job_text(c->cluster->name, v->job), v->instance);
+    for (uint32_t i = 0; all && i < all->n_volumes; i++) find_unmounted_files(c, &all->volumes[i]);
 }
 
 /* Whether the job's own file gives the route a password. */
@@ -407,7 +421,7 @@ void check_rollback(struct check *c)
     bool has_leader = check_finds_leader(c), is_to_java = strcmp(chosen, "java") == 0;
     if (has_leader && is_to_java) find_losses_under_java(c);
     if (has_leader && !is_to_java) {
-        find_remapped_volumes(c);
+        find_in_mounts(c);
         find_inherited_passwords(c);
     }
 

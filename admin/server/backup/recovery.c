@@ -338,7 +338,7 @@ static const char *relocation_obstacle(const struct recovery *r, enum api_respon
         *ret_code = API_RESPONSE_CODE_ERROR_TRANSIENT;
         return "A restore onto new machines waits until all schedulers have reported, and none runs Java Aurora.";
     }
-    return restore_obstacle(sched_store(r->c.sched), &r->head->arena).p;
+    return restore_obstacle(sched_store(r->c.sched), restore_find(r->staged.store), &r->head->arena).p;
 }
 
 /* Why the first turn cannot be done now, or NULL. */

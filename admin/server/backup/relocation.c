@@ -1,6 +1,7 @@
 #include "admin/server/backup/relocation.h"
 
 #include "admin/server/backup/lineage.h"
+#include "core/base/map.h"
 #include "core/base/uuid.h"
 #include "core/record/record.h"
 #include "core/store/feature_records.h"
@@ -17,7 +18,6 @@
 #include <assert.h>
 
 #define MESSAGE_RESTORED "Restored onto new machines"
-#define NO_MACHINE "-"
 
 /* Each op is made of values that a store has accepted. */
 static void apply(struct store *backup, struct api_op op)
@@ -71,13 +71,7 @@ bool relocation_name_valid(struct str name)
 static void await_volume(struct store *backup, const struct api_persistent_volume *v)
 {
     if (store_instance_volume(backup, v->job, v->instance)) return;
-    struct api_persistent_volume lost = *v;
-    lost.host = lost.agent_id = STR(NO_MACHINE);
-    lost.mesos_role = (struct str){ 0 };
-    lost.inferred = lost.has_inferred = lost.undecided = lost.has_undecided = false;
-    lost.incomplete = lost.has_incomplete = false;
-    THRIFT_SET(&lost, state, API_VOLUME_STATE_READY);
-    THRIFT_SET(&lost, lost, true);
+    struct api_persistent_volume lost = volume_as_lost(v);
     apply_carried(backup, (struct api_remove_tasks){ .volume = &lost });
 }
 
@@ -92,17 +86,22 @@ static void await_directory(struct store *backup, const struct api_shared_direct
     arena_release(&a);
 }
 
-void relocation_await_data(struct store *backup)
+void relocation_await_data(struct store *backup, const struct api_restore *restore)
 {
     /* The image keeps alive what is removed. */
     struct image *old = image_open_all(backup, 0);
     const struct record_row *row;
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_VOLUMES, &at));)
         apply_carried(backup, (struct api_remove_tasks){ .volume = &(struct api_persistent_volume){ .id = row->key } });
-    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_VOLUMES, &at));)
-        if (volume_is_kept(row->value)) await_volume(backup, row->value);
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_VOLUMES, &at));) {
+        struct api_persistent_volume v = *(const struct api_persistent_volume *)row->value;
+        if (restore_has_survivor(restore, v.host))
+            apply_carried(backup, (struct api_remove_tasks){ .volume = &v });
+        else if (volume_is_kept(&v))
+            await_volume(backup, &v);
+    }
 
-    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
+    for (uint32_t at = 0; !restore->keeps_directories && (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
         const struct api_feature_record *r = row->value;
         const struct api_shared_directory *d = r->shared_directory;
         if (!d) continue;
@@ -169,14 +168,27 @@ static void add_successor(struct store *backup, const struct task *t, int64_t no
     arena_release(&a);
 }
 
-static void replace_tasks(struct store *backup, const struct image *old, int64_t now_ms, struct rng *rng)
+/* A task stays only if Mesos has it. Mesos would report any other as lost, and a batch job would run again. */
+static void replace_tasks(struct store *backup, const struct image *old, const struct api_restore *restore,
+                          int64_t now_ms, struct rng *rng)
 {
+    struct map surviving = { 0 };
+    struct map_link *links = xcalloc(restore->n_surviving_tasks + 1, sizeof(*links));
+    for (uint32_t i = 0; i < restore->n_surviving_tasks; i++)
+        if (!map_find(&surviving, restore->surviving_tasks[i]))
+            map_add(&surviving, &links[i], restore->surviving_tasks[i]);
+
     for (uint32_t i = 0; i < old->n; i++) {
         const struct task *t = old->tasks[i];
         struct str id = t->id;
+        if (map_find(&surviving, id) && restore_has_survivor(restore, t->slave_host)) continue;
+
         apply_carried(backup, (struct api_remove_tasks){ .has_task_ids = true, .n_task_ids = 1, .task_ids = &id });
         if (needs_successor(t)) add_successor(backup, t, now_ms, rng);
     }
+
+    while (surviving.first) map_remove(&surviving, surviving.first);
+    free(links);
 }
 
 /* Saves each schedule again. -cron_catch_up would otherwise repeat a run, since the tasks that prove it are gone. */
@@ -215,12 +227,15 @@ static void pause_updates(struct store *backup, int64_t now_ms)
 
 /* ---------------- runs ---------------- */
 
-/* Whether the last copy of some volume in the job's environment, as far as the backup knows, is from before then. */
+/* Whether the last copy of some lost volume in the job's environment, as the backup knows it, is from before then. */
 static bool has_older_copy(const struct store *backup, const struct api_job_key *job, int64_t time_ms)
 {
     for (const struct api_feature_record *r = NULL; (r = store_next_record(backup, API_RECORD_KIND_OFFSITE, r));) {
         const struct api_offsite_item *item = r->offsite_item ? r->offsite_item->item : NULL;
         if (!item || !item->job || item->kind != API_OFFSITE_KIND_VOLUME || item->copied_ms >= time_ms) continue;
+
+        const struct api_persistent_volume *v = store_instance_volume(backup, item->job, item->instance);
+        if (v && !v->lost) continue;
         if (str_eq(item->job->role, job->role) && str_eq(item->job->environment, job->environment)) return true;
     }
     return false;
@@ -234,14 +249,20 @@ static bool is_doubtful_migration(const struct store *backup, const struct api_j
     return has_older_copy(backup, r->key, r->runs[0].finished_ms);
 }
 
-/* Gives two kinds of run an unknown outcome. One in progress is closed, or a new leader would start the cron run that
+static bool has_lost_run(const struct store *backup, const struct api_job_record *r)
+{
+    const struct job *j = store_job(backup, r->key);
+    return run_in_progress(r) && (!j || j->n_tasks == j->n_terminal);
+}
+
+/* Gives two kinds of run an unknown outcome. One whose tasks are gone is closed, or a new leader would start the cron run that
  * may have waited for it. After a doubtful migration, the application's file makes a release even without changes. */
 static void doubt_runs(struct store *backup, const struct image *old)
 {
     const struct record_row *row;
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_JOB_RECORDS, &at));) {
         struct arena a = { 0 };
-        if (run_in_progress(row->value) || is_doubtful_migration(backup, row->value, &a)) {
+        if (has_lost_run(backup, row->value) || is_doubtful_migration(backup, row->value, &a)) {
             struct api_job_record *r = thrift_clone(&api_job_record_desc, row->value, &a);
             struct api_stored_run *run = run_in_progress(r) ? run_in_progress(r) : r->runs;
             if (run->is_open) run->finished_ms = run->started_ms;
@@ -277,17 +298,20 @@ static void revoke_machine_token(struct store *backup, const struct api_stored_t
     save_record(backup, API_RECORD_KIND_TOKEN, token_record(&revoked));
 }
 
-static void forget_machines(struct store *backup, const struct image *old, int64_t now_ms)
+static void forget_machines(struct store *backup, const struct image *old, const struct api_restore *restore,
+                            int64_t now_ms)
 {
     const struct record_row *row;
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_OPERATIONS, &at));)
         apply_carried(backup, (struct api_remove_tasks){ .operation = &(struct api_operation){ .id = row->key } });
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_MAINTENANCE, &at));) {
         struct api_remove_host_maintenance_request removal = { .host = row->key };
-        apply(backup, (struct api_op){ .remove_host_maintenance_request = &removal });
+        if (!restore_has_survivor(restore, row->key))
+            apply(backup, (struct api_op){ .remove_host_maintenance_request = &removal });
     }
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_HOSTS, &at));)
-        apply_carried(backup, (struct api_remove_tasks){ .forgotten_host = row->key });
+        if (!restore_has_survivor(restore, row->key))
+            apply_carried(backup, (struct api_remove_tasks){ .forgotten_host = row->key });
     for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
         const struct api_feature_record *r = row->value;
         if (r->kind == API_RECORD_KIND_EDGE) remove_record(backup, r);
@@ -295,14 +319,17 @@ static void forget_machines(struct store *backup, const struct image *old, int64
     }
 }
 
-static void adopt_machines(struct store *backup, const struct image *present)
+static void adopt_machines(struct store *backup, const struct image *present, const struct api_restore *restore)
 {
+    /* Mesos knows the tasks of old agents by the old id. */
     const struct api_scheduler_metadata *own = present->rest.scheduler_metadata;
     struct api_save_framework_id framework = { .id = own->framework_id, .files_key = own->files_key };
-    apply(backup, (struct api_op){ .save_framework_id = &framework });
+    if (!restore->has_survivors) apply(backup, (struct api_op){ .save_framework_id = &framework });
 
     const struct record_row *row;
     for (uint32_t at = 0; (row = image_next_row(present, IMAGE_HOSTS, &at));) {
+        /* The record of a survivor stays, since it has the agent's drain. */
+        if (store_host(backup, row->key)) continue;
         struct api_save_host_attributes save = { .host_attributes = (struct api_host_attributes *)row->value };
         apply(backup, (struct api_op){ .save_host_attributes = &save });
     }
@@ -320,22 +347,22 @@ void relocate(struct store *backup, const struct image *present, const struct ap
 {
     int64_t now_ms = present->rest.timestamp;
     struct rng rng = { (uint64_t)now_ms };
-    relocation_await_data(backup);
+    relocation_await_data(backup, restore);
     for (uint32_t i = 0; i < restore->n_awaited; i++) await_named(backup, restore->awaited[i], &rng);
 
     struct api_restore stored = *restore;
-    stored.has_awaited = false;
-    stored.n_awaited = 0;
+    stored.has_awaited = stored.has_surviving_tasks = false;
+    stored.n_awaited = stored.n_surviving_tasks = 0;
     save_record(backup, API_RECORD_KIND_RESTORE,
                 (struct api_feature_record){ .key = STR(RESTORE_KEY), .restore = &stored });
     if (!restore->rehearsal) begin_generation(backup, &stored, now_ms);
 
     struct image *old = image_take(backup, 0);
-    replace_tasks(backup, old, now_ms, &rng);
+    replace_tasks(backup, old, restore, now_ms, &rng);
     restart_schedules(backup, old, now_ms);
     pause_updates(backup, now_ms);
     doubt_runs(backup, old);
-    forget_machines(backup, old, now_ms);
+    forget_machines(backup, old, restore, now_ms);
     image_unref(old);
-    adopt_machines(backup, present);
+    adopt_machines(backup, present, restore);
 }

@@ -841,6 +841,8 @@ struct PersistentVolume {
   61: optional map<string, string> formerLayout
   /** Its instance's mounts differ from those that its config names. */
   62: optional bool remapped
+  /** Not stored: it has a VOLUME in which the job's image has files. Unset if that is not known. */
+  63: optional bool keepsImageFiles
 }
 
 /** Files beside a shared directory, which no task mounts. */
@@ -2299,6 +2301,12 @@ struct Restore {
   4: optional bool rehearsal
   /** Data that is not back: ROLE/ENV/JOB/INSTANCE for a volume, and ROLE/ENV/NAME for a shared directory. */
   5: optional list<string> awaited
+  /** The old agents that have joined the new master. They keep their volumes. If this is set, even to an empty list, the cluster keeps its id in Mesos, so that further agents can return. */
+  6: optional list<string> survivors
+  /** The ids of the tasks that Mesos has on those agents. They keep running. */
+  7: optional list<string> survivingTasks
+  /** The shared directories have survived too. */
+  8: optional bool keepsDirectories
 }
 
 /** Not in Aurora. */
@@ -3042,8 +3050,10 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response deleteRecoveryTasks(1: TaskQuery query)
   /** Prepares the loaded backup for new machines. Its tasks will wait until their data has been imported. */
   Response relocateRecovery(1: Restore restore)
-  /** The restore onto new machines that this cluster began with, and the data that is not back. */
-  Response getRestore()
+  /** The restore onto new machines that this cluster began with, and the data that is not back. The volumes of `survivors` are no obstacle. */
+  Response getRestore(1: list<string> survivors)
+  /** States that the disk of a volume, or with `shared` of the directory `job`, is gone. Its tasks wait for an import or a deletion. A spare is forgotten. No file is deleted. */
+  Response markDataLost(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Saves the current state to a file and replaces it with the loaded backup; the scheduler then exits. */
   Response commitRecovery()
   /** Discards the loaded backup. */

@@ -5,6 +5,7 @@
 #include "core/store/volume_records.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
+#include "core/volumes/restore.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>
@@ -75,8 +76,10 @@ static void restore_a_year_later(struct rig *r, struct api_restore restore)
     assert_int_equal(store_apply(empty, &(struct api_op){ .save_framework_id = &framework }), 0);
     struct image *present = image_open_all(empty, r->now_ms + r->clock_set_ms + YEAR);
     relocate(backup, present, &restore);
-    assert_string_equal(store_framework_id(backup).p, "new");
-    assert_int_equal(store_table_size(backup, STORE_HOSTS) + store_table_size(backup, STORE_MAINTENANCE), 0);
+    assert_string_equal(store_framework_id(backup).p,
+                        restore.has_survivors ? store_framework_id(sched_store(r->s)).p : "new");
+    assert_int_equal(store_table_size(backup, STORE_HOSTS) + store_table_size(backup, STORE_MAINTENANCE),
+                     restore.n_survivors);
 
     rig_fail_over_to(r, backup, YEAR);
     rig_lead(r);
@@ -218,6 +221,73 @@ static void a_rehearsal_starts_cron_runs_only_on_request(void **state)
     assert_int_equal(r->launched, 1);
 }
 
+static struct api_restore with_survivor(struct str *host, struct str *task)
+{
+    return (struct api_restore){ .has_survivors = true,
+                                 .n_survivors = 1,
+                                 .survivors = host,
+                                 .n_surviving_tasks = task != NULL,
+                                 .surviving_tasks = task };
+}
+
+static void a_run_that_mesos_still_has_goes_on(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", ""), "") "}");
+    struct str host = rig_task(r, "t0")->slave_host, task = rig_id(r, "t0");
+    restore_a_year_later(r, with_survivor(&host, &task));
+    assert_int_equal(job_of(r)->n_in[API_SCHEDULE_STATUS_RUNNING], 1);
+    assert_int_equal(ask(r, "getJobStatus", "{'job':" KEY "}")->job_status_result->runs[0].state,
+                     API_JOB_STATE_RUNNING);
+}
+
+static void a_run_that_has_ended_on_a_survivor_is_not_repeated(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", ""), "") "}");
+    struct str host = rig_task(r, "t0")->slave_host;
+    restore_a_year_later(r, with_survivor(&host, NULL));
+    offer(r, "old");
+    assert_int_equal(r->launched, 0);
+    assert_int_equal(job_of(r)->n_tasks, 0);
+}
+
+static void add_volume(struct store *s, const char *id, int32_t instance, const char *host)
+{
+    struct api_job_key key = { STR("role"), STR("prod"), STR("job") };
+    struct api_persistent_volume v = { .id = str_c(id), .job = &key, .host = str_c(host), .agent_id = str_c(host) };
+    THRIFT_SET(&v, instance, instance);
+    THRIFT_SET(&v, state, API_VOLUME_STATE_READY);
+    assert_int_equal(store_apply(s, &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .volume = &v } }), 0);
+}
+
+static void only_the_volumes_of_lost_agents_are_awaited(void **state)
+{
+    (void)state;
+    struct store *s = store_new();
+    struct arena a = { 0 };
+    struct str host = STR("alive");
+    struct api_restore restore = with_survivor(&host, NULL);
+    add_volume(s, "kept", 0, "alive");
+    add_volume(s, "other", 1, "alive");
+    assert_null(restore_obstacle(s, &restore, &a).p);
+    add_volume(s, "dropped", 0, "dead");
+    add_volume(s, "awaited", 2, "dead");
+    add_volume(s, "older", 2, "alive");
+    assert_non_null(restore_obstacle(s, &restore, &a).p);
+
+    relocation_await_data(s, &restore);
+    uint32_t n;
+    const struct str *names = restore_awaited(s, UINT32_MAX, &n, &a);
+    assert_int_equal(n, 1);
+    assert_string_equal(names[0].p, "role/prod/job/2");
+    assert_string_equal(store_volume(s, STR("kept"))->host.p, "alive");
+    assert_non_null(store_volume(s, STR("older")));
+    assert_null(store_volume(s, STR("dropped")));
+    arena_release(&a);
+    store_free(s);
+}
+
 static void only_valid_names_are_awaited(void **state)
 {
     (void)state;
@@ -242,6 +312,9 @@ int main(void)
         TEST(an_update_is_paused_and_keeps_its_instance),
         TEST(cron_runs_wait_for_a_volume_that_only_the_repository_knows),
         TEST(a_rehearsal_starts_cron_runs_only_on_request),
+        TEST(a_run_that_mesos_still_has_goes_on),
+        TEST(a_run_that_has_ended_on_a_survivor_is_not_repeated),
+        cmocka_unit_test(only_the_volumes_of_lost_agents_are_awaited),
         cmocka_unit_test(only_valid_names_are_awaited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
