@@ -336,9 +336,10 @@ class Pruning(ImageCase):
 class AgentUpkeep(unittest.TestCase):
     def test_a_full_disk_loses_only_unused_images_of_registries(self):
         with tempfile.TemporaryDirectory() as directory, Registry(Path(directory), private=False) as registry:
-            unused, used, renamed = (registry.push(name, name) for name in ("unused", "used", "renamed"))
-            for image in unused, used, renamed:
+            pulled = [registry.push(name, name) for name in ("unused", "used", "renamed", "finished", "ending")]
+            for image in pulled:
                 ENGINE.run("pull", image)
+        unused, used, renamed, finished, ending = pulled
         ENGINE.run("create", used)
         ENGINE.run("tag", renamed, "localhost/mine")
         loaded = ENGINE.add_image(f"{registry.address}/loaded:latest", files={"etc/edition": "loaded"})
@@ -348,6 +349,14 @@ class AgentUpkeep(unittest.TestCase):
         for name, script in ("df", "echo 100%"), ("sleep", f'touch {stubs}/slept-$1; exec /bin/sleep "$@"'):
             (stubs / name).write_text(f"#!/bin/sh\n{script}\n")
             (stubs / name).chmod(0o755)
+
+        # Mesos keeps both containers, and has not finished with the second.
+        for name, image in ("finished", finished), ("ending", ending):
+            ENGINE.run("run", "--network=none", f"--name=mesos-{name}", image, "true")
+            (stubs / f"agent/meta/slaves/latest/frameworks/f/executors/{name}/runs/{name}").mkdir(parents=True)
+        next(stubs.rglob("runs/finished")).joinpath("executor.sentinel").touch()
+        (stubs / "helpers").mkdir()
+        (stubs / "helpers/docker").symlink_to(shutil.which("docker"))
 
         def left_by(setting):
             (stubs / "slept-600").unlink(missing_ok=True)
@@ -361,7 +370,7 @@ class AgentUpkeep(unittest.TestCase):
             return set(ENGINE.run("images", "--format={{.Repository}}:{{.Tag}}").split())
 
         self.assertIn(unused, left_by("untagged"))
-        self.assertEqual(left_by("pulled") & {unused, used, renamed, loaded}, {used, renamed, loaded})
+        self.assertEqual(left_by("pulled") & {*pulled, loaded}, {used, renamed, ending, loaded})
 
 
 @extended

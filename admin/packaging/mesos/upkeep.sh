@@ -100,18 +100,37 @@ ask_docker() {
   timeout 60 docker "$@"
 }
 
-# Removes the unused image $1 if each of its names leads to a registry that has had it.
+# Whether the container with the name $1 and the state $2 is one that the agent has finished with.
+is_finished() {
+  local run
+  [[ $1 == mesos-* && $2 == exited ]] || return
+  run=$(compgen -G "$WORK_DIR/agent/meta/slaves/latest/frameworks/*/executors/*/runs/${1#mesos-}") || return 0
+  [[ -e $run/executor.sentinel ]]
+}
+
+# Mesos keeps a stopped container for six hours. If no other container has the image $1, this removes them as the agent
+# would, with the wrapper that saves their files.
+release_image() {
+  local users name state
+  users=$(ask_docker ps --all --filter "ancestor=$1" --format '{{.Names}} {{.State}}') || return
+  [[ $users ]] || return 0
+  while read -r name state; do is_finished "$name" "$state" || return; done <<<"$users"
+  while read -r name state; do
+    timeout 600 "$WORK_DIR/helpers/docker" -H "${DOCKER_HOST:-unix:///run/docker.sock}" rm -v "$name" >/dev/null || return
+  done <<<"$users"
+}
+
+# Removes the image $1 if no task uses it, and each of its names leads to a registry that has had it.
 remove_if_pulled() {
-  local users digests names name
-  users=$(ask_docker ps --all --quiet --filter "ancestor=$1") && [[ ! $users ]] || return 0
+  local digests names name
   digests=$(registry_digests "$1") && [[ $digests ]] || return 0
-  names=$(ask_docker image inspect --format '{{range .RepoTags}}{{.}} {{end}}' -- "$1") && [[ $names ]] || return 0
+  names=$(ask_docker image inspect --format '{{range .RepoTags}}{{.}} {{end}}' -- "$1") || return 0
   for name in $names; do
     if [[ $name == *@* ]]; then name=${name%@*}; else name=${name%:*}; fi
     [[ " $digests" == *" $name@"* ]] || return 0
   done
   # shellcheck disable=SC2086 # a list of names
-  ask_docker rmi -- $names >/dev/null || true
+  { release_image "$1" && ask_docker rmi -- ${names:-$1} >/dev/null; } || true
 }
 
 # The oldest go first, so that the images of recent releases stay for a revert if there is room.
@@ -133,7 +152,7 @@ prune_images() {
   if [[ $PRUNE_DOCKER_IMAGES == all ]]; then options=(--all); fi
   echo "aurora-mesos: the disk of $directory is nearly full; removing $PRUNE_DOCKER_IMAGES unused images" >&2
   timeout $IMAGES_PERIOD_S docker image prune --force "${options[@]}" | tail -1 >&2
-  if [[ $PRUNE_DOCKER_IMAGES == pulled ]]; then remove_pulled_images "$directory"; fi
+  if [[ $PRUNE_DOCKER_IMAGES != untagged ]]; then remove_pulled_images "$directory"; fi
 }
 
 watch_images() {
