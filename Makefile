@@ -321,7 +321,8 @@ modules_of = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'import tiers; print(",
 .PHONY: mesos-programs
 mesos-programs: has-mesos last-release build/pg-cron/installed
 	@$(call install_missing,user-mode-linux kmod mmdebstrap)
-	+@$(SUBMAKE) all
+	+@$(SUBMAKE) deb
+	@$(PYTHON) -B test/lib/releases.py LAST deb
 	@BUILD=build $(PYTHON) -B test/lib/setup_cluster.py
 # $(1): the modules, $(2): not empty for a host with cgroups v2.
 run_on_mesos = TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(2),$(PYTHON) test/cgroups_v2.py) \

@@ -6,9 +6,9 @@ import signal
 import sys
 from types import ModuleType
 
-from . import (init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server, mesos_rotation,
-               restore, upgrade)
-from .machine import Failure
+from . import (checks, init, mesos_add_agent, mesos_add_servers, mesos_remove_agent, mesos_replace_server,
+               mesos_rotation, restore, states, upgrade)
+from .machine import Failure, Machine
 from .paths import LOCK
 from .steps import printable
 
@@ -54,6 +54,8 @@ def main() -> None:
         if os.geteuid() != 0:
             raise Failure("only root can set up a machine. Run it with sudo.")
         lock()
+        here = Machine()
+        checks.require({here: [states.problems(here, options.subcommand)]})
         SUBCOMMANDS[options.subcommand].run(options)
     except (Failure, OSError) as e:
         sys.exit(printable(f"aurora-setup: {e}"))

@@ -4,11 +4,12 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import (addresses, checks, client, closed, mesos_checks, mesos_growth, mesos_roster, mesos_zookeeper, services,
-               settings, versions)
+from . import (addresses, checks, client, closed, mesos_checks, mesos_roster, mesos_zookeeper, services, settings,
+               versions)
 from .machine import Machine, bash
-from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
+from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve, work_dir_of
 from .paths import BUNDLES, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .restore_calls import call_leader
 from .steps import Step, perform, say
 
 BUNDLE = f"{BUNDLES}/agent"
@@ -27,6 +28,9 @@ CLOSED = """
 for port in "${@:2}"; do timeout 10 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$port" || echo "$port" & done
 wait
 """
+# These print the frameworks of the running executors, and the volumes in the work directory $1.
+FRAMEWORKS = "grep -shz ^MESOS_FRAMEWORK_ID= /proc/[0-9]*/environ | tr '\\0' '\\n' | cut -d= -f2 || true"
+VOLUMES = '[[ ! -d $1/agent/volumes/roles ]] || find "$1/agent/volumes/roles" -mindepth 2 -maxdepth 2 -printf "%f\\n"'
 
 
 @dataclass(frozen=True)
@@ -44,7 +48,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def describe(cluster: Cluster, machine: Machine) -> Agent:
     own, ip = settings.read(machine, MESOS_SETTINGS), cluster.address_of(machine)
-    has_run = machine.exists(f"{own.get('WORK_DIR', '/var/lib/aurora-mesos')}/agent/meta/slaves/latest")
+    has_run = machine.exists(f"{work_dir_of(machine)}/agent/meta/slaves/latest")
 
     # Two kinds keep the default name, their address. An agent that has run would not start under another, and on a
     # server the host name often stands for the loopback.
@@ -53,7 +57,7 @@ def describe(cluster: Cluster, machine: Machine) -> Agent:
 
 
 def cluster_problems(cluster: Cluster) -> Iterator[str]:
-    found = [*cluster.problems(), *mesos_growth.unfinished(cluster.here)]
+    found = list(cluster.problems())
     yield from found
     if not found and not client.is_ready(cluster.here):
         yield "its scheduler does not respond. See `journalctl -u 'aurora-*'`."
@@ -94,22 +98,54 @@ def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
             yield from mesos_checks.knows(agent.machine, name, ips[0])
 
 
-def problems(cluster: Cluster, machine: Machine, checked: list[Agent]) -> Iterator[str]:
-    """Appends the machine to `checked`."""
-    yield from mesos_checks.agent(machine)
+def has_run_our_tasks(cluster: Cluster, machine: Machine) -> bool:
+    """As has an agent that was away during a restore or a rotation."""
+    frameworks = cluster.ask("GET_FRAMEWORKS").get("frameworks", [])
+    ids = [framework["framework_info"]["id"]["value"] for framework in frameworks if framework.get("connected")]
+    return any(machine.exists(f"{work_dir_of(machine)}/agent/meta/slaves/latest/frameworks/{id}") for id in ids)
+
+
+def foreign_contents(cluster: Cluster, machine: Machine) -> list[str]:
+    """Of a machine that has not run our tasks."""
+    volumes = set(machine.sh(VOLUMES, work_dir_of(machine)).split())
+    if volumes:
+        volumes -= {volume["id"] for volume in call_leader(cluster.here, "listVolumes")["volumesResult"]["volumes"]}
+    return [kind for kind, found in (("tasks", machine.sh(FRAMEWORKS)), ("volumes", volumes)) if found]
+
+
+def origin_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
+    """The tasks of another cluster would run beside ours, and its volumes would be in no list."""
+    machine = agent.machine
+    if mesos_checks.has_our_bundle(cluster, machine) or (agent.has_run and has_run_our_tasks(cluster, machine)):
+        return
+
+    if contents := foreign_contents(cluster, machine):
+        yield (f"it has {' and '.join(contents)} of another cluster. If that has lost its servers, `aurora-setup "
+               "restore` adopts them. Otherwise run `aurora-setup remove-agent` in that cluster, or install the "
+               "machine anew.")
+        return
     yield from mesos_checks.same_cluster(cluster, machine)
+    if agent.has_run and not machine.exists(BUNDLE) and services.is_active(machine, AGENT):
+        yield f"it is an agent of another cluster. Stop {AGENT}."
+
+
+def fitness_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
+    yield from mesos_checks.agent(machine)
     yield from addresses.machine_problems(machine, addresses.present_range(cluster.here))
     if closed.is_closed(cluster.here):
         yield from closed.kernel_problems(machine)
+    yield from network_problems(cluster, describe(cluster, machine))
 
+
+def problems(cluster: Cluster, machine: Machine, checked: list[Agent]) -> Iterator[str]:
+    """Appends the machine to `checked`."""
+    yield from fitness_problems(cluster, machine)
     agent = describe(cluster, machine)
-    if agent.has_run and not machine.exists(BUNDLE) and services.is_active(machine, AGENT):
-        yield f"it is an agent of another cluster. Drain it there, and stop {AGENT}."
+    yield from origin_problems(cluster, agent)
     for other in checked:
         if other.ip == agent.ip:
             yield f"it has the address of {other.machine.name}. Name each machine once."
     checked.append(agent)
-    yield from network_problems(cluster, agent)
 
 
 def gets_storage(cluster: Cluster, agents: list[Agent]) -> bool:
@@ -137,7 +173,7 @@ def resolver_values(server: Machine, agent: Machine) -> dict[str, str]:
             if name in entries or value != settings.MESOS_DEFAULTS[name]}
 
 
-def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
+def agent_steps(cluster: Cluster, agent: Agent, job_range: str) -> Iterator[Step]:
     values = {"MASTER": mesos_roster.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
     if agent.machine in cluster.servers():
         del values["MASTER"]
@@ -150,7 +186,7 @@ def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
     yield cluster.bundle_step(agent.machine, "agent")
     yield from activation_steps(cluster, agent)
     yield settings.step(agent.machine, MESOS_SETTINGS, values)
-    yield from addresses.agent_steps(cluster.here, agent.machine, addresses.present_range(cluster.here))
+    yield from addresses.agent_steps(cluster.here, agent.machine, job_range)
     yield services.start_step(agent.machine, AGENT, [MESOS_SETTINGS, BUNDLE])
     yield services.start_step(agent.machine, RESOLVER, [MESOS_SETTINGS])
 
@@ -160,7 +196,7 @@ def steps(cluster: Cluster, agents: list[Agent], storage_servers: list[Machine])
         yield settings.step(machine, SCHEDULER_SETTINGS, {"SHARED_STORAGE": f"{STORAGE}@{agents[0].name}"})
         yield from cluster.restart_steps(machine)
     for agent in agents:
-        yield from agent_steps(cluster, agent)
+        yield from agent_steps(cluster, agent, addresses.present_range(cluster.here))
     for agent in agents:
         yield cluster.connected_step(agent.name)
 

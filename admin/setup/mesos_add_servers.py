@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, mesos_roster, mesos_schedulers,
-               mesos_zookeeper, paths, proxies, services, settings)
+               mesos_zookeeper, paths, proxies, services, settings, states)
 from .machine import Failure, Home, Machine, text_of
 from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, in_bundle, urls_of
 from .mesos_growth import Growth
@@ -34,7 +34,7 @@ def plan(cluster: Cluster, options: argparse.Namespace) -> Growth:
     servers = [*known, *sorted(new)]
 
     if growth and new:
-        raise Failure(next(mesos_growth.unfinished(cluster.here)))
+        raise Failure(f"`aurora-setup add-servers {' '.join(known[1:])}` has not finished. Run it again first.")
     if new and cluster.setting("ZK_ENDPOINTS") and not (mesos_growth.has_group(cluster) and len(known) == 3):
         raise Failure(f"this cluster has its servers already: {', '.join(known)}. To replace one, use "
                       "`aurora-setup replace-server`.")
@@ -114,9 +114,9 @@ def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str]
 def check(cluster: Cluster, growth: Growth) -> None:
     # The run that wrote the record has made all checks. Now the scheduler may be stopped, so only a machine that cannot
     # be reached may delay the rest.
-    if cluster.here.exists(mesos_growth.RECORD):
+    if cluster.here.exists(states.GROWTH):
         checks.require({m: [mesos_checks.member(m)] for m in map(cluster.machine, growth.agents + growth.edges)}
-                       | {m: [checks.systemd(m)] for m in map(cluster.machine, growth.servers)})
+                       | {m: [mesos_checks.needed_server(m)] for m in map(cluster.machine, growth.servers)})
         return
 
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
@@ -197,18 +197,16 @@ def group_steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
 def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
     servers = growth.roster(cluster).servers
     others = [machine for machine in servers if machine is not cluster.here]
-    has_record = cluster.here.exists(mesos_growth.RECORD)
 
-    if not has_record:
-        yield credentials.login_step(growth.servers)
-        for machine in others:
-            yield from cluster.remember_steps(machine.name, machine)
-            yield from credential_steps(cluster, machine)
-            yield login_step(machine, growth.servers)
+    # A run that continues takes these steps too, since a new server may have been installed again meanwhile.
+    yield credentials.login_step(growth.servers)
+    for machine in others:
+        yield from cluster.remember_steps(machine.name, machine)
+        yield from credential_steps(cluster, machine)
+        yield login_step(machine, growth.servers)
     if is_growing(cluster, growth):
         yield mesos_growth.record_step(cluster.here, growth)
-    if not has_record or mesos_growth.has_group(cluster):
-        yield from mesos_zookeeper.steps(cluster, servers)
+    yield from mesos_zookeeper.steps(cluster, servers)
 
     if mesos_growth.has_group(cluster):
         yield from group_steps(cluster, growth)
@@ -220,7 +218,7 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
         if services.is_enabled(cluster.here, edge.UNIT) and not services.is_enabled(machine, edge.UNIT):
             yield from proxies.steps(machine, proxies.trusted_by(cluster.here))
             yield from edge.steps(machine, urls_of(growth.servers))
-    yield mesos_growth.forget_step(cluster.here)
+    yield states.removal_step(cluster.here, states.GROWTH)
 
 
 def run(options: argparse.Namespace) -> None:
@@ -231,7 +229,7 @@ def run(options: argparse.Namespace) -> None:
         check(cluster, growth)
         perform(steps(cluster, growth), options.dry_run)
     finally:
-        if cluster.here.exists(mesos_growth.RECORD) and not services.is_enabled(cluster.here, SCHEDULER):
+        if cluster.here.exists(states.GROWTH) and not services.is_enabled(cluster.here, SCHEDULER):
             say("\nTasks keep running, but the scheduler stays stopped until this command has been run again. Do not "
                 "start it yourself: it would replace the tasks of each agent that is not back yet.")
 

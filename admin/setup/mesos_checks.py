@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Interface, IPv4Network
 
-from . import checks, server, services, settings
+from . import checks, server, services, settings, states
 from .machine import Failure, Machine, bash, text_of
 from .mesos_cluster import (AGENT, AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, SCRIPTS, Cluster, in_bundle,
                             resolve)
@@ -61,9 +61,9 @@ def accepts(machine: Machine, host: str, port: int) -> bool:
     return machine.succeeds("timeout", "5", *bash(AS_AGENT + '; : <"/dev/tcp/$1/$2"', host, str(port)))
 
 
-def add_without_option(parser: argparse.ArgumentParser) -> None:
+def add_without_option(parser: argparse.ArgumentParser, kinds: str = "an agent or edge") -> None:
     parser.add_argument("--without", action="append", default=[], metavar="HOST",
-                        help="leave out an agent or edge that is down; may be repeated")
+                        help=f"leave out {kinds} that is down; may be repeated")
 
 
 def member(machine: Machine) -> Iterator[str]:
@@ -86,8 +86,12 @@ def needed_server(machine: Machine) -> Iterator[str]:
     try:
         yield from checks.systemd(machine)
     except Failure as e:
-        raise Failure(f"{e}\n    If it is down, start or replace it first: this command needs that server.") from None
+        raise Failure(f"{e}\n    {states.advice_on_lost_server(machine)}") from None
     yield from no_other_run(machine)
+
+
+def has_our_bundle(cluster: Cluster, machine: Machine) -> bool:
+    return in_bundle(machine, "agent", "ca.pem") == in_bundle(cluster.here, "master", "ca.pem")
 
 
 def same_cluster(cluster: Cluster, machine: Machine) -> Iterator[str]:

@@ -19,7 +19,6 @@ BUNDLE_KINDS = "scheduler", "master", "agent"
 STRICT_ENFORCED = "3"  # as in bundle.sh
 AGENT_PORT = 5051
 AGENT_WAIT_S = 300
-ROTATION = "/var/lib/aurora-setup/rotate-credentials"  # exists during one
 LOGINS = f"{OWN_SETTINGS}/ssh"  # lines of NAME=[USER@]HOST, for machines that ssh does not reach by their names
 
 
@@ -32,6 +31,14 @@ def resolve(machine: Machine, name: str) -> list[str]:
     """The IPv4 addresses of the name, as that machine sees them."""
     lines = text_of(machine.attempt("getent", "ahostsv4", name).stdout).splitlines()
     return list(dict.fromkeys(line.split()[0] for line in lines))
+
+
+def logins_in(text: str) -> dict[str, str]:
+    return dict(re.findall(r"(?m)^([\w.-]+)=(\S+)$", text))
+
+
+def work_dir_of(machine: Machine) -> str:
+    return settings.read(machine, MESOS_SETTINGS).get("WORK_DIR", "/var/lib/aurora-mesos")
 
 
 def has_log(machine: Machine) -> bool:
@@ -120,7 +127,7 @@ class Cluster:
         return self.machines.setdefault(machine.name, machine)
 
     def logins(self) -> dict[str, str]:
-        return dict(re.findall(r"(?m)^([\w.-]+)=(\S+)$", settings.load_if_present(self.here, LOGINS)))
+        return logins_in(settings.load_if_present(self.here, LOGINS))
 
     def remember_steps(self, name: str, machine: Machine) -> Iterator[Step]:
         """Lets later commands reach the machine as this one does. name: the one that it has in the cluster."""
@@ -145,11 +152,14 @@ class Cluster:
             return self.addresses[machine][0]
         raise Failure(f"its name has no IPv4 address on {self.name}. Add it to DNS, or to each machine's /etc/hosts.")
 
+    def ask(self, call: str) -> Any:
+        """A read of the masters' API. It gets 503 until a new leader has read its registry, and is then repeated."""
+        return ask_master(self.here, self.ip, "/api/v1", "--retry", "4", "-H", "Content-Type: application/json",
+                          "--data-binary", json.dumps({"type": call})).get(call.lower(), {})
+
     def agents(self) -> dict[str, bool]:
         """By name, whether each is connected. After its restart, a master lists those that it awaits separately."""
-        # This call gets 503 until a new leader has read its registry, whereas /slaves would list no agent.
-        state = ask_master(self.here, self.ip, "/api/v1", "--retry", "4", "-H", "Content-Type: application/json",
-                           "--data-binary", '{"type": "GET_AGENTS"}').get("get_agents", {})
+        state = self.ask("GET_AGENTS")
         registered = state.get("agents", [])
         known = [agent["agent_info"] for agent in registered] + state.get("recovered_agents", [])
         connected = {agent["agent_info"]["hostname"] for agent in registered if agent.get("active")}
@@ -171,13 +181,16 @@ class Cluster:
 
     def agent_machines(self, without: Sequence[str]) -> dict[str, Machine]:
         holds_soon(lambda: self.agents() is not None)
-        return {name: self.machine(name) for name in sorted(self.agents()) if name not in without}
+        return self.named_machines(sorted(self.agents()), without)
+
+    def named_machines(self, names: Sequence[str], without: Sequence[str]) -> dict[str, Machine]:
+        """The name of a server also leaves out its agent, which is named by its address."""
+        return {name: self.machine(name) for name in names if not {name, self.machine(name).name} & set(without)}
 
     def missed_agents(self, without: Sequence[str]) -> dict[str, Machine]:
         """Those that Mesos no longer lists, and that the scheduler misses. It misses no drained one."""
         problems = parse(client.aurora(self.here, "status", "--json"), "the scheduler").get("problems", [])
-        names = [problem["host"] for problem in problems if problem["kind"] == "agent_lost"]
-        return {name: self.machine(name) for name in names if name not in without}
+        return self.named_machines([p["host"] for p in problems if p["kind"] == "agent_lost"], without)
 
     def edge_machines(self, servers: Sequence[Machine], without: Sequence[str]) -> list[Machine]:
         own = [machine for machine in servers if services.is_enabled(machine, edge.UNIT)]
@@ -197,17 +210,11 @@ class Cluster:
             yield "it is no server of a cluster. Run this on one, or begin with `aurora-setup init --mesos`."
             return
 
-        yield from self.bundle_problems()
+        yield from self.strictness_problems()
         trusted = in_bundle(self.here, "scheduler", "trusted.pem")
         for kind in BUNDLE_KINDS:
             if in_bundle(self.here, kind, "trusted.pem") != trusted:
                 yield f"{BUNDLES}/{kind} is missing or outdated. Copy it from the server that made the bundles."
-
-    def bundle_problems(self) -> Iterator[str]:
-        if in_bundle(self.here, "scheduler", "round") not in ("", "drop") or self.here.exists(ROTATION):
-            yield "the credentials are being replaced. Finish that with `aurora-setup rotate-credentials`."
-        else:
-            yield from self.strictness_problems()
 
     def strictness_problems(self) -> Iterator[str]:
         if in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:

@@ -8,14 +8,13 @@ import json
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 
-from . import mesos_zookeeper, services, settings
-from .machine import Failure, Machine
+from . import mesos_zookeeper, services, settings, states
+from .machine import Machine
 from .mesos_cluster import AGENT, MASTER, SCHEDULER, Cluster, has_log
 from .mesos_roster import Roster
 from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
 from .steps import Step, file_step
 
-RECORD = "/var/lib/aurora-setup/add-servers.json"
 REGISTRY = "/var/lib/aurora-mesos-master/replicated_log"
 
 
@@ -31,31 +30,12 @@ class Growth:
 
 
 def recorded(machine: Machine) -> Growth | None:
-    content = machine.read(RECORD)
-    if content is None:
-        return None
-    try:
-        growth = Growth(**json.loads(content))
-        if all(isinstance(names, list) and all(isinstance(n, str) for n in names) for names in vars(growth).values()):
-            return growth
-    except (ValueError, TypeError, RecursionError):
-        pass
-    raise Failure(f'{RECORD} is corrupt. Write the names of all machines into it, as lists in "servers", "agents" and '
-                  '"edges".')
-
-
-def unfinished(machine: Machine) -> Iterator[str]:
-    if growth := recorded(machine):
-        yield f"`aurora-setup add-servers {' '.join(growth.servers[1:])}` has not finished. Run it again first."
+    names = states.recorded_growth(machine)
+    return Growth(**names) if names else None
 
 
 def record_step(machine: Machine, growth: Growth) -> Step:
-    return file_step(machine, RECORD, json.dumps(asdict(growth)).encode())
-
-
-def forget_step(machine: Machine) -> Step:
-    return Step(machine, f"remove {RECORD}", lambda: machine.run("rm", "-f", RECORD),
-                lambda: not machine.exists(RECORD))
+    return file_step(machine, states.GROWTH, json.dumps(asdict(growth)).encode())
 
 
 def has_group(cluster: Cluster) -> bool:
@@ -87,7 +67,7 @@ def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
     # A cluster that was set up by hand may have several schedulers on its one master.
     schedulers = [*(machine for machine in servers if machine is not here and has_log(machine)), here]
 
-    if not here.exists(RECORD):
+    if not here.exists(states.GROWTH):
         yield mesos_zookeeper.protect_step(here)
         yield record_step(here, growth)
     yield from map(stop_step, schedulers)

@@ -48,11 +48,10 @@ def problems(cluster: Cluster, ip: str) -> Iterator[str]:
         yield (f"its scheduler has run with another master than {MASTER}. Use a new machine; or, if it has no jobs, "
                f"stop it and remove {cluster.setting('LOGDB_FILE_PATH')}.")
     elif has_log(here) or here.exists(SCHEDULER_BUNDLE):
-        yield from cluster.bundle_problems()
+        yield from cluster.strictness_problems()
     if has_log(here) and cluster.ip not in ("", ip):
         yield f"its cluster knows it as {cluster.ip}, which cannot be changed. Leave out --ip."
 
-    yield from mesos_growth.unfinished(here)
     yield from mesos_zookeeper.port_problems(cluster, here)
     yield from mesos_checks.own_address(here, ip)
     yield from edge.problems(here)

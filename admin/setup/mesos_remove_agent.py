@@ -2,20 +2,21 @@
 import argparse
 import json
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from . import addresses, checks, client, mesos_checks, mesos_storage, restore_accounts, settings
+from . import addresses, checks, client, mesos_checks, mesos_storage, restore_accounts, states
 from .machine import Failure, Machine, bash, text_of
 from .mesos_add_agent import BUNDLE, cluster_problems
-from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, instance_text, job_text, parse, resolve
+from .mesos_cluster import AGENT, MASTER, RESOLVER, Cluster, instance_text, job_text, parse, resolve, work_dir_of
 from .mesos_storage import COPY_S, ENDED, Move
 from .paths import BUNDLES, MASTER_PORT, MESOS_SETTINGS
-from .restore_calls import Rejection, call
+from .restore_calls import call_leader
 from .steps import Step, holds_soon, perform, say, wait_until
 
+SUBCOMMAND = "remove-agent"
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
 OFFER_S = 10  # until Mesos has offered an agent again
@@ -32,20 +33,7 @@ class Removal:
     options: argparse.Namespace
 
     def call(self, method: str, **args: object) -> Any:
-        """Waits through a failover, so the method must be safe to repeat."""
-        outcomes: list[Any] = []
-
-        def has_response() -> bool:
-            try:
-                outcomes.append(call(self.cluster.here, method, **args))
-            except Rejection as e:
-                outcomes.append(e)
-            return True
-
-        wait_until("a scheduler leads", has_response)
-        if isinstance(outcomes[0], Rejection):
-            raise outcomes[0]
-        return outcomes[0]
+        return call_leader(self.cluster.here, method, **args)
 
     def is_known(self, name: str) -> bool:
         return bool(self.call("maintenanceStatus", hosts={"hostNames": [name]})["maintenanceStatusResult"]["statuses"])
@@ -121,14 +109,11 @@ def volume_problems(r: Removal, move: Move | None) -> Iterator[str]:
     data = r.data()
     for volume in r.volumes():
         instance = instance_text(volume)
-        give_up = f"run `aurora volume delete --id {volume['id']} {job_text(volume['job'])}`."
         if has_moved(data, volume):
             continue
-        if r.options.dead:
-            yield f"it has a volume of {instance}. Restore that elsewhere if you need it, and {give_up}"
-            continue
         if not is_current(volume):
-            yield f"it has the only copy of a spare volume of {instance}. Export that if you need it, and {give_up}"
+            yield (f"it has the only copy of a spare volume of {instance}. Export that if you need it, and run "
+                   f"`aurora volume delete --id {volume['id']} {job_text(volume['job'])}`.")
             continue
 
         # A job with shared directories fits on no other agent until those have moved; see storage_problems().
@@ -176,7 +161,7 @@ def delete_moved_volume(r: Removal, volume: Any) -> None:
 def moving_storage_jobs(r: Removal) -> list[Any]:
     """The shared directories may have moved in an earlier run."""
     here = r.cluster.here
-    if r.options.dead or not mesos_storage.site_of(here)[1]:
+    if not mesos_storage.site_of(here)[1]:
         return []
     return mesos_storage.storage_jobs(here) if r.machine.exists(mesos_storage.root_of(here)) else []
 
@@ -191,7 +176,7 @@ def find_failing(r: Removal, move: Move | None) -> set[str]:
 def volume_steps(r: Removal, failing: set[str]) -> Iterator[Step]:
     """One volume at a time: the next agent may break every job, and each spare takes quota."""
     def is_awaited(name: str) -> bool:
-        return name not in failing and not r.options.even_if_blocked and not r.options.dead
+        return name not in failing and not r.options.even_if_blocked
 
     for volume in r.volumes():
         instance = instance_text(volume)
@@ -250,7 +235,7 @@ def choose_target(r: Removal) -> str:
 
 def plan_move(r: Removal) -> Move | None:
     directory, holder = mesos_storage.site_of(r.cluster.here)
-    if not holder or r.options.dead:
+    if not holder:
         return None
     if holder == r.name:
         target = choose_target(r)
@@ -261,6 +246,11 @@ def plan_move(r: Removal) -> Move | None:
     if r.machine.exists(move.root) and move.target.exists(move.staging) and not move.target.exists(move.root):
         return move
     return None
+
+
+def has_begun_move(r: Removal) -> bool:
+    """Whether an earlier run has begun to point the schedulers at another agent."""
+    return states.recorded_arguments(SUBCOMMAND, r.cluster.here) == (r.machine.ssh or r.machine.name)
 
 
 def excludes_host(config: Any, host: str) -> bool:
@@ -296,24 +286,63 @@ def storage_problems(r: Removal, move: Move) -> Iterator[str]:
             yield f"{job_text(config['job'])} has `storage`, and its `where` excludes {move.target_name}."
 
 
-def loses_storage(r: Removal) -> bool:
+# ---------------- a dead agent's data ----------------
+
+def holds_storage(r: Removal) -> bool:
     """A dead agent may be a server too, whose settings cannot be read."""
     servers = [server for server in r.cluster.servers() if server is r.cluster.here or server is not r.machine]
-    return bool(r.options.dead) and any(mesos_storage.site_of(server)[1] == r.name for server in servers)
+    return any(mesos_storage.site_of(server)[1] == r.name for server in servers)
+
+
+def has_storage_files(r: Removal, agent: str) -> bool:
+    root = mesos_storage.root_of(r.cluster.here)
+    return bool(r.cluster.machine(agent).sh('[[ ! -d $1 ]] || find "$1" ! -type d -print -quit', root))
 
 
 def stale_storage(r: Removal) -> Iterator[str]:
     """Jobs would start on what the next agent has kept from an earlier time, and backups would copy that."""
-    root = mesos_storage.root_of(r.cluster.here)
-    if r.cluster.machine(r.options.to).sh('[[ ! -d $1 ]] || find "$1" ! -type d -print -quit', root):
-        yield f"{root} has files already. Move them away, or give --even-if-blocked if they are the present ones."
+    if has_storage_files(r, r.options.to):
+        yield (f"{mesos_storage.root_of(r.cluster.here)} has files already. Move them away, or give --even-if-blocked "
+               "if they are the present ones.")
+
+
+def mark_lost(r: Removal, abort: list[str], is_blocked: Callable[[], bool], **names: object) -> None:
+    """A transfer with the dead agent can only fail. The scheduler refuses until it has heard of the tasks' end."""
+    def attempt() -> bool:
+        if is_blocked():
+            client.attempt(r.cluster.here, "aurora", "volume", "abort", *abort)
+        r.call("markDataLost", **names)
+        return True
+
+    wait_until("the scheduler awaits that data", attempt)
+
+
+def lose_directories(r: Removal) -> None:
+    for directory in r.data().get("directories", []):
+        if not directory.get("lost") and not directory.get("absent"):
+            mark_lost(r, ["--shared", job_text(directory["key"])], lambda: True, job=directory["key"], shared=True)
+
+
+def lose_volumes(r: Removal) -> None:
+    def is_at_an_end(volume: Any) -> bool:
+        return any(volume["id"] in (t.get("sourceId"), t.get("targetId")) and t["phase"] not in ENDED
+                   for t in r.data().get("transfers", []))
+
+    for volume in r.volumes():
+        mark_lost(r, [instance_text(volume)], partial(is_at_an_end, volume), job=volume["job"], volumeId=volume["id"])
+
+
+def print_awaited(r: Removal) -> None:
+    data = r.data()
+    names = [instance_text(volume) for volume in data["volumes"] if volume.get("lost")]
+    names += [f"--shared {job_text(d['key'])}" for d in data.get("directories", []) if d.get("lost")]
+    if names:
+        say("The tasks of this data wait for it. `aurora volume delete` gives it up, and these commands restore it:")
+    for name in names:
+        say(f"  aurora volume restore {name}")
 
 
 # ---------------- the agent ----------------
-
-def work_dir_of(machine: Machine) -> str:
-    return settings.read(machine, MESOS_SETTINGS).get("WORK_DIR", "/var/lib/aurora-mesos")
-
 
 def identity_problems(r: Removal) -> Iterator[str]:
     """A machine keeps this directory after its removal, so the command can be repeated."""
@@ -331,14 +360,11 @@ def agent_problems(r: Removal) -> Iterator[str]:
         yield from identity_problems(r)
     elif r.cluster.agents().get(r.name):
         yield "it is connected to Mesos. Leave out --dead."
-    elif loses_storage(r) and not r.options.to:
+    elif holds_storage(r) and not r.options.to:
         yield "it has the shared directories. Name their next agent with --to, and restore them afterwards."
 
 
 def task_problems(r: Removal, move: Move | None) -> Iterator[str]:
-    if r.options.dead:
-        return
-
     # The tasks of an agent that is not connected may go on writing, whatever the scheduler believes.
     if (move or r.volumes()) and not r.cluster.agents().get(r.name):
         yield f"its data can move only while it is connected to Mesos. Start {AGENT}."
@@ -399,24 +425,69 @@ def erase_credentials(r: Removal) -> None:
 
 def steps(r: Removal, move: Move | None) -> Iterator[Step]:
     here = r.cluster.here
-    directory, holder = mesos_storage.site_of(here)
     failing = find_failing(r, move)
     if move:
         yield from move.steps()
-    elif loses_storage(r) or (r.options.dead and r.options.to == holder):
-        yield from mesos_storage.setting_steps(r.cluster, directory, r.options.to)
-        say("Restore each directory of `aurora volume list --shared` with `aurora volume restore --shared`.")
+    if move or has_begun_move(r):
+        yield from states.end_steps(r.cluster.servers(), SUBCOMMAND)
     yield from volume_steps(r, failing)
 
     # The host stays drained, so that its absence is no problem. add-agent activates it.
     yield Step(r.machine, "drain it", lambda: drain(r))
     yield Step(r.machine, "confirm that it has no volume left", lambda: confirm_empty(r))
-    if not r.options.dead:
-        yield Step(r.machine, "stop and disable the agent's services", lambda: r.machine.sh(STOP, *UNITS))
+    yield Step(r.machine, "stop and disable the agent's services", lambda: r.machine.sh(STOP, *UNITS))
     yield Step(here, f"tell Mesos that {r.name} is gone", lambda: ban(r))
     yield from token_steps(r)
-    if not r.options.dead:
-        yield Step(r.machine, "erase the agent's credentials", lambda: erase_credentials(r))
+    yield Step(r.machine, "erase the agent's credentials", lambda: erase_credentials(r))
+
+
+def dead_steps(r: Removal) -> Iterator[Step]:
+    """The data is awaited before its tasks could start anywhere else."""
+    here = r.cluster.here
+    directory, holder = mesos_storage.site_of(here)
+    is_holder, was_moving = holds_storage(r), has_begun_move(r)
+    yield Step(r.machine, "drain it", lambda: drain(r))
+    yield Step(here, f"tell Mesos that {r.name} is gone", lambda: ban(r))
+    yield Step(r.machine, "mark its volumes as lost", partial(lose_volumes, r), lambda: not r.volumes())
+
+    # The next agent has files only if their move was complete, or if --even-if-blocked calls them the present ones.
+    if (is_holder or was_moving) and not has_storage_files(r, r.options.to if is_holder else holder):
+        yield Step(r.machine, "mark the shared directories as lost", partial(lose_directories, r))
+    if is_holder or r.options.to == holder:
+        yield from mesos_storage.setting_steps(r.cluster, directory, r.options.to)
+    if is_holder or was_moving:
+        yield from states.end_steps(r.cluster.servers(), SUBCOMMAND)
+    yield from token_steps(r)
+
+
+def server_checks(cluster: Cluster) -> dict[Machine, list[Iterator[str]]]:
+    """All servers get another -shared_storage."""
+    return {s: [mesos_checks.needed_server(s), mesos_storage.server_problems(s)] for s in cluster.servers()}
+
+
+def remove_dead(r: Removal) -> None:
+    checks.require({r.machine: [agent_problems(r)]})
+    if holds_storage(r):
+        checks.require(server_checks(r.cluster))
+    if holds_storage(r) and not r.options.even_if_blocked:
+        checks.require({r.cluster.machine(r.options.to): [stale_storage(r)]})
+
+    perform(dead_steps(r), r.options.dry_run)
+    if not r.options.dry_run:
+        print_awaited(r)
+
+
+def remove_living(r: Removal) -> None:
+    checks.require({r.machine: [agent_problems(r)]})
+    move = plan_move(r)
+    found = {r.machine: [task_problems(r, move), volume_problems(r, move), account_problems(r)]}
+    if move:
+        found[r.machine].append(storage_problems(r, move))
+        found[move.target] = [move.target_problems()]
+        for server, its_checks in server_checks(r.cluster).items():
+            found.setdefault(server, []).extend(its_checks)
+    checks.require(found)
+    perform(steps(r, move), r.options.dry_run)
 
 
 def run(options: argparse.Namespace) -> None:
@@ -432,22 +503,9 @@ def run(options: argparse.Namespace) -> None:
 
     r = Removal(cluster, machine, name, options)
     if options.dead:
-        r = replace(r, name=name_of_dead(r))
-    checks.require({machine: [agent_problems(r)]})
-    move = plan_move(r)
-    found = {machine: [task_problems(r, move), volume_problems(r, move)]}
-    if not options.dead:
-        found[machine].append(account_problems(r))
-    if move:
-        found[machine].append(storage_problems(r, move))
-        found[move.target] = [move.target_problems()]
-    elif loses_storage(r) and not options.even_if_blocked:
-        found[cluster.machine(options.to)] = [stale_storage(r)]
-    for server in cluster.servers() if move or loses_storage(r) else []:
-        found.setdefault(server, []).extend([mesos_checks.needed_server(server), mesos_storage.server_problems(server)])
-    checks.require(found)
-
-    perform(steps(r, move), options.dry_run)
+        remove_dead(replace(r, name=name_of_dead(r)))
+    else:
+        remove_living(r)
     if options.dry_run:
         return
 

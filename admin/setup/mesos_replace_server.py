@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from . import (checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth, mesos_roster,
-               mesos_schedulers, mesos_zookeeper, proxies, services, settings)
+               mesos_schedulers, mesos_zookeeper, proxies, services, settings, states)
 from .machine import Failure, Machine
 from .mesos_cluster import AGENT, MASTER, SCHEDULER, SCHEDULERS, Cluster, resolve, urls_of
 from .mesos_growth import Growth
@@ -166,6 +166,7 @@ def edge_steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
 
 def steps(cluster: Cluster, r: Replacement) -> Iterator[Step]:
     roster = r.growth.roster(cluster)
+    yield states.begin_step(cluster.here, "replace-server", *dict.fromkeys([r.old.name, r.new.ssh or r.new.name]))
     yield from cluster.remember_steps(r.new.name, r.new)
     yield from mesos_add_servers.credential_steps(cluster, r.new)
     yield credentials.login_step(r.names)
@@ -194,8 +195,7 @@ def advise_on_agent(cluster: Cluster, old: Machine) -> None:
 
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
-    checks.require({cluster.here: [cluster.problems(), mesos_growth.unfinished(cluster.here),
-                                   mesos_zookeeper.port_problems(cluster, cluster.here)]})
+    checks.require({cluster.here: [cluster.problems(), mesos_zookeeper.port_problems(cluster, cluster.here)]})
     new, old = cluster.machine(options.new or options.old), cluster.machine(options.old)
     checks.require({cluster.here: [name_problems(cluster, old, new)]})
 
@@ -212,6 +212,8 @@ def run(options: argparse.Namespace) -> None:
         perform(SCHEDULERS.restart_steps(cluster.servers()), options.dry_run)
     if options.dry_run:
         return
+
+    perform(states.end_steps(cluster.servers(), "replace-server"), dry_run=False)
 
     say(f"\n{client.admin(cluster.here, 'replica', 'list')}")
     say(f"Name {new.name} in the DNS records of your sites, and in clients and monitoring on other machines.")

@@ -10,14 +10,15 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
-from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_growth,
-               mesos_roster, mesos_zookeeper, server, services, settings, tokens, upgrade)
+from . import (addresses, checks, client, credentials, edge, mesos_add_servers, mesos_checks, mesos_roster,
+               mesos_zookeeper, server, services, settings, states, tokens, upgrade)
 from .machine import Machine, text_of
 from .mesos_add_agent import BUNDLE
-from .mesos_cluster import AGENT, BUNDLE_KINDS, MASTERS, ROTATION, SCHEDULERS, Cluster, has_log, in_bundle
-from .paths import BUNDLES, CA, MAKE_BUNDLES
-from .steps import Step, file_step, perform, say, wait_until
+from .mesos_cluster import AGENT, BUNDLE_KINDS, MASTERS, SCHEDULERS, Cluster, has_log, in_bundle
+from .paths import BUNDLES, CA, HTTPS_PORT, MAKE_BUNDLES
+from .steps import Step, perform, say, wait_until
 
+SUBCOMMAND = "rotate-credentials"
 TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
 BY_HAND = "Follow docs/reference/credentials.md instead."
 NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
@@ -35,13 +36,12 @@ class Rotation:
         return self.cluster.here
 
     def present_round(self) -> str:
-        """Empty before the first. The record tells an unfinished `drop` from that of an earlier rotation."""
-        last = in_bundle(self.here, "scheduler", "round")
-        return "" if last == DROP and not self.here.exists(ROTATION) else last
+        """Empty before the first."""
+        return "" if states.rotation_arguments(self.here) is None else in_bundle(self.here, "scheduler", "round")
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    mesos_checks.add_without_option(parser)
+    mesos_checks.add_without_option(parser, "an agent, an edge or a server")
 
 
 # ---------------- checks ----------------
@@ -51,7 +51,6 @@ def own_problems(cluster: Cluster) -> Iterator[str]:
     if server.is_server(here) or not has_log(here):
         yield "it is no server of a cluster on Mesos. A single server shares its credentials with no other machine."
         return
-    yield from mesos_growth.unfinished(here)
     yield from cluster.strictness_problems()
     if "Simple" not in settings.flags(here).get("shiro_credentials_matcher", "Simple"):
         yield f"its list of users has hashed passwords. {BY_HAND}"
@@ -69,8 +68,24 @@ def zookeeper_problems(cluster: Cluster) -> Iterator[str]:
         yield f"another program has {', '.join(znodes)} in its ZooKeeper, and could no longer write. {BY_HAND}"
 
 
+def left_out_problems(cluster: Cluster, left_out: list[Machine]) -> Iterator[str]:
+    """The other servers must be a majority. One that runs on with the old credentials would disturb their groups."""
+    if 2 * len(left_out) >= len(cluster.servers()) or cluster.here in left_out:
+        yield "--without can name only a minority of the servers, and not this one."
+        return
+    for machine in left_out:
+        if mesos_checks.accepts(cluster.here, machine.name, HTTPS_PORT):
+            yield f"the scheduler of {machine.name} runs. Let it take part, or turn that machine off."
+
+
+def server_problems(machine: Machine) -> Iterator[str]:
+    yield from mesos_checks.needed_server(machine)
+    if not has_log(machine):
+        yield f"it has been installed anew. Add `--without {machine.name}`, and run `replace-server` afterwards."
+
+
 def check(r: Rotation) -> None:
-    upgrade.check_cluster(r.cluster, r.edges, list(r.agents.values()))
+    upgrade.check_cluster(r.cluster, r.servers, r.edges, list(r.agents.values()))
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     if r.cluster.setting("ZK_ENDPOINTS"):
         found[r.here].append(zookeeper_problems(r.cluster))
@@ -125,7 +140,7 @@ def file_steps(r: Rotation, round_name: str) -> Iterator[Step]:
     yield Step(r.here, f"make the bundles of the round {round_name}",
                lambda: r.here.run(MAKE_BUNDLES, "--rotate", round_name, BUNDLES),
                lambda: r.present_round() == round_name)
-    yield replace(file_step(r.here, ROTATION, b""), is_done=lambda: r.here.exists(ROTATION))
+    yield states.begin_step(r.here, SUBCOMMAND)
     for machine in r.servers:
         yield from mesos_add_servers.credential_steps(r.cluster, machine)
         if round_name == SWITCH and (path := settings.flags(machine).get("shiro_ini_path")):
@@ -225,10 +240,7 @@ def steps(r: Rotation, dry_run: bool) -> Iterator[Step]:
         for step in round_steps(r, round_name):
             # A dry run makes no bundles, so the machines seem to have those of each later round already.
             yield replace(step, is_done=lambda: False) if dry_run and round_name != present else step
-
-    # Another server may have begun this rotation. This one comes last, so that an interrupted run is continued.
-    for machine in reversed(r.servers):
-        yield Step(machine, f"remove {ROTATION}", partial(machine.run, "rm", "-f", ROTATION))
+    yield from states.end_steps(r.servers, SUBCOMMAND)
 
 
 def print_summary(r: Rotation, without: list[str]) -> None:
@@ -242,14 +254,18 @@ def print_summary(r: Rotation, without: list[str]) -> None:
     say("A retired server has also known your secrets, the keys of your sites, and the file of --offsite. If its disk "
         "was not erased, change those.")
     for name in without:
-        say(f"{name} has the old credentials, and cannot return with them. See docs/reference/credentials.md.")
+        command = "replace-server" if name in r.cluster.server_names() else "add-agent"
+        say(f"{name} has the old credentials. `aurora-setup {command} {name}` brings it back; for an edge, see "
+            "docs/reference/credentials.md.")
 
 
 def run(options: argparse.Namespace) -> None:
     cluster = Cluster()
     checks.require({cluster.here: [own_problems(cluster)]})
-    servers = cluster.servers()
-    checks.require({machine: [mesos_checks.needed_server(machine)] for machine in servers})
+    left_out = [machine for machine in cluster.servers() if machine.name in options.without]
+    servers = [machine for machine in cluster.servers() if machine not in left_out]
+    checks.require({cluster.here: [left_out_problems(cluster, left_out)]})
+    checks.require({machine: [server_problems(machine)] for machine in servers})
     agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
     r = Rotation(cluster, servers, agents, cluster.edge_machines(servers, options.without))
 

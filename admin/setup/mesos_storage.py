@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from subprocess import DEVNULL, PIPE
 from typing import IO, Any
 
-from . import checks, settings
+from . import checks, settings, states
 from .machine import OUTPUT_BEGINS, Failure, Machine, bash, text_of
 from .mesos_cluster import SCHEDULERS, Cluster, job_text
 from .paths import SCHEDULER_SETTINGS
@@ -44,11 +44,15 @@ FREE_KB = 'd=$1; while [[ ! -e $d ]]; do d=$(dirname "$d"); done; df -k --output
 USED_KB = '{ du -sk "$1" 2>/dev/null || echo 0; } | sed -n "1s/\\s.*//;1p"'
 
 
-def site_of(server: Machine) -> tuple[str, str]:
-    """The directory and the host in its -shared_storage. The host is empty for a network file system."""
-    value = settings.read(server, SCHEDULER_SETTINGS).get("SHARED_STORAGE", "")
-    directory, at, host = settings.flags(server).get("shared_storage", value).rpartition("@")
+def split_site(value: str) -> tuple[str, str]:
+    """The directory and the host in a value of -shared_storage. Both are empty for a network file system."""
+    directory, at, host = value.rpartition("@")
     return (directory.rstrip("/"), host) if at and "/" not in host else ("", "")
+
+
+def site_of(server: Machine) -> tuple[str, str]:
+    value = settings.read(server, SCHEDULER_SETTINGS).get("SHARED_STORAGE", "")
+    return split_site(settings.flags(server).get("shared_storage", value))
 
 
 def root_of(server: Machine) -> str:
@@ -205,6 +209,7 @@ class Move:
     def steps(self) -> Iterator[Step]:
         yield Step(self.source, f"copy the shared directories to {self.target_name}", self.copy_all)
         yield Step(self.cluster.here, "wait for transfers, backups and releases in progress", self.await_quiet)
+        yield states.begin_step(self.cluster.here, "remove-agent", self.source.ssh or self.source.name)
         yield from setting_steps(self.cluster, self.directory, self.target_name)
         yield Step(self.source, "stop the tasks that mount shared directories", self.stop_tasks)
         yield Step(self.target, "copy what has changed, compare, and let those tasks start here", self.finish)

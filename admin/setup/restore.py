@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from . import addresses, checks, client, credentials, features, mesos_add_servers, paths, server, services, settings
-from . import restore_accounts, restore_drill, restore_owners, restore_plan, restore_settings
+from . import restore_accounts, restore_drill, restore_owners, restore_plan, restore_settings, restore_survivors
 from . import restore_calls as calls
 from .machine import Failure, Machine
 from .mesos_cluster import Cluster
@@ -99,6 +99,7 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
     for machine in schedulers:
         yield file_step(machine, backup_path(machine), plan.state.backup, owner="aurora")
         yield from restore_settings.steps(machine, plan.state, options.rehearse)
+    yield from restore_survivors.storage_steps(plan.survivors, schedulers)
     yield from restore_settings.login_steps(local, plan.state)
     yield from bundle_steps(schedulers)
 
@@ -107,12 +108,20 @@ def state_steps(schedulers: Sequence[Machine], plan: Plan, options: argparse.Nam
     for machine in schedulers[1:]:
         yield mesos_add_servers.login_step(machine, hosts)
 
+    yield from addresses.restored_steps(local)
+    if plan.survivors.agents:
+        yield from restore_survivors.join_steps(plan.survivors)
+    yield Step(local, "restore the state", partial(commit_state, local, plan, options))
+
+
+def commit_state(local: Machine, plan: Plan, options: argparse.Namespace) -> None:
     restore = {"copyId": plan.copy.id, "cluster": plan.copy.cluster, "rehearsal": options.rehearse,
                "awaited": list(plan.data)}
     if options.at:
         restore["untilMs"] = options.at
-    yield from addresses.restored_steps(local)
-    yield Step(local, "restore the state", lambda: calls.commit_state(local, restore))
+    if is_on_mesos(local) and restore_survivors.was_on_mesos(plan.state) and not options.rehearse:
+        restore |= restore_survivors.as_fields(plan.survivors, plan.summary["framework_id"])
+    calls.commit_state(local, restore)
 
 
 def old_owner(local: Machine, plan: Plan, repository: Repository, copy: Copy, new: Ids) -> Ids | None:
@@ -250,7 +259,10 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
     status = find_status(local, is_mesos)
 
     found = {machine: [checks.programs(machine, {"restic": "restic"})] for machine in schedulers}
-    found[local].append(problems(status, options.rehearse))
+
+    # An interrupted run may have admitted survivors. Their volumes are no obstacle, and only the plan knows them.
+    if status.restore or not is_mesos or not local.exists(backup_path(local)):
+        found[local].append(problems(status, options.rehearse))
     if not is_mesos and not server.is_server(local):
         found[local].append(server.problems(local))
     if options.rehearse:
@@ -258,7 +270,8 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
             found[machine].append(rehearsal_problems(machine))
     checks.require(found)
 
-    plan = restore_plan.make(repository, options, status.restore, directory)
+    plan = restore_plan.make(repository, options, status.restore, directory, is_mesos)
+    restore_survivors.check(plan.survivors, plan.state, is_mesos)
     restore_plan.show(local, plan, options.rehearse, options.with_network)
     if not options.dry_run and not options.yes:
         confirm()
@@ -270,17 +283,21 @@ def restore(local: Machine, repository: Repository, options: argparse.Namespace,
 
     # Ask again before keys and logins change: a scheduler that was not running may have jobs, or the restored state.
     if not plan.is_resumed and not options.dry_run:
-        status = calls.await_status(local)
+        status = calls.await_status(local, plan.survivors.agents)
         checks.require({local: [problems(status, options.rehearse)]})
         if status.restore:
-            plan = restore_plan.make(repository, options, status.restore, directory)
+            plan = restore_plan.make(repository, options, status.restore, directory, is_mesos)
 
     agents = list(restore_accounts.reachable(addresses.agents_of(Cluster()))) if is_mesos else [local]
+    agents += [machine for machine in plan.survivors.agents.values() if machine.name not in {a.name for a in agents}]
     perform(restore_accounts.steps(agents, plan.roles, restore_accounts.of_state(plan.state)), options.dry_run)
     if options.rehearse:
         perform(drill_steps(agents, plan, options), options.dry_run)
     if not plan.is_resumed:
         perform(state_steps(schedulers, plan, options), options.dry_run)
+    if is_mesos:
+        perform([Step(local, "compare the tasks with those of Mesos", partial(restore_survivors.reconcile, local))],
+                options.dry_run)
     perform(addresses.restored_steps(local), options.dry_run)
     perform(data_steps(schedulers, agents, plan, repository), options.dry_run)
     if not options.rehearse:

@@ -3,6 +3,7 @@ import json
 import shlex
 import tempfile
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from subprocess import DEVNULL, PIPE, Popen
 from typing import Any
@@ -46,16 +47,34 @@ def call(machine: Machine, method: str, **args: object) -> Any:
     raise Rejection(message)
 
 
-def status(machine: Machine) -> Status:
-    result = call(machine, "getRestore")["restoreResult"]
+def call_leader(machine: Machine, method: str, **args: object) -> Any:
+    """Waits through a failover, so the method must be safe to repeat."""
+    outcomes: list[Any] = []
+
+    def has_response() -> bool:
+        try:
+            outcomes.append(call(machine, method, **args))
+        except Rejection as e:
+            outcomes.append(e)
+        return True
+
+    wait_until("a scheduler leads", has_response, advice=ADVICE)
+    if isinstance(outcomes[0], Rejection):
+        raise outcomes[0]
+    return outcomes[0]
+
+
+def status(machine: Machine, survivors: Iterable[str] = ()) -> Status:
+    result = call(machine, "getRestore", survivors=list(survivors))["restoreResult"]
     return Status(result.get("restore", {}), result.get("obstacle", ""))
 
 
-def await_status(machine: Machine) -> Status:
+def await_status(machine: Machine, survivors: Iterable[str] = ()) -> Status:
+    """A rejection may be due to a password that the scheduler is about to get."""
     found: list[Status] = []
 
     def ask() -> bool:
-        found.append(status(machine))
+        found.append(status(machine, survivors))
         return True
 
     wait_until("a scheduler leads", ask, advice=ADVICE)

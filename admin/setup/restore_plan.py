@@ -6,9 +6,10 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from . import closed, paths, restore_accounts, restore_copies, restore_settings
+from . import closed, paths, restore_accounts, restore_copies, restore_settings, restore_survivors
 from .machine import Failure, Machine
 from .restore_copies import STATE, Copy, Repository, State, choose_state, is_directory, newest_data, states_like
+from .restore_survivors import Survivors
 from .steps import say
 
 
@@ -20,6 +21,7 @@ class Plan:
     data: dict[str, Copy | None]  # all that is or will be awaited
     is_resumed: bool  # the state is back already
     copies: list[Copy]  # all that the options allow
+    survivors: Survivors
 
     @property
     def roles(self) -> set[str]:
@@ -57,7 +59,8 @@ def choose(copies: list[Copy], options: argparse.Namespace, cluster: str) -> Cop
     return choose_state([copy for copy in states_like(copies, newest) if copy.time_ms <= options.state_at], cluster)
 
 
-def make(repository: Repository, options: argparse.Namespace, begun: dict[str, Any], directory: str) -> Plan:
+def make(repository: Repository, options: argparse.Namespace, begun: dict[str, Any], directory: str,
+         is_on_mesos: bool) -> Plan:
     """begun: the struct Restore that the scheduler has, if any."""
     if begun and not begun["cluster"].startswith(options.cluster):
         raise Failure(f"this cluster has been restored from {begun['cluster']}, which is not that of --cluster")
@@ -78,9 +81,13 @@ def make(repository: Repository, options: argparse.Namespace, begun: dict[str, A
     # Data that the state does not know is awaited too if it is newer than the state. Older data was deleted.
     newest = newest_data(copies, chosen)
     names = {*summary["data"], *(name for name, copy in newest.items() if copy.time > chosen.time)}
+    survivors = restore_survivors.NONE
     if begun:
         names = set(begun["awaited"])
-    return Plan(chosen, state, summary, {name: newest.get(name) for name in sorted(names)}, bool(begun), copies)
+    elif not options.rehearse:
+        survivors = restore_survivors.find(state, summary, is_on_mesos)
+    data = {name: newest.get(name) for name in sorted(names) if not survivors.have(name)}
+    return Plan(chosen, state, summary, data, bool(begun), copies, survivors)
 
 
 def age(time: datetime) -> str:
@@ -96,6 +103,14 @@ def title(name: str) -> str:
     if name == STATE:
         return name
     return f"shared directory {name}" if is_directory(name) else f"volume {name}"
+
+
+def show_survivors(plan: Plan) -> None:
+    if not plan.survivors.agents:
+        return
+    say(f"These agents have survived, and join with their tasks: {', '.join(plan.survivors.agents)}.")
+    for name in filter(plan.survivors.have, plan.summary["data"]):
+        say(f"  The {title(name)} stays as it is there.")
 
 
 def show_passed_over(plan: Plan) -> None:
@@ -164,6 +179,7 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool, has_network: bool) ->
         say(f"{part:{width}}  " + (f"{copy.time:%F %T %z}  {age(copy.time)}" if copy else "NO COPY"))
     say()
 
+    show_survivors(plan)
     show_passed_over(plan)
     show_newer_than_data(plan)
     for name, loaded in loaded_copies(plan).items():
@@ -189,5 +205,5 @@ def show(machine: Machine, plan: Plan, is_rehearsal: bool, has_network: bool) ->
         say("The services will start with their real secrets, and can reach whatever this machine can.")
     elif is_rehearsal:
         say("The services will start with their real secrets, but cannot call other machines.")
-    else:
+    elif not plan.survivors.agents:
         say("If the old cluster still runs, each job will run twice. To practice, give --rehearse.")

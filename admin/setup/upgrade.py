@@ -7,8 +7,8 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from . import (addresses, checks, client, closed, edge, hidden_data, init, live_restore, mesos_checks, mesos_growth,
-               mesos_zookeeper, server, services, settings)
+from . import (addresses, checks, client, closed, edge, hidden_data, init, live_restore, mesos_checks,
+               mesos_zookeeper, server, services, settings, states)
 from .machine import Failure, Machine, text_of
 from .mesos_cluster import AGENT, MASTERS, RESOLVER, SCHEDULER, SCHEDULERS, SCRIPTS, Cluster, has_log
 from .paths import EDGE_SETTINGS, FIREWALL, HTTP_PORT, MESOS_SETTINGS, PREFIX, SCHEDULER_SETTINGS
@@ -80,14 +80,12 @@ def own_problems(here: Machine) -> Iterator[str]:
     if not has_log(here):
         yield "it is no server. Run this on one, or begin with `aurora-setup init`."
         return
-    yield from mesos_growth.unfinished(here)
     yield from version_problems(here, scheduler_version(here), is_server=True)
     if not server.is_server(here):
-        yield from Cluster().bundle_problems()
+        yield from Cluster().strictness_problems()
 
 
-def check_cluster(cluster: Cluster, edges: list[Machine], agents: list[Machine]) -> None:
-    servers = cluster.servers()
+def check_cluster(cluster: Cluster, servers: list[Machine], edges: list[Machine], agents: list[Machine]) -> None:
     version = scheduler_version(servers[0])
     found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
     for machine in servers:
@@ -171,6 +169,7 @@ def agent_steps(cluster: Cluster, name: str, machine: Machine) -> Iterator[Step]
 def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine]) -> Iterator[Step]:
     """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
     servers, connected = cluster.servers(), cluster.agents()
+    yield states.begin_step(cluster.here, "upgrade")
     yield from first_steps(servers, [*edges, *agents.values()])
     yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
     yield from scheduler_steps(servers)
@@ -184,6 +183,7 @@ def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Mach
     # Begin with the agents that are out, so that a repeated run stops at a broken one and breaks no other.
     for name in sorted(agents, key=lambda name: connected.get(name, False)):
         yield from agent_steps(cluster, name, agents[name])
+    yield from states.end_steps(servers, "upgrade")
 
 
 def choice_steps(servers: Sequence[Machine], options: argparse.Namespace) -> Iterator[Step]:
@@ -226,7 +226,7 @@ def run(options: argparse.Namespace) -> None:
         checks.require({here: [client.leader_problems(here)]})
         agents = cluster.agent_machines(options.without) | cluster.missed_agents(options.without)
         edges = cluster.edge_machines(cluster.servers(), options.without)
-        check_cluster(cluster, edges, list(agents.values()))
+        check_cluster(cluster, cluster.servers(), edges, list(agents.values()))
         checks.require({here: [closed.choice_problems(here, options)]})
         perform(chain(choice_steps(servers, options), cluster_steps(cluster, edges, agents)), options.dry_run)
         hidden_data.warn(agents.values())

@@ -1,5 +1,7 @@
 """What aurora-setup does for a cluster without ssh and a real Mesos. test_setup_mesos has the rest."""
 import fcntl
+import itertools
+import json
 import shlex
 import subprocess
 import sys
@@ -14,7 +16,7 @@ from test_docs import NO_MASTER
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
-from setup import mesos_checks, mesos_init, mesos_rotation, mesos_zookeeper
+from setup import main, mesos_checks, mesos_init, mesos_rotation, mesos_zookeeper, states
 from setup.groups import Role
 from setup.machine import Machine
 
@@ -88,6 +90,45 @@ class OtherServersTest(unittest.TestCase):
             servers = [Machine(f"aurora{i}") for i in range(size)]
             steps = mesos_init.scheduler_steps(mock.Mock(servers=servers.copy), servers[:up])
             self.assertEqual(sum(step.text.startswith("start") for step in steps), restarted, (size, up))
+
+
+class StatesTest(unittest.TestCase):
+    """test_setup_losses takes each way out on a real Mesos."""
+
+    def setUp(self):
+        self.files = {}
+        self.here = mock.Mock(read=self.files.get, exists=self.files.__contains__)
+        self.enterContext(mock.patch.object(states, "in_bundle", return_value=""))
+
+    def record_of(self, state):
+        return states.GROWTH if state.way_out == "add-servers" else states.record_path(state.way_out)
+
+    def allowed(self):
+        return {name for name in main.SUBCOMMANDS if not list(states.problems(self.here, name))}
+
+    def test_any_combination_of_states_is_left_by_the_commands_that_the_refusals_name(self):
+        growth = json.dumps({"servers": ["a", "b", "c"], "agents": [], "edges": []}).encode()
+        for n in range(len(states.TABLE) + 1):
+            for unfinished in itertools.combinations(states.TABLE, n):
+                for state in unfinished:
+                    self.files[self.record_of(state)] = growth if state.way_out == "add-servers" else b""
+                for state in unfinished:
+                    refused = (main.SUBCOMMANDS.keys() - self.allowed()).pop()
+                    self.assertIn(f"`aurora-setup {state.way_out}", next(states.problems(self.here, refused)))
+                    self.assertIn(state.way_out, self.allowed())
+                    del self.files[self.record_of(state)]
+                self.assertEqual(self.allowed(), main.SUBCOMMANDS.keys())
+
+    def test_a_state_that_advises_replacing_a_server_allows_that(self):
+        for state in states.TABLE:
+            if state.lost_server == states.REPLACE_IT:
+                self.assertLessEqual({"replace-server", "init"}, set(state.helpers), state.way_out)
+
+    def test_the_bundles_show_a_rotation_that_another_server_has_begun(self):
+        self.enterContext(mock.patch("setup.server.is_server", return_value=False))
+        for name, allowed in ("trust", 1), ("switch", 1), ("drop", len(main.SUBCOMMANDS)):
+            with mock.patch.object(states, "in_bundle", return_value=name):
+                self.assertEqual(len(self.allowed()), allowed)
 
 
 class FilesTest(unittest.TestCase):

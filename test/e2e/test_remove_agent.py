@@ -120,22 +120,29 @@ class RemoveAgent(SetupCluster):
         self.wait_for("curl -si -H Host:site.test http://127.0.0.1/", "200 OK")
         self.wait_for("aurora volume export --live www-data/prod/db/0 - | tar -xO", "row\n" * 4)
 
-    def test_5_a_dead_agent_goes_only_when_its_data_is_given_up(self) -> None:
+    def test_5_the_data_of_a_dead_agent_is_awaited(self) -> None:
         self.machines["node2"].run("rm -r /var/lib/aurora-storage*")
         self.type("sudo aurora-setup add-agent --no-probe node2")
+        self.type("aurora volume export --live www-data/prod/db/0 db.tar")
+        rows = self.type("aurora task exec www-data/prod/db/0 -- cat data/rows")
         self.machines["node1"].run("systemctl stop aurora-mesos-agent; ip link set eth0 down")
         self.wait_for("aurora agent list", "INACTIVE")
         self.assertIn("add --dead", self.type(f"{REMOVE} node1", status=1))
         self.assertIn("it has the shared directories", self.type(f"{REMOVE} --dead node1", status=1))
-        for advice in self.type(f"{REMOVE} --dead --to node2 node1", status=1).split("`")[1::2]:
-            self.wait_for(advice, "Deleted")
 
         # Its name now leads to a new machine.
         self.lose("node1")
         self.add_machine("node1", "10.0.0.4")
         self.assertIn("only has the name node1", self.type(f"{REMOVE} node1", status=1))
-        self.assertIn("revoke the token addresses-node1\n", self.type(f"{REMOVE} --dead --to node2 node1"))
-        self.wait_for("aurora job status www-data/prod/site", "gone from its agent")
+        output = self.type(f"{REMOVE} --dead --to node2 node1")
+        for text in "revoke the token addresses-node1\n", "restore www-data/prod/db/0", "shared www-data/prod/uploads":
+            self.assertIn(text, output)
+        self.type(f"{REMOVE} --dead --to node2 node1")
+        for job in "db", "site":
+            self.wait_for(f"aurora job status www-data/prod/{job}", "Waiting for its data to be restored")
+
+        self.type("aurora volume import --stop --yes www-data/prod/db/0 db.tar")
+        self.wait_for("aurora task exec www-data/prod/db/0 -- cat data/rows", f"{rows}row")
 
 
 if __name__ == "__main__":

@@ -33,6 +33,7 @@ class AccountsTest(SetupCluster):
         self.type(f"aurora job run - <<'END'{JOBS}END")
         self.type("aurora_admin offsite_backup_now")
         old.run("systemctl stop aurora-scheduler aurora-mesos-master")
+        self.lose("node1")
 
         new.run(f"cat >/srv/restic.env <<'END'\n{old.run('cat /srv/restic.env').stdout}\nEND")
         self.machines["node2"].run("useradd -r -u 871 monitoring; useradd -r metrics")

@@ -9,55 +9,17 @@ import unittest
 
 from debian_image import BUILD, install_build
 from restored_shop import serve_repository
-from setup_cluster import AGENTS, SERVERS, lend
+from setup_cluster import SERVERS
 from visited_cluster import VisitedCluster
 
 TIER = "mesos"
 
-DATABASE = """PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
-if [ ! -d data/pg ]; then
-  initdb -D data/pg -U shop --auth=trust --no-sync --wal-segsize=1
-  echo 'host all all all trust' >>data/pg/pg_hba.conf
-  echo 'create table orders (n int)' | postgres --single -D data/pg postgres
-fi
-exec postgres -D data/pg -h '*' -k '' -c dynamic_shared_memory_type=mmap -c shared_buffers=8MB"""
-# POST /N stores a row, and GET returns all rows. Each request looks the database up, and connects to it.
-WEB = """import glob, http.server, os, subprocess
-PSQL = [*glob.glob("/usr/lib/postgresql/*/bin/psql"), "-At", "postgres://shop@db/postgres?connect_timeout=30", "-c"]
-class Handler(http.server.BaseHTTPRequestHandler):
-    def query(self, sql):
-        p = subprocess.run([*PSQL, sql], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        self.send_response(500 if p.returncode else 200)
-        self.end_headers()
-        self.wfile.write(p.stdout)
-    def do_GET(self):
-        self.query("select n from orders")
-    def do_POST(self):
-        self.query(f"insert into orders values ({int(self.path[1:])})")
-http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
-"""
 OPERATORS_FILES = "md5sum /etc/default/aurora-*"
 
 
 class LifeTest(VisitedCluster):
     def test_1_the_last_release_runs_a_shop(self) -> None:
-        self.type("sudo aurora-setup init --mesos --ip 10.0.0.1")
-        self.type("sudo aurora-setup add-agent --no-probe node1")
-        for name in AGENTS:
-            lend(self.machines[name], "/usr/lib/postgresql", "/usr/share/postgresql")
-        self.run_job("db", command=DATABASE, ports={"sql": {"host": 5432}}, ram="256 MB", data={"size": "200 MB"},
-                     stop_signal="SIGINT")
-        self.run_job("upload", command="echo barley >up/file", storage={"uploads": "up"}, service=False)
-        self.type("sudo aurora-setup add-agent --no-probe node2")
-        self.type("sudo aurora-setup add-servers aurora2 aurora3")
-
-        self.run_job("web", command="exec python3 web.py", files={"web.py": {"text": WEB}}, ports=["http"], instances=2,
-                     routes=[{"host": "shop.test", "certificate": "none"}])
-        self.start_visitor()
-
-    def assert_runs_installed_programs(self) -> None:
-        for name, machine in self.machines.items():
-            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
+        self.open_shop()
 
     def test_2_an_interrupted_upgrade_completes(self) -> None:
         tasks = self.running()

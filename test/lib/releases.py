@@ -1,6 +1,7 @@
 """The released commits, and builds of them for tests and benchmarks.
 
-As a program, it builds the last release, or the one that its argument names, such as HIDES_VOLUMES.
+As a program, it builds the last release, or the one that its argument names, such as HIDES_VOLUMES. Further
+arguments are the targets.
 """
 import fcntl
 import hashlib
@@ -49,7 +50,8 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
             for path, content in contents.items():
                 Path(tree, path).write_bytes(content)
-            make(f"-j{os.cpu_count()}", "CC=ccache cc" if shutil.which("ccache") else "CC=cc", *targets, cwd=tree,
+            make(f"-j{os.cpu_count()}", "CC=ccache cc" if shutil.which("ccache") else "CC=cc", *targets,
+                 "MAINTAINER=The tests <tests@example.com>", cwd=tree,
                  CFLAGS="-O2 -g1" if optimized else "-O0", CCACHE_DEPEND="1", WERROR="",
                  GIT_CEILING_DIRECTORIES=os.path.dirname(tree))
             open(mark, "w").close()
@@ -57,4 +59,5 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
 
 
 if __name__ == "__main__":
-    build_release({"LAST": RELEASES[-1], "HIDES_VOLUMES": HIDES_VOLUMES}[sys.argv[1] if sys.argv[1:] else "LAST"])
+    build_release({"LAST": RELEASES[-1], "HIDES_VOLUMES": HIDES_VOLUMES}[sys.argv[1] if sys.argv[1:] else "LAST"],
+                  targets=sys.argv[2:] or ["all"])

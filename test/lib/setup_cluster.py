@@ -76,6 +76,17 @@ while True:
     print(f"killed after {delay:.2f} s of: {text}", flush=True)
     subprocess.run(["bash", "-c", sys.argv[2]], check=True)
 """
+KILLER = r"""
+import os, re, signal, subprocess, sys
+run = subprocess.Popen(sys.argv[2:], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                       start_new_session=True)
+for line in run.stdout:
+    print(line, end="")
+    if re.match(sys.argv[1], line):
+        os.killpg(run.pid, signal.SIGKILL)
+        sys.exit(subprocess.run(["flock", "/run/aurora-setup.lock", "true"]).returncode)
+sys.exit("it has not come to that step")
+"""
 TOKENS = "/etc/aurora-edge.token", "/etc/aurora-addresses.token"
 # With AURORA_URL, the client knows the CA only from the token, like an edge. A scheduler may be starting.
 CLIENTS_WORK = """set -e
@@ -157,13 +168,17 @@ class SetupCluster(unittest.TestCase):
             cls.add_machine(name, f"10.0.0.{i}", cls.first_build)
 
     @classmethod
+    def install(cls, machine: Machine, build: Path) -> None:
+        install_build(machine, build)
+
+    @classmethod
     def add_machine(cls, name: str, address: str, build: Path = BUILD) -> None:
         """As on many real ones, its own name stands for the loopback, and a login prints a greeting."""
         image = debian(() if name in AGENTS else PACKAGES)
         is_guest = name in cls.guests
         machine = add_guest(cls.cluster, name, address, image) if is_guest else cls.cluster.add(name, address, image)
         cls.machines[name] = machine
-        install_build(machine, build)
+        cls.install(machine, build)
         install_mesos(machine)
         machine.run(f"sed -i 's/^{address} /127.0.1.1 /' /etc/hosts; sed -i '1i echo Welcome' ~ops/.bashrc")
         machine.run(NEW_HOST_KEY)
@@ -207,6 +222,10 @@ class SetupCluster(unittest.TestCase):
         """By default aurora2 and node1 are left alone: aurora3 and node2 have the same steps, when half is done."""
         interrupter = shlex.join(["python3", "-c", INTERRUPTER, steps, check])
         return str(self.machines[self.home].run(f"{interrupter} {as_ops(command)}").stdout)
+
+    def interrupt_at(self, command: str, step: str) -> None:
+        """Kills the command when it begins the first step that matches."""
+        self.machines[self.home].run(f"{shlex.join(['python3', '-c', KILLER, step])} {as_ops(command)}")
 
     def rotate_with_interruptions(self, steps: str) -> str:
         """After each kill, the operator and the holder of each token can log in."""

@@ -53,7 +53,8 @@ ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2. The longest come first.
 WITH_GUEST = ["test_setup_machines", "test_one_master", "test_setup_mesos", "test_setup_interrupted",
               "test_agent_year", "test_edge_cluster", "test_first_cluster", "test_locked_cluster", "test_rotation",
-              "test_remove_agent", "test_five_masters", "test_transfer_agents", "test_restore_mesos",
+              "test_remove_agent", "test_five_masters", "test_setup_losses", "test_setup_packages",
+              "test_transfer_agents", "test_restore_mesos",
               "test_task_cgroups"]
 
 

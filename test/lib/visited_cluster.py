@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster import wait_until
 from releases import RELEASES, build_release
-from setup_cluster import AGENTS, DEADLINE_S, SetupCluster
+from setup_cluster import AGENTS, DEADLINE_S, SetupCluster, lend
 
 # Like a browser, it tries the next address only if it cannot connect. The lock keeps a cable from being pulled in the
 # middle of a request, which no server could answer.
@@ -36,6 +36,28 @@ for n in itertools.count():
         for method in "POST", "GET":
             print(time.strftime("%T"), method, n, request(method, n), file=log)
     time.sleep(0.5)
+"""
+DATABASE = """PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
+if [ ! -d data/pg ]; then
+  initdb -D data/pg -U shop --auth=trust --no-sync --wal-segsize=1
+  echo 'host all all all trust' >>data/pg/pg_hba.conf
+  echo 'create table orders (n int)' | postgres --single -D data/pg postgres
+fi
+exec postgres -D data/pg -h '*' -k '' -c dynamic_shared_memory_type=mmap -c shared_buffers=8MB"""
+# POST /N stores a row, and GET returns all rows. Each request looks the database up, and connects to it.
+WEB = """import glob, http.server, os, subprocess
+PSQL = [*glob.glob("/usr/lib/postgresql/*/bin/psql"), "-At", "postgres://shop@db/postgres?connect_timeout=30", "-c"]
+class Handler(http.server.BaseHTTPRequestHandler):
+    def query(self, sql):
+        p = subprocess.run([*PSQL, sql], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.send_response(500 if p.returncode else 200)
+        self.end_headers()
+        self.wfile.write(p.stdout)
+    def do_GET(self):
+        self.query("select n from orders")
+    def do_POST(self):
+        self.query(f"insert into orders values ({int(self.path[1:])})")
+http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
 """
 ZOOKEEPER = "exec 3<>/dev/tcp/127.0.0.1/12181; echo srvr >&3; cat <&3"
 MASTER_GAP_S = 30
@@ -92,6 +114,28 @@ class VisitedCluster(SetupCluster):
     def reboot(self, name: str) -> None:
         self.unplug(name)
         self.machines[name].reboot()
+
+    def lend_postgresql(self) -> None:
+        for name in AGENTS:
+            lend(self.machines[name], "/usr/lib/postgresql", "/usr/share/postgresql")
+
+    def open_shop(self) -> None:
+        self.type("sudo aurora-setup init --mesos --ip 10.0.0.1")
+        self.type("sudo aurora-setup add-agent --no-probe node1")
+        self.lend_postgresql()
+        self.run_job("db", command=DATABASE, ports={"sql": {"host": 5432}}, ram="256 MB", data={"size": "200 MB"},
+                     stop_signal="SIGINT")
+        self.run_job("upload", command="echo barley >up/file", storage={"uploads": "up"}, service=False)
+        self.type("sudo aurora-setup add-agent --no-probe node2")
+        self.type("sudo aurora-setup add-servers aurora2 aurora3")
+
+        self.run_job("web", command="exec python3 web.py", files={"web.py": {"text": WEB}}, ports=["http"], instances=2,
+                     routes=[{"host": "shop.test", "certificate": "none"}])
+        self.start_visitor()
+
+    def assert_runs_installed_programs(self) -> None:
+        for name, machine in self.machines.items():
+            self.assertNotRegex(machine.run("ls -l /proc/*/exe", check=False).stdout, r"bin/aurora.*deleted", name)
 
     def start_visitor(self) -> None:
         for name in self.servers():
