@@ -2,6 +2,7 @@
 
 #include "core/gate/gate_impl.h"
 #include "core/gate/surge.h"
+#include "core/placement/fit/holds.h"
 #include "core/record/record.h"
 #include "core/routes/reach.h"
 #include "core/tasks/availability.h"
@@ -108,6 +109,14 @@ static bool is_overdue(struct sched *s, const struct service_question *q, const 
     return waited_ms > q->deadline_ms + (t->slave_id.p ? config_grace_ms(t->config) : 0);
 }
 
+/* Whether a restart has stopped it, or it is pending, and the room of its next task is held. */
+static bool is_about_to_start(struct sched *s, const struct task *t)
+{
+    if (!status_in(t->status, ST(RESTARTING) | ST(PENDING))) return false;
+    const struct hold *h = hold_of(s, task_job(t), t->instance_id);
+    return h && hold_is_promise(h);
+}
+
 static struct instance_finding judge_unavailable(struct sched *s, const struct service_question *q,
                                                  const struct task *t)
 {
@@ -120,7 +129,9 @@ static struct instance_finding judge_unavailable(struct sched *s, const struct s
     /* An instance that starts, or has crashed, may yet show that the service is broken. */
     if (status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(THROTTLED)) || crash_before(s, t))
         return (struct instance_finding){ is_overdue(s, q, t) ? FOUND_FAILED : FOUND_UNDECIDED, why };
-    return (struct instance_finding){ is_overdue(s, q, t) ? FOUND_OVERDUE : FOUND_ABSENT, why };
+
+    if (is_overdue(s, q, t)) return (struct instance_finding){ FOUND_OVERDUE, why };
+    return (struct instance_finding){ is_about_to_start(s, t) ? FOUND_UNDECIDED : FOUND_ABSENT, why };
 }
 
 /* For a task that has lasted its watch, and `spare_ms` more. */

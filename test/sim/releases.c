@@ -674,14 +674,6 @@ static void judge_history(struct team *t)
     RULE(t, "versions", !v || t->files[version].has_succeeded, "job revert would deploy file %d", version);
 }
 
-/* The instance that a restart has stopped last also returns if a revert has ended that restart. */
-static bool is_restarting(const struct job *j)
-{
-    if (!j) return false;
-    return restart_running(j) || j->n_in[API_SCHEDULE_STATUS_RESTARTING] || j->n_in[API_SCHEDULE_STATUS_ASSIGNED] ||
-           j->n_in[API_SCHEDULE_STATUS_STARTING];
-}
-
 static void play_team_round(struct team *t)
 {
     struct model *m = t->m;
@@ -693,7 +685,7 @@ static void play_team_round(struct team *t)
         team_pass(t, SECOND);
     struct layout before = observe(t);
     const struct job *web = store_job(m->rig.mirror, &web_key);
-    if (is_restarting(web) && before.jobs[WEB].instances) before.jobs[WEB].instances = (int)job_present(web);
+    if (restart_running(web) && before.jobs[WEB].instances) before.jobs[WEB].instances = (int)job_present(web);
 
     t->is_disturbed = false;
     bool is_revert = t->newest > 1 && !model_draw(m, 0, 2) && team_reverts(t);
@@ -966,8 +958,8 @@ static void an_application_is_released_as_one(void **state)
     assert_true(seeds < 60 || (t.full_reverts && t.rejected_downgrades && t.corrections));
 
     /* A restart, a drain or a failover meets a release. */
-    static const uint64_t once_failed[] = { 920620,   950287,   127000123, 14000063, 14000066, 14000129,
-                                            14001684, 15000190, 15001000,  16001183, 16001407 };
+    static const uint64_t once_failed[] = { 920620,   950287,   127000123, 14000063, 14000066, 14000129, 14001684,
+                                            15000190, 15001000, 16001183,  16001407, 17000153, 17000755 };
     seeds_run_list(run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
