@@ -456,13 +456,13 @@ static bool can_stand_in(const struct sched *s, const struct task *extra)
     return task_may_recover(s, extra) || task_awaits_readiness(s, extra);
 }
 
-/* Whether the extra alone serves, and a regular instance with its config keeps trying to start. That instance may
- * need a database which is down, and the site must not go down with it. */
-static bool is_last_stand_in(struct sched *s, const struct job *j, const struct task *extra)
+/* Whether only one task serves, and a regular instance keeps trying to start. That instance may need a database which
+ * is down, and the site must not go down with it. */
+static bool needs_last_stand_in(struct sched *s, const struct job *j)
 {
     if (job_has_available(s, j, 2, -1)) return false;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
-        if (!t->is_extra && t->config == extra->config && !task_is_leaving(t)) return true;
+        if (!t->is_extra && !task_is_leaving(t)) return true;
     return false;
 }
 
@@ -474,7 +474,7 @@ static void remove_surplus(struct sched *s, const struct job *j)
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++) {
         const struct task *t = extras.v[i];
-        if (task_is_available(s, t) && needed-- <= 0 && !is_last_stand_in(s, j, t)) surge_remove(s, t);
+        if (task_is_available(s, t) && needed-- <= 0 && !needs_last_stand_in(s, j)) surge_remove(s, t);
     }
 
     extras = surge_extras(s, j);

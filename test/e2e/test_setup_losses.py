@@ -2,11 +2,12 @@
 import json
 import sys
 import unittest
+from typing import Any
 
 import offsite
 from cluster import wait_until
 from restored_shop import serve_repository
-from setup_cluster import AGENTS, DEADLINE_S, SERVERS, SetupCluster, lend
+from setup_cluster import AGENTS, DEADLINE_S, SERVERS, SetupCluster
 from tree import ROOT
 
 sys.path.append(f"{ROOT}/admin")
@@ -23,6 +24,11 @@ ARGUMENTS = {"init": "--mesos", "add-agent": "node2", "remove-agent": "node1", "
 class SurvivorsTest(SetupCluster):
     """The only server is lost with node2. node1 survives, with newer data than any copy has."""
 
+    @classmethod
+    def add_machine(cls, name: str, *args: Any) -> None:
+        if name != "aurora3":
+            super().add_machine(name, *args)
+
     def read(self, job: str, path: str) -> str:
         return self.type(f"aurora task exec www-data/prod/{job}/0 -- cat {path}")
 
@@ -30,9 +36,8 @@ class SurvivorsTest(SetupCluster):
         return len(self.machines["node1"].run(f"pgrep -xf 'sleep {seconds}'", check=False).stdout.split())
 
     def test_1_a_cluster_runs_on_after_its_last_backup(self) -> None:
-        store = self.machines["aurora3"]
-        store.run(f"nft flush ruleset; tar -C /mnt -xf /host{offsite.FORMAT_1} config keys")
-        lend(store, "/usr/bin/rclone")
+        store = type(self).store = self.cluster.add("store", "10.0.0.9")
+        store.run(f"tar -C /mnt -xf /host{offsite.FORMAT_1} config keys")
         serve_repository(store, "/mnt", store.address)
         for name in "aurora1", "aurora2":
             self.machines[name].run(f"cat >/srv/restic.env <<'END'\n{store.run('cat /srv/restic.env').stdout}\nEND")
@@ -59,7 +64,7 @@ class SurvivorsTest(SetupCluster):
 
     def test_2_nothing_takes_the_agent_from_a_master_that_runs(self) -> None:
         self.machines["aurora1"].run("systemctl kill -s KILL aurora-scheduler; systemctl stop aurora-scheduler")
-        self.machines["aurora3"].run("pkill -CONT rclone")
+        self.store.run("pkill -CONT rclone")
         self.lose("node2")
         type(self).home = "aurora2"
         restore = f"{SETUP} restore --yes /srv/restic.env"

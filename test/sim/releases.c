@@ -974,7 +974,7 @@ static void any_two_operations_may_meet(void **state)
     assert_true(t.played < pairs_in_table() || (2 * t.overlapping > t.played && t.succeeded > 2 * t.failed));
 
     /* A scaling begins while a forced release replaces the tasks; a restore begins during a rollback. */
-    static const uint64_t once_failed[] = { 127000806, 127001368, 14000018 };
+    static const uint64_t once_failed[] = { 127000806, 127001368, 14000018, 18000293 };
     seeds_run_list(pairs_run_seed, &t, once_failed, sizeof(once_failed) / sizeof(*once_failed));
 }
 
