@@ -37,7 +37,7 @@ class SurvivorsTest(SetupCluster):
 
     def test_1_a_cluster_runs_on_after_its_last_backup(self) -> None:
         store = type(self).store = self.cluster.add("store", "10.0.0.9")
-        store.run(f"tar -C /mnt -xf /host{offsite.FORMAT_1} config keys")
+        store.run(f"tar -C /mnt -xf {offsite.FORMAT_1} config keys")
         serve_repository(store, "/mnt", store.address)
         for name in "aurora1", "aurora2":
             self.machines[name].run(f"cat >/srv/restic.env <<'END'\n{store.run('cat /srv/restic.env').stdout}\nEND")

@@ -37,7 +37,7 @@ class PackagesTest(VisitedCluster):
 
     def test_1_the_last_release_runs_a_shop(self) -> None:
         self.open_shop()
-        self.visitor.run(f"tar -C /mnt -xf /host{offsite.FORMAT_1} config keys")
+        self.visitor.run(f"tar -C /mnt -xf {offsite.FORMAT_1} config keys")
         serve_repository(self.visitor, "/mnt", self.visitor.address)
         self.give_repository()
         self.type("sudo aurora-setup init --mesos --offsite restic.env")
