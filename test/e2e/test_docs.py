@@ -199,14 +199,31 @@ def commands(lines):
     return found
 
 
+def anchor_of(heading):
+    """The name that GitHub gives to it."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+
+
 def read(page):
-    with open(os.path.join(ROOT, page), encoding="utf-8") as f:
-        return f.read()
+    """The text of a file. PAGE#ANCHOR is only the section with that heading of the second level."""
+    path, _, anchor = page.partition("#")
+    with open(os.path.join(ROOT, path), encoding="utf-8") as f:
+        text = f.read()
+    if not anchor:
+        return text
+    (section,) = (part for part in re.split(r"(?m)^(?=## )", text) if anchor_of(part[3:].partition("\n")[0]) == anchor)
+    return section
 
 
-def steps(page):
-    """The blocks of a page: where the commands are typed, and the commands; or None and the data that it shows."""
-    for language, before, lines in blocks(read(page)):
+def steps(page, without=()):
+    """The blocks of a page: where the commands are typed, and the commands; or None and the data that it shows.
+
+    `without` names pages and sections to leave out."""
+    text = read(page)
+    for part in without:
+        if part.partition("#")[0] == page:
+            text = text.replace(read(part), "")
+    for language, before, lines in blocks(text):
         if language not in ("", "sh", "console") or re.match(r'[-{}"\[\d]', lines[0]):
             yield None, "\n".join(lines) + "\n"
         else:
@@ -231,7 +248,7 @@ def round_steps(name):
 def anchors(text):
     """The names that GitHub gives to the headings of a page."""
     text = re.sub(r"^( *)```.*?^ *```", "", text, flags=re.M | re.S)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*?) *$", text, re.M)}
+    return {anchor_of(heading) for heading in re.findall(r"^#+ (.*?) *$", text, re.M)}
 
 
 def files(pattern):
@@ -279,9 +296,11 @@ class TextTest(unittest.TestCase):
         self.assertEqual([part for part in parts if part not in sources], [])
 
     def test_pages_that_the_programs_name(self):
-        named = subprocess.run(["grep", "-IhoE", r"docs/[a-z/-]+\.md", *files("*")], cwd=ROOT, check=True, capture_output=True,
-                               text=True).stdout
-        self.assertEqual([path for path in sorted(set(named.split())) if not os.path.exists(os.path.join(ROOT, path))], [])
+        named = subprocess.run(["grep", "-IhoE", r"docs/[a-z/-]+\.md(#[a-z0-9_-]+)?", *files("*")], cwd=ROOT,
+                               check=True, capture_output=True, text=True).stdout
+        places = [name.partition("#")[::2] for name in sorted(set(named.split()))]
+        self.assertEqual([path for path, _ in places if not os.path.exists(os.path.join(ROOT, path))], [])
+        self.assertEqual([(path, name) for path, name in places if name and name not in anchors(read(path))], [])
 
 
 class Reader(unittest.TestCase):
@@ -493,12 +512,15 @@ class ZipTest(Reader):
         self.assertEqual(len(set(watched) & set(metrics)), 5)
 
 
+TYPED_ELSEWHERE = (FIRST, WITH_SETUP, FROM_ZIP, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES)
+
+
 def page_test(page):
-    return lambda self: self.follow(page)
+    return lambda self: self.follow(page, steps(page, TYPED_ELSEWHERE))
 
 
 for name in pages():
-    if name not in (FIRST, WITH_SETUP, FROM_ZIP, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES) and any(place for place, _ in steps(name)):
+    if any(place for place, _ in steps(name, TYPED_ELSEWHERE)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", name.removeprefix("docs/")[:-3]), page_test(name))
 
 
