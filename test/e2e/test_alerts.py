@@ -22,7 +22,7 @@ USED = tuple(set(re.findall(r"\b(?:aurora|process)_\w+", RULES.read_text())))
 AGENTS = ["--allocation-interval=100ms", "--agent-hostname=host%d"]
 BEFORE_MIN, AFTER_MIN = 10, 40
 # The alert for each kind of problem, as the manual has it.
-KINDS = dict(re.findall(r"^\| `(\w+)` .* `(Aurora\w+)` \|$", (ROOT / "docs/reference/problems.md").read_text(), re.M))
+KINDS = dict(re.findall(r"^\| `(\w+)` .* `(Aurora\w+)` \|$", (ROOT / "docs/reference/monitoring.md").read_text(), re.M))
 
 
 def scrape(scheduler):

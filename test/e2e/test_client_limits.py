@@ -10,7 +10,7 @@ import unittest
 from cluster import Cluster, wait_until
 from secured import DEADLINE_S, ROOT, job, run_job
 
-MANUAL = (ROOT / "docs/reference/client-limits.md").read_text()
+MANUAL = (ROOT / "docs/reference/api.md").read_text().partition("## Limits of clients")[2]
 MB = 1 << 20
 BATCH = 128
 CONSTANTS = {"connections": ("HOST_CONNECTIONS", "HTTP_CONNECTIONS"),

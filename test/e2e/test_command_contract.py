@@ -52,7 +52,7 @@ WAYS = {
 
 def promised(row):
     """The facts of a row in the page's table, whose columns have the probe's names."""
-    page = Path(ROOT, "docs/reference/command-contract.md").read_text()
+    page = Path(ROOT, "docs/reference/launches.md").read_text()
     facts, values = (re.search(rf"(?m)^\| {name} \| (.*) \|$", page)[1].split(" | ") for name in ("launch", row))
     return dict(zip(facts, values, strict=True)) | {"stop reaches shell": "yes", "descriptors": "0 1 2",
                                                    "input": "0 bytes", "has terminal": "no"}

@@ -30,8 +30,9 @@ WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
 FROM_ZIP = "docs/running.md"
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
-GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "health", "releases",
-                                         "routes", "placement", "reference/load-balancing")]
+GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "releases",
+                                         "routes", "placement")]
+GUIDES += ["docs/reference/edge.md#run-your-own-proxy"]
 GUIDES += ["docs/one-server.md", "docs/reference/one-server.md"]  # test/server.py and test_setup type these
 GUIDES += ["docs/production.md"]  # test_production types it
 GUIDES += ["docs/compose.md"]  # test_compose types it
@@ -39,10 +40,10 @@ GUIDES += ["docs/registry.md"]  # test_own_registry types it
 # test_production also types these in their order, each on what the one before has left.
 FIRST_STEPS = [f"docs/{name}.md" for name in ("one-server", "production", "database", "secrets", "recovery")]
 GUIDES += ["docs/offsite.md"]  # test_offsite types it, with a repository
-GUIDES += ["docs/reference/point-in-time.md"]  # test_dump_presets types it
-CREDENTIALS = "docs/reference/credentials.md"
-USERS = "docs/reference/users.md"
-EDGES = "docs/reference/running-edges.md"
+GUIDES += ["docs/reference/offsite.md#point-in-time-recovery"]  # test_dump_presets types it
+CREDENTIALS = "docs/reference/access.md#the-clusters-credentials"
+USERS = "docs/reference/access.md#users-with-passwords"
+EDGES = "docs/reference/edge.md#running-edges"
 ROUNDS = ("trust", "switch", "drop")
 NAMES = ("aurora1", "aurora2", "aurora3")
 PATIENCE_S = 40
@@ -57,7 +58,6 @@ NOT_RUN = {
     r".*(cache\.yaml|prod/cache)": "test_guides; it needs a container engine",
     r"(ip|resolvectl) .*aurora-dns": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
-    r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
     r"aurora job usage --since 7d shop/": "test_slow_night; it needs a week of history",
     r"sudo aurora-setup restore": "test_setup_restore",
     r"sudo aurora-setup (upgrade|replace-server|remove-agent)|aurora_admin check --may-stop": "test_setup_machines",
@@ -290,7 +290,8 @@ class TextTest(unittest.TestCase):
         """What the first column of a table quotes is in the sources, part by part."""
         sources = "".join(map(read, files("*.[ch]") + files("*.def")))
         sources = re.sub(r'"\s*"', "", sources)  # parts of one text
-        tables = read("docs/troubleshooting.md") + read("docs/reference/messages.md")
+        tables = read("docs/troubleshooting.md") + read("docs/reference/replicas.md#messages")
+        tables += read("docs/reference/replicas.md#faults-of-a-replica")
         quoted = [q for row in re.findall(r"^\| ([^|]+) \|", tables, re.M) for q in re.findall("`([^`]+)`", row)]
         parts = [part.strip() for q in quoted for part in re.split(r"\.\.\.|\d+|\w+=|: |_nanos_\w+|^-", q)]
         self.assertEqual([part for part in parts if part not in sources], [])

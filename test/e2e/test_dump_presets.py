@@ -419,7 +419,7 @@ class PointInTimeTest(ImagesCase):
             return text.replace("shop/", "www-data/").replace("postgres:17", "localhost/database:1")
 
         exports = ""
-        for where, block in test_docs.steps("docs/reference/point-in-time.md"):
+        for where, block in test_docs.steps("docs/reference/offsite.md#point-in-time-recovery"):
             if not where:
                 Path(self.c.dir, "ledger.yaml").write_text(adapt(block))
             for command in block if where else ():

@@ -54,7 +54,7 @@ class EdgeClusterTest(test_first_cluster.OnRealMesos):
         for server in self.servers:
             server.run(USE_PEBBLE)
         self.wait_for_output(self.first, "aurora agent list", AGENT)
-        page = "docs/reference/running-edges.md"
+        page = test_docs.EDGES
         self.follow(page, [("`aurora1` and `aurora2`", block) for where, block in test_docs.steps(page) if where])
 
     def release(self, version, options=""):

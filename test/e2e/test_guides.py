@@ -80,7 +80,8 @@ class Case(unittest.TestCase):
 
     def follow(self, page, until=None):
         """Types a page, or its part before the heading `until`."""
-        text = test_docs.read(f"docs/{page}.md")
+        name, mark, anchor = page.partition("#")
+        text = test_docs.read(f"docs/{name}.md{mark}{anchor}")
         if until:
             text = text[:text.index(until)]
         self.assertIn("aurora job ", "".join(re.findall(r"```(?:sh|console)\n[^`]*", text)))
@@ -108,7 +109,7 @@ class DatabaseTest(Case):
 
 class GuidesTest(Case):
     def test_https(self):
-        self.follow("reference/load-balancing")
+        self.follow("reference/edge#run-your-own-proxy")
 
     def test_routes(self):
         self.follow("routes")
@@ -121,14 +122,11 @@ class GuidesTest(Case):
         self.follow("cron-and-quotas")
 
     def test_data(self):
-        self.follow("data")
+        self.follow("data", until="## Copying and moving data")  # test_transfer_agents types the rest
 
     def test_containers(self):
         add_redis(self.engine, "redis:7")
         self.follow("containers", until="## A job with a sidecar")  # test_containers types the rest
-
-    def test_health(self):
-        self.follow("health")
 
     def test_placement(self):
         self.follow("placement")

@@ -120,7 +120,7 @@ class FlagsTest(unittest.TestCase):
     def test_the_manual_shows_the_ready_flags(self):
         self.install(APACHE)  # like clusterd 0.9.0, it has no container_exec
         ready = self.flags("--print agent", host=V2)
-        shown = [line for page in ("first-cluster", "reference/launches")
+        shown = [line for page in ("first-cluster", "reference/cluster-setup")
                  for line in re.findall(r"(?m)^--\S+", Path(ROOT, f"docs/{page}.md").read_text())]
         self.assertTrue(shown)
         self.assertEqual([flag for flag in shown if flag not in ready], [])

@@ -11,7 +11,7 @@ from tree import ROOT
 
 TIER = "ci"
 
-PAGE = Path(ROOT, "docs/reference/scaling.md").read_text(encoding="utf-8")
+PAGE = Path(ROOT, "docs/cron-and-quotas.md").read_text(encoding="utf-8").partition("## Scale with a queue")[2]
 
 
 class ScalingTest(TokenCase):

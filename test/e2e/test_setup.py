@@ -552,7 +552,7 @@ class FilesTest(unittest.TestCase):
             self.assertEqual((said[0], len(said)), ("sftp:", 1 if password in same else 2), password)
 
     def test_versions_outside_the_manual_s_table_are_noted(self) -> None:
-        rows = Path(ROOT, "docs/compatibility.md").read_text(encoding="utf-8")
+        rows = Path(ROOT, "docs/upgrading.md").read_text(encoding="utf-8")
         for one in versions.TESTED:
             self.assertRegex(rows, rf"\| {one.name} \| ({one.oldest} to )?{one.newest}\b")
 

@@ -66,7 +66,7 @@ class Visitor(threading.Thread):
 
 def forward_domain(test, ports):
     """As the guide says."""
-    guide = pathlib.Path(ROOT, "docs/reference/dns.md").read_text()
+    guide = pathlib.Path(ROOT, "docs/reference/addresses.md").read_text()
     config = re.search(r"```ini\n(server=.*?)```", guide, re.S)[1]
     path = pathlib.Path(test.c.dir, "dnsmasq.conf")
     path.write_text(re.sub(r"10\.0\.0\.(\d)#8600", lambda m: f"127.0.0.1#{ports[int(m[1]) - 1]}", config))

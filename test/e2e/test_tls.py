@@ -182,7 +182,7 @@ class MasterTest(unittest.TestCase):
         c.master.start()
         c.scheduler.start(active=False)
         wait_until(lambda: "WARN mesos-silent " in c.scheduler.log, DEADLINE_S, what="the warning")
-        with open(f"{ROOT}/docs/reference/tls.md") as page:
+        with open(f"{ROOT}/docs/reference/access.md") as page:
             self.assertIn(re.search(r"\| `(.*)` \| The master cannot connect", page.read())[1], c.scheduler.log)
         self.assertIn("mismatch", c.master.log)
 

@@ -18,7 +18,7 @@ from trial import Trial
 
 TIER = "full"
 
-GUIDE = "docs/copying-data.md"
+GUIDE = "docs/data.md#copying-and-moving-data"
 # Only the user 999 can enter its directory, as with a database.
 PRIVATE = ("cd /srv/db; [ -e own ] || { mkdir -m 700 own; echo rows >own/table; chown -R 999:999 own; }; "
            "echo $(stat -c %u own) $(cat own/table) >>log; cat log; exec sleep 9999")

@@ -14,7 +14,7 @@ from command_line import run_aurora
 
 DEADLINE_S = 60
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MANUAL = "".join((ROOT / f"docs/reference/{page}.md").read_text() for page in ("access", "tls"))
+MANUAL = (ROOT / "docs/reference/access.md").read_text()
 USERS = """[users]
 root = pw-root, admin
 owner = pw-owner, www
@@ -31,7 +31,7 @@ ads = thrift.AuroraSchedulerManager:*:ads, thrift.AuroraSchedulerManager:killTas
 
 
 def manual_block(language, number=0):
-    """A code block of that language in the reference pages on access and TLS."""
+    """A code block of that language in the reference on access control."""
     return re.findall(f"```{language}\n(.*?)```", MANUAL, re.S)[number]
 
 
