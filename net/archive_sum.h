@@ -1,4 +1,4 @@
-/* The checksum of a volume's export: docs/reference/transfers.md has the format. No function here does I/O or
+/* The checksum of a volume's export: docs/reference/volumes.md#transfers has the format. No function here does I/O or
  * allocates, and an archive may arrive in pieces of any size.
  *
  * The first tar header promises a checksum, and the last one has it. Both use bytes that tar leaves unused, because

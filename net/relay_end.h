@@ -1,5 +1,5 @@
 /* One side of a volume's transfer, for the client and for aurora-volume: it moves an archive between a file descriptor
- * and the leader. docs/reference/transfers.md has the protocol. All calls block, and use SIGALRM. */
+ * and the leader. docs/reference/volumes.md#transfers has the protocol. All calls block, and use SIGALRM. */
 #ifndef AURORA_NET_RELAY_END_H
 #define AURORA_NET_RELAY_END_H
 

@@ -218,8 +218,8 @@ class Cluster:
 
     def strictness_problems(self) -> Iterator[str]:
         if in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:
-            yield ("its cluster has no strict bundles. Lock it (docs/reference/locking.md), and make it strict "
-                   "(docs/reference/credentials.md).")
+            yield ("its cluster has no strict bundles. Lock it (docs/reference/access.md), and make it strict "
+                   "(docs/reference/access.md#the-clusters-credentials).")
 
     def bundle_step(self, machine: Machine, kind: str) -> Step:
         path = f"{BUNDLES}/{kind}"

@@ -20,7 +20,7 @@ from .steps import Step, perform, say, wait_until
 
 SUBCOMMAND = "rotate-credentials"
 TRUST, SWITCH, DROP = ROUNDS = "trust", "switch", "drop"
-BY_HAND = "Follow docs/reference/credentials.md instead."
+BY_HAND = "Follow docs/reference/access.md#the-clusters-credentials instead."
 NEXT_KEY = b"# The next key of aurora-setup rotate-credentials:\n"
 
 
@@ -256,7 +256,7 @@ def print_summary(r: Rotation, without: list[str]) -> None:
     for name in without:
         command = "replace-server" if name in r.cluster.server_names() else "add-agent"
         say(f"{name} has the old credentials. `aurora-setup {command} {name}` brings it back; for an edge, see "
-            "docs/reference/credentials.md.")
+            "docs/reference/access.md#the-clusters-credentials.")
 
 
 def run(options: argparse.Namespace) -> None:

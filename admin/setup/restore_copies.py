@@ -53,7 +53,7 @@ class Copy:
 
 @dataclass(frozen=True)
 class State:
-    """The content of a copy of the state. docs/reference/recovery.md describes it."""
+    """The content of a copy of the state. docs/reference/offsite.md#restoring-onto-new-machines describes it."""
     backup: bytes
     flags: dict[str, str]
     files: dict[str, bytes]  # the other members, by their names

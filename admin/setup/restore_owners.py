@@ -1,4 +1,4 @@
-"""Changes one owner and one group in an export while it streams. docs/reference/transfers.md has the format.
+"""Changes one owner and one group in an export while it streams. docs/reference/volumes.md#transfers has the format.
 
 Only headers change, so holes, links and attributes pass as they are. The result has no checksum, so the original's is
 verified here, and a damaged archive gets no end marker.

@@ -1,4 +1,4 @@
-"""The versions of other programs with which this release is tested. docs/compatibility.md lists the same."""
+"""The versions of other programs with which this release is tested. docs/upgrading.md lists the same."""
 import re
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -38,4 +38,4 @@ def untested(machine: Machine) -> Iterator[str]:
 
 def print_notes(machine: Machine) -> None:
     if names := ", ".join(untested(machine)):
-        say(f"Note: this version is not tested with {names}, which {machine.name} has. See docs/compatibility.md.")
+        say(f"Note: this version is not tested with {names}, which {machine.name} has. See docs/upgrading.md.")

@@ -1,4 +1,4 @@
-/* Where a command's shell stands among the processes of its task (docs/reference/command-contract.md).
+/* Where a command's shell stands among the processes of its task (docs/reference/launches.md).
  *
  * No place suits every program. `kill -TERM -$$` needs the leader of a process group, but in a leader setsid(2) fails,
  * and setsid(1) forks and reports success. The fields `docker.init` and `process_group` state the choice. Without them

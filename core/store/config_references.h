@@ -1,5 +1,5 @@
 /* With -dlog_config_references, an op in the log names a task that has the same config, instead of repeating that
- * (docs/reference/log-tools.md has the format).
+ * (docs/reference/replicas.md#tools has the format).
  *
  * A reference means the config that the named task has at that point of the log. It depends only on the stored tasks,
  * so writers and readers keep no table that a snapshot, a truncation or a failover could invalidate.

@@ -1,4 +1,4 @@
-# A web service with PostgreSQL, explained in docs/reference/load-balancing.md.
+# A web service with PostgreSQL, explained in docs/reference/edge.md#run-your-own-proxy.
 
 - job: www-data/prod/db
   command: |

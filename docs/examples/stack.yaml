@@ -1,4 +1,4 @@
-# A whole application, explained in docs/reference/load-balancing.md. Jobs are deployed from top to bottom.
+# A whole application, explained in docs/reference/edge.md#run-your-own-proxy. Jobs are deployed from top to bottom.
 
 - job: www-data/prod/redis
   command: exec redis-server redis.conf

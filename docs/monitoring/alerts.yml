@@ -98,7 +98,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is close to its limit of open files."
-  # The leader's list of problems: docs/reference/problems.md. These alerts have no label "instance", and look three
+  # The leader's list of problems: docs/reference/monitoring.md. These alerts have no label "instance", and look three
   # minutes back, so that a failover neither ends nor repeats them. "for" includes those minutes.
   - name: aurora-problems
     rules:

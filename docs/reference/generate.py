@@ -39,7 +39,7 @@ def table(heads, rows):
 FLAGS = """# Flags of aurora-scheduler
 
 A flag is written `-name=value` or `-name value`, and a boolean also `-name` and `-no_name`. `@file` stands for the lines
-of a file. [Durations and sizes](syntax.md#values) need a unit, as in `30secs`, `1m30s` or `512MB`.
+of a file. [Durations and sizes](../operating.md#syntax) need a unit, as in `30secs`, `1m30s` or `512MB`.
 The items of a list are separated by commas.
 
 """
@@ -193,7 +193,7 @@ def special_methods() -> str:
         if ".urgent" in traits:
             urgent.append(name)
     rows = [["These reads have no [stale form](../rpc.md#stale-reads), so a standby redirects them.", ", ".join(need_leader)],
-            ["These calls skip the [queue](client-limits.md).", ", ".join(urgent)]]
+            ["These calls skip the [queue](api.md#limits-of-clients).", ", ".join(urgent)]]
     return "### Methods with special handling\n\n" + table(["handling", "methods"], rows)
 
 
@@ -214,7 +214,7 @@ it has been translated, and to the JSON data of `CommandExecutor` (`CommandTask`
 A job that is already stored above a limit keeps running, and can be scaled, restarted and killed. A new config for it must
 be within the limits.
 
-[Commands](command-tasks.md#limits), [secrets](syntax.md#secrets) and [clients](client-limits.md) have further limits.
+[Commands](launches.md#the-longest-command), [secrets](../secrets.md#setting-a-secret) and [clients](api.md#limits-of-clients) have further limits.
 
 """
 LIMIT_SECTIONS = {"bytes": "Bytes of one string", "elements": "Elements of one list, set or map",

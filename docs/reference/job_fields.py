@@ -10,7 +10,8 @@ LITERALS = rf"(?:{LITERAL}\s*)+"
 
 INTRODUCTION = """# Job files
 
-A job file describes a job in YAML or JSON. The [command line](../client.md), the [web UI](../web.md) and the
+A job file describes a job in YAML or JSON. The [command line](../client.md), the
+[web UI](../client.md#the-web-interface) and the
 [RPC](../rpc.md#job-files) read it with the same code. Only the job key, and `command` or an image, are required:
 
 ```json
@@ -39,7 +40,7 @@ For completion and checks in an editor, set `"$schema"` to the path of [job-file
 | `null` | The field has its default. In YAML, `~` and a missing value are null too, except in strings of your own. |
 | YAML | It may have aliases and merge keys. `no`, `0755` and `1.10` [keep their spelling](../client.md#job-files). |
 | `{{name}}` | `--bind name=value` replaces it. An unbound name is kept and causes a warning; \
-it is an error with [`application`](applications.md#the-file), or if an unused `--bind` nearly matches it. |
+it is an error with [`application`](releases.md#the-file), or if an unused `--bind` nearly matches it. |
 | key order | It restarts no task, unless the data of the executor exceeds 256 KiB. |
 
 An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.

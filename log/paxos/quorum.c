@@ -291,7 +291,7 @@ void quorum_explain_lag(const struct quorum_record *znode, struct buf *why)
     buf_addf(why,
              "the group's record says that the quorum size was changed to %u, or that a backup was restored, and no "
              "replica that knows of that is "
-             "running; start one, or see docs/reference/two-logs.md",
+             "running; start one, or see docs/reference/replicas.md#two-logs",
              znode->size);
 }
 

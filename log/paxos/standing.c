@@ -112,7 +112,7 @@ static void advise_choosing(struct buf *why)
 {
     buf_adds(why, "; keep the directories of both, and check -native_log_file_path and -native_log_zk_group_path; if "
                   "this directory is from before a restore, start with an empty one; to choose its log instead, stop "
-                  "all schedulers and run `aurora-scheduler log new-group --force` on it (docs/reference/two-logs.md)");
+                  "all schedulers and run `aurora-scheduler log new-group --force` on it (docs/reference/replicas.md)");
 }
 
 void standing_explain_unordered(const char *other, struct buf *why)
@@ -166,7 +166,7 @@ static bool is_replaced(const struct quorum_view *v, struct buf *why)
         return false;
     buf_adds(why,
              ", so its data is outdated; move it away to join the restored group, and keep it, since `log dump` may "
-             "find lost writes in it (docs/reference/two-logs.md)");
+             "find lost writes in it (docs/reference/replicas.md#two-logs)");
     return true;
 }
 
@@ -180,7 +180,7 @@ static enum standing judge_import(const struct quorum_view *v, struct buf *why)
     if (!v->znode.size && v->was_rejected && !v->succession.had_record) {
         buf_adds(why, "this directory was imported from a backup and rejected because of another log, which ZooKeeper "
                       "no longer knows; if that log is lost, remove the file REJECTED from this directory "
-                      "(docs/reference/two-logs.md)");
+                      "(docs/reference/replicas.md#two-logs)");
         return STANDING_REJECTED;
     }
     if (!v->znode.size || quorum_has_seen(&v->znode, v->own.replica)) return STANDING_CLEAR;

@@ -1,4 +1,4 @@
-/* What the grants of a token allow, in terms of permissions. docs/reference/tokens.md has the table. */
+/* What the grants of a token allow, in terms of permissions. docs/reference/access.md#rules-of-tokens has the table. */
 #ifndef AURORA_ADMIN_API_AUTH_GRANTS_H
 #define AURORA_ADMIN_API_AUTH_GRANTS_H
 

@@ -1,4 +1,4 @@
-/* Clients that follow the events over HTTP, as server-sent events (GET /api/v1/events, docs/reference/events.md).
+/* Clients that follow the events over HTTP, as server-sent events (GET /api/v1/events, docs/reference/api.md#events).
  *
  * Each client has a place in the events and is brought up to date from there, a few dozen kilobytes at a time. This
  * happens at most every 100 ms. One pass of the loop sends at most LIMIT_EVENT_PASS_BYTES, and less if there are many

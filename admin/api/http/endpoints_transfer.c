@@ -1,4 +1,4 @@
-/* The relay between the two sides of a volume's transfer (docs/reference/transfers.md). It keeps a few pieces of the
+/* The relay between the two sides of a volume's transfer (docs/reference/volumes.md). It keeps a few pieces of the
  * archive in memory, and reads only whether it is a dump. The core decides everything else. */
 #include "admin/api/http/endpoints.h"
 

@@ -274,7 +274,7 @@ const struct verb job_endpoints = {
     .name = "endpoints",
     .summary = "List the addresses of a job's available instances, for a load balancer",
     .description = "An instance is available if it is running, healthy, reachable and not being stopped. With --watch, "
-                   "the last list stays in place while no scheduler responds. See docs/reference/load-balancing.md.",
+                   "the last list stays in place while no scheduler responds. See docs/reference/edge.md.",
     .options = options,
     .run = run,
 };

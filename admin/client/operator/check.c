@@ -157,7 +157,7 @@ static void find_in_access(struct check *c)
         check_add_finding(
             c, LEVEL_NOTE, NULL,
             "access: the schedulers accept passwords and secrets over plain HTTP. 'make-bundles --strict' "
-            "sets up HTTPS, and logins for ZooKeeper; see docs/reference/credentials.md.");
+            "sets up HTTPS, and logins for ZooKeeper; see docs/reference/access.md#the-clusters-credentials.");
     if (is_open(c->master_access))
         check_add_finding(c, LEVEL_NOTE, NULL, "access: master %s can be read without a login.", c->master_address);
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {

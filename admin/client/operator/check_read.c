@@ -229,7 +229,7 @@ static void read_group(struct check *c, const struct node *group, const struct h
 
         c->agents[c->n_agents++] = agent;
         const char *output = check_string(group, "output");
-        if (*output) check_add_finding(c, LEVEL_NOTE, agent.host, "output: %s; see docs/reference/output.md.", output);
+        if (*output) check_add_finding(c, LEVEL_NOTE, agent.host, "output: %s; see docs/output.md.", output);
         const char *exec_limit = check_string(group, "execLimit");
         if (*exec_limit) check_add_finding(c, LEVEL_NOTE, agent.host, "exec: a known limit: %s.", exec_limit);
     }

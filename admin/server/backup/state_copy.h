@@ -1,5 +1,5 @@
 /* The off-site copy of the state: all that `aurora-setup restore` needs, apart from users' data. It is a tar archive,
- * whose members docs/reference/recovery.md lists. It has keys in plain text, so it is never written to a disk. */
+ * whose members docs/reference/offsite.md lists. It has keys in plain text, so it is never written to a disk. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_STATE_COPY_H
 #define AURORA_ADMIN_SERVER_BACKUP_STATE_COPY_H
 

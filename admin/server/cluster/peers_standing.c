@@ -126,7 +126,7 @@ static void warn_of_other_log(struct peers *p)
     if (other && !p->logged_other_log)
         logline(LOG_WARN, "log-rival",
                 "peer=%s action=\"it runs with another log; stop the schedulers of the wrong one, or choose one with "
-                "`aurora-scheduler log new-group --force` (docs/reference/two-logs.md)\"",
+                "`aurora-scheduler log new-group --force` (docs/reference/replicas.md#two-logs)\"",
                 log_value(str_c(other)).text);
     p->logged_other_log = other != NULL;
 }

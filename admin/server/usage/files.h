@@ -1,4 +1,4 @@
-/* The files of the history, in format 1: docs/reference/usage.md. Each series of rows has one, by its key
+/* The files of the history, in format 1: docs/reference/monitoring.md. Each series of rows has one, by its key
  * (core/usage/rows.h). An interval is a time since the epoch, divided by USAGE_INTERVAL_MS. All calls block.
  *
  * A directory has the rows that its scheduler has recorded, and below it a *mirror* of that of each other scheduler.
