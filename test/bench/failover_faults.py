@@ -19,7 +19,7 @@ OUTAGE_S = 60
 WATCH_S = 25  # longer than a ZooKeeper session
 WRITE_PAUSE_S = 0.1
 MISSED_WRITES, SYNC_MS = 3000, 10
-STABLE_S = 10  # silent leaders that last less than this in a row make the group back off: docs/reference/failover.md
+STABLE_S = 10  # silent leaders that last less than this in a row make the group back off: docs/operating.md#failover
 
 
 def seconds(values):

@@ -1,6 +1,6 @@
 """Strict bundles and their rotation, on one machine whose Mesos programs only print their flags.
 
-test_docs follows docs/reference/credentials.md on three servers, and test_locked_cluster does so with a real Mesos.
+test_docs follows docs/reference/access.md on three servers, and test_locked_cluster does so with a real Mesos.
 """
 import json
 import re

@@ -1,4 +1,4 @@
-"""Certificates that expire (docs/reference/tls.md): the warnings, and the instances that are not stopped."""
+"""Certificates that expire (docs/reference/access.md#https): the warnings, and the instances that are not stopped."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The table of client limits in docs/reference/client-limits.md, with default flags."""
+"""The table of client limits in docs/reference/api.md#limits-of-clients, with default flags."""
 import http.client
 import pathlib
 import re

@@ -1,4 +1,4 @@
-"""docs/reference/command-contract.md, as a probe sees it from inside a task. Also runs on a real Mesos."""
+"""docs/reference/launches.md, as a probe sees it from inside a task. Also runs on a real Mesos."""
 import itertools
 import re
 import shlex

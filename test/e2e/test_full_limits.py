@@ -1,4 +1,4 @@
-"""The memory limits, timeouts and descriptor shares of client-limits.md, at full size and with default flags.
+"""The memory limits, timeouts and descriptor shares of reference/api.md, at full size and with default flags.
 
 The figures are read from the page. Each test goes to a limit and one past it.
 """

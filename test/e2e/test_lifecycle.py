@@ -1,4 +1,4 @@
-"""docs/health.md: stop signals, checks that only mark, and why a check fails. Also runs on a real Mesos."""
+"""docs/availability.md: stop signals, checks that only mark, and why a check fails. Also runs on a real Mesos."""
 import json
 import pathlib
 import unittest

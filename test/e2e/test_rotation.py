@@ -1,4 +1,4 @@
-"""Three servers that begin without --strict follow docs/reference/credentials.md twice (`make test-mesos`).
+"""Three servers that begin without --strict follow docs/reference/access.md twice (`make test-mesos`).
 
 The agent is no guest. test_locked_cluster replaces the credentials of one that has Docker.
 """

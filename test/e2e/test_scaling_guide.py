@@ -1,4 +1,4 @@
-"""The cron job of docs/reference/scaling.md, with a real Redis."""
+"""The cron job of docs/cron-and-quotas.md#scale-with-a-queue, with a real Redis."""
 import re
 import subprocess
 import unittest

@@ -1,4 +1,4 @@
-"""The example of docs/reference/log-store.md, with a real syslog-ng as the shipper and as the store."""
+"""The example of docs/output.md, with a real syslog-ng as the shipper and as the store."""
 import json
 import operator
 import pathlib

@@ -1,4 +1,4 @@
-"""docs/reference/tokens.md, except what needs tasks. test_docs types the guide on a locked cluster."""
+"""docs/reference/access.md#rules-of-tokens, except what needs tasks. test_docs types the guide on a locked cluster."""
 
 import contextlib
 import http.client

@@ -1,4 +1,4 @@
-"""docs/usage.md: the history of usage, from what agents measure to its files, `aurora job usage` and advice."""
+"""docs/monitoring.md: the history of usage, from what agents measure to its files, `aurora job usage` and advice."""
 import contextlib
 import http.client
 import json

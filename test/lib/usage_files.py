@@ -1,4 +1,4 @@
-"""Writes the history of usage in format 1, from docs/reference/usage.md alone. Every release must read these files."""
+"""Writes the history of usage in format 1, from docs/reference/monitoring.md alone. Every release must read them."""
 import hashlib
 import math
 import struct

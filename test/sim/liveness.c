@@ -106,7 +106,7 @@ static void violate(struct run *r, const char *rule, const char *text)
     seeds_violate(r->m->why, rule, "at %lld, %s", (long long)NOW(r), text);
 }
 
-/* A new leader begins each wait again (reference/placement.md, "Successors in a full cluster"). */
+/* A new leader begins each wait again (placement.md, "In a full cluster"). */
 static bool is_overdue(const struct run *r, int64_t since_ms, int64_t limit_ms)
 {
     if (r->m->failover_ms && NOW(r) - r->m->failover_ms <= limit_ms + TAKEOVER_MS) return false;
@@ -154,7 +154,7 @@ static bool fits_beside_services(const struct run *r, int job, int instance, int
         ports += p->resources.has_port;
     }
 
-    /* The ports of an agent that services fill are unknown (reference/placement.md, "Eligible agents"). */
+    /* The ports of an agent that services fill are unknown (placement.md, "In a full cluster"). */
     const struct model_process *own = r->services[job].latest[instance];
     if (next.has_port && !own->resources.has_port && own->agent == agent && cpus - next.cpus + own->cpus == AGENT_CPUS)
         return false;
@@ -230,7 +230,7 @@ static void check_turns(struct run *r)
             violate(r, "turn", TEXT(r, "a later job has taken what %s waits for", kinds[job].name));
 }
 
-/* The job itself may take what is kept for its rollback (reference/placement.md, "Successors in a full cluster"). A
+/* The job itself may take what is kept for its rollback (placement.md, "In a full cluster"). A
  * successor that was smaller leaves no equal place behind. */
 static bool sibling_has_its_place(const struct service *j, int instance)
 {
@@ -277,7 +277,7 @@ static void check_successors(struct run *r)
 }
 
 /* Whether an unfinished update of another job has replaced an instance. It may keep that room for ten minutes
- * (reference/placement.md, "Successors in a full cluster"). */
+ * (placement.md, "In a full cluster"). */
 static bool room_may_be_kept_from(const struct run *r, const struct model_process *waiting)
 {
     EACH_INSTANCE(job, i)
@@ -601,8 +601,8 @@ static void add_late_job(struct run *r, bool is_cron)
         assert_true(model_call(r->m, "startCronJob", "{'job':{'role':'web','environment':'prod','name':'late'}}"));
     int64_t until_ms = NOW(r) + STARVED_MS;
 
-    /* A new instance yields to a role with a smaller share (reference/placement.md, "Pending instances in a full
-     * cluster"), so its time runs only once that role has no further jobs. */
+    /* A new instance yields to a role with a smaller share (placement.md, "In a full cluster"), so its time runs only
+     * once that role has no further jobs. */
     if (!is_cron) {
         while (!r->has_late_job && NOW(r) < until_ms && let_collect(r, INT64_MAX, "")) continue;
         r->has_one_role = true;

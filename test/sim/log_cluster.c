@@ -738,7 +738,7 @@ static void expect_restored_log_alone(unsigned former)
     }
 }
 
-/* The operator chooses the right log, with all its voters (docs/reference/two-logs.md). */
+/* The operator chooses the right log, with all its voters (docs/reference/replicas.md#two-logs). */
 static void choose_restored_log(void)
 {
     run_machines(0);

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Prints what a command can observe, one "fact: value" a line, and waits for the stop signal. The facts are those of
-# docs/reference/command-contract.md. It runs in dash and in BusyBox, and prints nothing that differs between two runs.
+# docs/reference/launches.md. It runs in dash and in BusyBox, and prints nothing that differs between two runs.
 whether() {
     fact=$1
     shift

@@ -79,7 +79,7 @@ static int count_kept_cpus(struct run *r, int job, int instance, int agent)
     const struct model_process *now = stops_process(&r->judge, j, instance), *last = j->latest[instance];
     const struct model_process *before = r->before_update[job][instance];
 
-    /* reference/placement.md, "Successors in a full cluster": an update holds the resources that its old tasks had, and
+    /* placement.md, "In a full cluster": an update holds the resources that its old tasks had, and
      * its new ones do not. */
     int for_rollback = 0;
     if (j->is_updating && before && before->agent == agent)
@@ -157,7 +157,7 @@ static void check_pending_instances(struct run *r, int job, const struct api_job
         if (!shown->problem.n && !status->pending_task_id.p)
             VIOLATE(r, "waiting", "the status of %s/%d gives no reason", j->name, shown->instance_id);
 
-        /* reference/placement.md, "Drains": an instance whose extra serves leaves the drain's other places alone. */
+        /* placement.md, "Claims": an instance whose extra serves leaves the drain's other places alone. */
         if (has_drain(r) && stops_count_serving(&r->judge, j, j->instances, 0)) continue;
 
         /* The only constraint in this cluster matches no agent. */
@@ -205,7 +205,7 @@ void check_cluster_at_rest(struct run *r)
     check_unused_room(r);
 }
 
-/* An instance that is bound to a full agent stays pending (reference/placement.md, "One instance per agent";
+/* An instance that is bound to a full agent stays pending (placement.md, "One instance per agent";
  * data.md). */
 static bool is_shut_out(struct run *r, const struct judged_job *j)
 {

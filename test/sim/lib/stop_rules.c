@@ -41,7 +41,7 @@ static void check_budget(struct stops *x, const struct judged_job *j, const stru
     for (const struct stop_debt *d = j->debts; d < j->debts + j->instances; d++) {
         if (!d->stopped || d->excuse || (d->kind != BY_UPDATE && d->kind != BY_RESTART)) continue;
 
-        /* The instance of a lost agent is removed (reference/placement.md, "One instance per agent"). */
+        /* The instance of a lost agent is removed (placement.md, "One instance per agent"). */
         if (j->is_per_agent && (d->stopped->is_written_off || x->m->agents[d->stopped->agent].is_lost)) continue;
         VIOLATE(x, "budget", "an update stops %s while %s is down", p->name.p, d->stopped->name.p);
     }
@@ -169,7 +169,7 @@ static bool keeps_host_busy(const struct stops *x, const struct model_process *p
     if (!p->is_alive || p->is_written_off) return false;
     if (!p->transfer) return true;
 
-    /* A transfer may begin on a host that is DRAINED (copying-data.md, "Moving to another agent"). */
+    /* A transfer may begin on a host that is DRAINED (data.md, "Moving to another agent"). */
     return p->transfer->ended_ms == NOT_YET && p->transfer->began_ms < x->drained_ms[p->agent];
 }
 

@@ -15,11 +15,11 @@ enum {
 
 /* An excuse needs a rule of the manual, and covers only the debts to which that rule applies. */
 static const char *const excuse_names[EXCUSES] = {
-    /* reference/placement.md, "Claims": a task that may preempt the instance overrides its claim. */
+    /* placement.md, "Claims": a task that may preempt the instance overrides its claim. */
     [EXCUSE_PREEMPTOR] = "a more important task took the room",
     /* maintenance.md, "Draining and retiring machines": a drain starts no new tasks on the agent. */
     [EXCUSE_DRAIN] = "the room's agent was drained",
-    /* reference/placement.md, "Claims": no resources are reserved for an instance that lacks a secret. */
+    /* placement.md, "Claims": no resources are reserved for an instance that lacks a secret. */
     [EXCUSE_SECRET] = "the secret went",
     /* reference/updates.md, "Special cases": unavailable instances go first, and may then stay pending. */
     [EXCUSE_VERSION] = "an instance that was down got a larger version",
@@ -110,7 +110,7 @@ static bool has_room_at_home(struct stops *x, const struct stop_debt *d)
         }
     }
 
-    /* reference/placement.md, "Claims": the lost instances of the jobs that are not judged claim their places too. */
+    /* placement.md, "Claims": the lost instances of the jobs that are not judged claim their places too. */
     EACH_PROCESS(x->m, p)
     {
         if (p->agent == agent && stops_seen(x, p)->unjudged_loss_ms >= d->since_ms) cpus -= p->cpus;
@@ -129,7 +129,7 @@ static void excuse(struct stops *x, struct stop_debt *d, enum excuse why)
     x->counts->n_excused[why]++;
 }
 
-/* reference/placement.md, "Claims": a stop, a kill or scaling down gives the claim up. Later victims still count. */
+/* placement.md, "Claims": a stop, a kill or scaling down gives the claim up. Later victims still count. */
 void stops_excuse_victims(struct stops *x)
 {
     if (x->n_victims <= x->production_cpus_launched) return;
@@ -196,7 +196,7 @@ static bool returns_with_other_version(const struct stops *x, const struct judge
     if (j->is_updating || (p->is_written_off && j->update_ended_ms >= x->m->agents[p->agent].down_ms)) return true;
 
     /* The next run of a cron job has the job's version. So has the instance of an agent that returns
-     * (reference/placement.md, "One instance per agent"). */
+     * (placement.md, "One instance per agent"). */
     return (j->is_cron || j->is_per_agent) && (p->cpus == 1 || j->cannot_start);
 }
 
@@ -218,7 +218,7 @@ static void open_debt(struct stops *x, const struct model_process *p, enum stop_
         return;
     }
 
-    /* data.md, "What happens to a volume", and reference/placement.md, "One instance per agent": an instance that is
+    /* data.md, "What happens to a volume", and placement.md, "One instance per agent": an instance that is
      * bound to a drained agent has no successor. Nor has any instance a place there to return to. */
     if (kind == BY_DRAIN ? stops_is_bound(j) : kind == BY_LOSS && x->is_closed[p->agent]) return;
 
@@ -249,7 +249,7 @@ void stops_before_reboot(struct stops *x, int agent)
 }
 
 /* No instance can start before its transfer has ended and the agent with its room is back. A new leader
- * begins each wait again (reference/placement.md, "Successors in a full cluster"). */
+ * begins each wait again (placement.md, "In a full cluster"). */
 static int64_t payable_since_ms(const struct stops *x, const struct stop_debt *d)
 {
     const struct model_transfer *t = awaited_transfer(x, d);
