@@ -104,6 +104,7 @@ BEFORE = {
 PLACEHOLDERS = {
     "key.job=www-data/prod/hello&key.id=ID": "echo key.job=www-data/test/new\\&key.id=$(aurora update list www-data/test/new --json | jq -r '.[0].id')",
     "scheduler-backup-2026-01-31-12-00": "cd /var/lib/aurora/scheduler/backups; ls | tail -1",
+    "aurora1:2181": "echo aurora1:12181",  # the ZooKeeper of a Java cluster
     # A follower, as in make run-ha.
     "'http://127.0.0.1:8082": r"echo --cacert /etc/aurora-bundles/ca.pem \'https://$(hostname | tr 123 231):8443",
 }
