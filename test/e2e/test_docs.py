@@ -95,6 +95,7 @@ BEFORE = {
     # The job of the first cluster is the only one, and runs on node1.
     r"aurora agent drain --dry-run node1": """aurora job list | grep -v /prod/hello$ | xargs -rn1 aurora job killall
         aurora agent drain --yes node2; aurora agent activate node2""",
+    r"grep -Ex .* db\.sql": "tar -c .curlrc | split -b512 --filter='echo -- $(base64 -w0)' >db.sql",
     r"curl -N .*/events": "(sleep 0.5; aurora job restart www-data/prod/hello/0) >/dev/null 2>&1 &",
     r"sudo -u aurora aurora-scheduler log import": r"""backups=9000/var/lib/aurora/scheduler/backups/
         for m in aurora1 aurora2 aurora3; do curl $m:$backups | sed -n "s|.*>\(scheduler-backup[0-9-]*\)<.*|\1 $m:$backups\1|p"; done |
