@@ -227,7 +227,7 @@ static void pause_updates(struct store *backup, int64_t now_ms)
 
 /* ---------------- runs ---------------- */
 
-/* Whether the last copy of some lost volume in the job's environment, as the backup knows it, is from before then. */
+/* Whether the backup's last copy of some lost volume in the job's environment is from before then. */
 static bool has_older_copy(const struct store *backup, const struct api_job_key *job, int64_t time_ms)
 {
     for (const struct api_feature_record *r = NULL; (r = store_next_record(backup, API_RECORD_KIND_OFFSITE, r));) {
@@ -255,8 +255,9 @@ static bool has_lost_run(const struct store *backup, const struct api_job_record
     return run_in_progress(r) && (!j || j->n_tasks == j->n_terminal);
 }
 
-/* Gives two kinds of run an unknown outcome. One whose tasks are gone is closed, or a new leader would start the cron run that
- * may have waited for it. After a doubtful migration, the application's file makes a release even without changes. */
+/* Gives two kinds of run an unknown outcome. One whose tasks are gone is closed, or a new leader would start the cron
+ * run that may have waited for it. After a doubtful migration, the application's file makes a release even without
+ * changes. */
 static void doubt_runs(struct store *backup, const struct image *old)
 {
     const struct record_row *row;

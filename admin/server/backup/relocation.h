@@ -1,8 +1,8 @@
 /* Turns a loaded backup into the first state of a cluster on new machines.
  *
- * Apart from the agents that have survived, nothing that names an old machine is left: no host, edge, operation or task.
- * So a new machine may have an old name, and a rehearsal never contacts the original cluster. Each instance of a service
- * whose task is gone gets a pending one, which waits for its data (core/volumes/restore.h).
+ * Apart from the agents that have survived, nothing that names an old machine is left: no host, edge, operation or
+ * task. So a new machine may have an old name, and a rehearsal never contacts the original cluster. Each instance of a
+ * service whose task is gone gets a pending one, which waits for its data (core/volumes/restore.h).
  *
  * It visits the whole backup, so it belongs in libuv's pool. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_RELOCATION_H
