@@ -29,8 +29,11 @@ class SurvivorsTest(SetupCluster):
         if name != "aurora3":
             super().add_machine(name, *args)
 
-    def read(self, job: str, path: str) -> str:
-        return self.type(f"aurora task exec www-data/prod/{job}/0 -- cat {path}")
+    def assert_file(self, job: str, path: str, text: str) -> None:
+        """A task that has just started may not have written yet."""
+        command = f"aurora task exec www-data/prod/{job}/0 -- cat {path}"
+        self.assertEqual(self.type(f"for _ in {{1..30}}; do [[ $({command}) != '{text}' ]] || break; sleep 1; done; "
+                                   f"{command}"), f"{text}\n")
 
     def count(self, seconds: int) -> int:
         return len(self.machines["node1"].run(f"pgrep -xf 'sleep {seconds}'", check=False).stdout.split())
@@ -47,6 +50,7 @@ class SurvivorsTest(SetupCluster):
         here, there = ({"where": {"host": name}} for name in AGENTS)
         for job in "db", "idle":
             self.run_job(job, command="echo start >>data/rows; exec sleep 1001", data=DATA, **here)
+        self.wait_for("aurora task exec www-data/prod/idle/0 -- cat data/rows", "start\n")
         self.type("aurora job stop www-data/prod/idle")
         self.run_job("site", command="exec sleep 1002", storage={"uploads": "up"})
         self.run_job("worker", command="exec sleep 1003", **here)
@@ -96,13 +100,13 @@ class SurvivorsTest(SetupCluster):
 
         self.assertLess(self.tasks, self.running())
         self.assertEqual([self.count(seconds) for seconds in (1001, 1002, 1003, 1005)], [1, 1, 1, 1])
-        self.assertEqual(self.read("db", "data/rows"), "start\nnewer\n")
-        self.assertEqual(self.read("site", "up/file"), "newer\n")
-        self.assertEqual(self.read("other", "data/rows"), "start\nstart\n")
+        self.assert_file("db", "data/rows", "start\nnewer")
+        self.assert_file("site", "up/file", "newer")
+        self.assert_file("other", "data/rows", "start\nstart")
 
         self.type("aurora job start www-data/prod/idle && aurora job restart www-data/prod/db")
-        self.assertEqual(self.read("idle", "data/rows"), "start\nstart\n")
-        self.assertEqual(self.read("db", "data/rows"), "start\nnewer\nstart\n")
+        self.assert_file("idle", "data/rows", "start\nstart")
+        self.assert_file("db", "data/rows", "start\nnewer\nstart")
         self.assertEqual(json.loads(self.type("aurora status --json"))["problems"], [])
 
 

@@ -54,7 +54,7 @@ class PackagesTest(VisitedCluster):
 
     def test_4_the_copies_of_the_last_release_outlast_every_machine(self) -> None:
         saved = set(re.findall(r"POST (\d+) ok", "\n".join(self.visits())))
-        self.type("aurora volume backup --stop --yes www-data/prod/db/0 && aurora_admin offsite_backup_now")
+        self.type("aurora volume backup --stop www-data/prod/db/0 && aurora_admin offsite_backup_now")
         for name in *SERVERS, *AGENTS:
             self.lose(name)
 
