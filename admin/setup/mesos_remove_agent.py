@@ -451,8 +451,10 @@ def dead_steps(r: Removal) -> Iterator[Step]:
     yield Step(r.machine, "mark its volumes as lost", partial(lose_volumes, r), lambda: not r.volumes())
 
     # The next agent has files only if their move was complete, or if --even-if-blocked calls them the present ones.
-    if (is_holder or was_moving) and not has_storage_files(r, r.options.to if is_holder else holder):
+    heir = r.options.to if is_holder else holder
+    if (is_holder or was_moving) and not has_storage_files(r, heir):
         yield Step(r.machine, "mark the shared directories as lost", partial(lose_directories, r))
+        yield from Move(r.cluster, directory, r.machine, r.name, r.cluster.machine(heir), heir).give_up_steps()
     if is_holder or r.options.to == holder:
         yield from mesos_storage.setting_steps(r.cluster, directory, r.options.to)
     if is_holder or was_moving:

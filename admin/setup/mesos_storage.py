@@ -213,3 +213,9 @@ class Move:
         yield from setting_steps(self.cluster, self.directory, self.target_name)
         yield Step(self.source, "stop the tasks that mount shared directories", self.stop_tasks)
         yield Step(self.target, "copy what has changed, compare, and let those tasks start here", self.finish)
+
+    def give_up_steps(self) -> Iterator[Step]:
+        """After the source has died. A target with only the staging directory would count as not mounted."""
+        if self.target.exists(self.staging):
+            yield Step(self.target, f"begin an empty storage; {self.staging} keeps the files that have arrived",
+                       lambda: self.target.run("install", "-d", "-m", "700", self.root))
