@@ -46,9 +46,8 @@ void certificate_take_arrival(struct sched *s, struct host_state *h)
     if (!arrival) return;
     forget_arrival(s->certificates, arrival);
 
-    /* DNS cannot cure a rate limit. */
     struct api_stored_certificate c = h->stored;
-    if (!certificate_needs_probe(h) || c.rate_limited) return;
+    if (!certificate_needs_probe(h)) return;
 
     /* Leave a pause that is about to end, so that the hour's one early order remains for a longer one. */
     int64_t at_ms = s->wall_ms;

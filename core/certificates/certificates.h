@@ -31,7 +31,6 @@ enum certificate_outcome {
     CERTIFICATE_OBTAINED,
     CERTIFICATE_NOT_ASKED, /* the failure counts toward no limit of a CA */
     CERTIFICATE_REJECTED,
-    CERTIFICATE_RATE_LIMITED,
 };
 
 /* EV_CERTIFICATE. One follows each effect. */

@@ -63,10 +63,7 @@ static void take_certificate(struct sched *s, const struct certificate_result *r
 static int64_t pause_after(const struct certificate_result *result, int32_t attempts)
 {
     if (result->outcome == CERTIFICATE_NOT_ASKED) return MINUTE_MS;
-
-    int64_t pause_ms = certificate_backoff_ms(attempts);
-    if (result->outcome == CERTIFICATE_RATE_LIMITED && pause_ms < HOUR_MS) return HOUR_MS;
-    return pause_ms;
+    return certificate_backoff_ms(attempts);
 }
 
 /* The host keeps the certificate that it has. */
@@ -88,7 +85,6 @@ static void take_failure(struct sched *s, const struct certificate_result *resul
     if (w->task == CERTIFICATE_ORDER && !c.error.p) routes_certificates_changed(s);
 
     if (!c.error.p) THRIFT_SET(&c, failing_since_ms, s->wall_ms);
-    c.has_rate_limited = c.rate_limited = result->outcome == CERTIFICATE_RATE_LIMITED;
     THRIFT_SET(&c, next_attempt_ms, s->wall_ms + pause_after(result, c.attempts));
     c.attempted_origin = w->origin;
     c.error = error;

@@ -5,13 +5,13 @@
 
 enum { DETAIL_BYTES = 220, TIMESTAMP_BYTES = sizeof("2006/01/02 15:04:05") };
 
-/* The first one that matches counts. */
+/* The first one that matches counts. Whatever the CA answers, the back-off applies, which keeps to its rate limits. */
 static const struct cause {
     const char *phrase;
     enum certificate_outcome outcome;
     const char *words;
 } causes[] = {
-    { "acme: error: 429 ", CERTIFICATE_RATE_LIMITED, "The CA's rate limit has been reached." },
+    { "acme: error: 429 ", CERTIFICATE_REJECTED, "The CA's rate limit has been reached." },
     /* Under load, Let's Encrypt sends this type without that status, although no limit has been reached. */
     { "acme:error:rateLimited", CERTIFICATE_REJECTED, "The CA is busy." },
     { "Could not create client", CERTIFICATE_NOT_ASKED,

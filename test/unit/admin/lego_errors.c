@@ -1,4 +1,4 @@
-/* What lego's last words mean for the next order. */
+/* What lego's last words mean for the message and the next order. */
 #include "admin/server/certificates/lego.h"
 
 #include <setjmp.h>
@@ -6,28 +6,29 @@
 
 #include <cmocka.h>
 
-static enum certificate_outcome outcome_of(int status, const char *type, const char *detail)
+static void expect_rejection(int status, const char *type, const char *detail, const char *words)
 {
     struct arena a = { 0 };
     struct str output = arena_strf(&a,
                                    "2027/01/08 10:00:00 Could not obtain certificates:\n\tacme: error: %d :: POST :: "
                                    "https://ca.test/new-order :: urn:ietf:params:acme:error:%s :: %s\n",
                                    status, type, detail);
-    enum certificate_outcome outcome = lego_explain(output.p, &a).outcome;
+    struct lego_result result = lego_explain(output.p, &a);
+    assert_int_equal(result.outcome, CERTIFICATE_REJECTED);
+    assert_true(str_has_prefix(result.error, words));
     arena_release(&a);
-    return outcome;
 }
 
-static void only_a_reached_limit_costs_the_long_pause(void **state)
+static void the_words_of_a_ca_change_only_the_message(void **state)
 {
     (void)state;
-    assert_int_equal(outcome_of(429, "rateLimited", "too many certificates"), CERTIFICATE_RATE_LIMITED);
-    assert_int_equal(outcome_of(503, "rateLimited", "Service busy; retry later."), CERTIFICATE_REJECTED);
-    assert_int_equal(outcome_of(403, "unauthorized", "the site says acme: error: 429 "), CERTIFICATE_REJECTED);
+    expect_rejection(429, "rateLimited", "too many certificates", "The CA's rate limit");
+    expect_rejection(503, "rateLimited", "Service busy; retry later.", "The CA is busy.");
+    expect_rejection(403, "unauthorized", "the site says acme: error: 429 ", "The CA has reached another server");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(only_a_reached_limit_costs_the_long_pause) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(the_words_of_a_ca_change_only_the_message) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

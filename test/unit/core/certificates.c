@@ -60,7 +60,6 @@ static void complete(const struct certificate_work *work)
     if (work->task == CERTIFICATE_NEW_CA) result.valid_until_ms += 9999 * DAY;
     if (work->task == CERTIFICATE_READ) result.fingerprint = STR("same");
     if (work->key.p[0] == 'b') result.outcome = CERTIFICATE_REJECTED;
-    if (work->key.p[0] == 'l') result.outcome = CERTIFICATE_RATE_LIMITED;
     if (work->key.p[0] == 'u') result.outcome = CERTIFICATE_NOT_ASKED;
     if (work->key.p[0] != 's')
         rig_step(&w.rig, &(struct sched_event){ .type = EV_CERTIFICATE, .certificate = &result });
@@ -186,9 +185,8 @@ static void failovers_and_new_routes_do_not_shorten_the_backoff(void **state)
 static void pauses_follow_the_cause(void **state)
 {
     (void)state;
-    route("web", "\"limited.test\",\"unreachable.test\",\"bad.test\"");
+    route("web", "\"unreachable.test\",\"bad.test\"");
     pass(MINUTE);
-    assert_in_range(status("limited.test")->next_order_ms - wall_ms(), HOUR - MINUTE, HOUR);
     for (int i = 0; i < 10; i++) skip_ahead(DAY);
     assert_in_range(status("unreachable.test")->next_order_ms - wall_ms(), 0, MINUTE);
     assert_in_range(status("bad.test")->next_order_ms - wall_ms(), 7 * HOUR, 8 * HOUR);
@@ -210,14 +208,14 @@ static void a_certificate_that_is_born_old_backs_off_too(void **state)
 
 static void arrive(void)
 {
-    rig_call_json(&w.rig, "getEdgeCertificates", "{\"arrived\":[\"bad.test\",\"limited.test\",\"good.test\",\"x\"]}");
+    rig_call_json(&w.rig, "getEdgeCertificates", "{\"arrived\":[\"bad.test\",\"good.test\",\"x\"]}");
     pass(MINUTE / 6);
 }
 
 static void a_probe_brings_one_order_an_hour_forward(void **state)
 {
     (void)state;
-    route("web", "\"limited.test\",\"bad.test\",\"good.test\"");
+    route("web", "\"bad.test\",\"good.test\"");
     pass(2 * MINUTE);
     for (int i = 0; i < 10; i++) skip_ahead(DAY);
     const struct api_edge_certificates *all =
