@@ -12,14 +12,28 @@
 /* What the jobs of a file say about one name. */
 struct image_use {
     struct str name;
-    bool has_data, has_routes, has_change;
-    struct api_resolved_image stored; /* without an id, the name is new */
+    bool has_data, has_change, is_of_database;
+    bool is_in_service;               /* a service or a cron job has the name now */
+    struct api_resolved_image stored; /* without an id, the name is new, or its image is unknown */
     const struct image_use *next;
 };
 
 bool task_always_pulls(struct sched *s, const struct api_task_config *task)
 {
     return launch_plan_make(task, &s->step.scratch)->always_pulls;
+}
+
+/* Whether a job with `data` has the name, and none with `routes`. No job may then take the tag's later images. */
+static bool name_is_of_database(struct sched *s, const struct api_release_request *request, struct str name)
+{
+    bool has_data = false;
+    for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
+        const struct api_task_config *task = job->description->task_config;
+        if (!str_eq(image_name(task), name) || task_always_pulls(s, task)) continue;
+        if (task_has_routes(task)) return false;
+        has_data |= task_data_mb(task) > 0;
+    }
+    return has_data;
 }
 
 static void note_image(struct execution *x, struct api_release_job *j, struct api_resolved_image image)
@@ -101,7 +115,8 @@ bool images_pull_for(struct sched *s, const struct execution *x, const struct ta
     /* Where agents do not tell which image they have, each launch of a forced release pulls the tag. */
     const struct api_release_job *j = release_job(x->release, key);
     if (!j || j->state != API_RELEASE_JOB_STATE_IN_PROGRESS || j->image_id.n || j->image_remark.n) return false;
-    return names_registry(image_name(t->config->api)) && !job_is_database(s, key);
+    struct str name = image_name(t->config->api);
+    return names_registry(name) && !name_is_of_database(s, execution_request(s, x), name);
 }
 
 static bool take_agents_image(struct sched *s, struct execution *x, struct api_release_job *j,
@@ -192,12 +207,13 @@ static const struct image_use *survey(struct sched *s, struct execution *x, stru
     const struct api_release_request *request = execution_request(s, x);
     const struct api_release_request *before = request_find(s, r->application, r->replaces);
     struct image_use use = { .name = arena_str(&x->op.arena, name), .next = x->images.uses };
+    use.is_of_database = name_is_of_database(s, request, name);
     int best = 0;
     for (const struct api_deploy_request *job = request->jobs; job < request->jobs + request->n_jobs; job++) {
         const struct api_job_configuration *wanted = job->description;
         if (!str_eq(image_name(wanted->task_config), name) || task_always_pulls(s, wanted->task_config)) continue;
         use.has_data |= task_data_mb(wanted->task_config) > 0;
-        use.has_routes |= task_has_routes(wanted->task_config);
+        use.is_in_service |= job_is_live(s, wanted->key) && str_eq(image_name(job_config(s, wanted->key)), name);
 
         /* A batch job runs in each release, so it is compared with the application's release. */
         const struct api_deploy_request *released = request_job(before, wanted->key);
@@ -219,9 +235,11 @@ static const struct image_use *survey(struct sched *s, struct execution *x, stru
 /* The table in docs/reference/releases.md. */
 static bool takes_tag(const struct image_use *use, bool is_forced)
 {
-    if (!use->stored.id.n) return true;
-    if (!use->has_data) return is_forced || use->has_change;
-    return is_forced && use->has_routes;
+    if (!is_forced && !use->has_change) return false;
+
+    /* A database also keeps an image that its agent does not tell. */
+    if (use->is_of_database) return !use->stored.id.n && !use->is_in_service;
+    return is_forced || !use->has_data || !use->stored.id.n;
 }
 
 static bool resolve(struct sched *s, struct execution *x, struct api_release_job *j,
@@ -240,14 +258,8 @@ static bool resolve(struct sched *s, struct execution *x, struct api_release_job
     }
 
     const struct image_use *use = survey(s, x, image_name(task));
-    bool is_untouched = !is_forced && !use->has_change && !use->stored.id.n;
-    if (is_untouched) return true;
-
-    /* Where agents do not tell which image they have, nothing may pull a database's tag again. */
-    if (!use->stored.id.n && use->has_data && !use->has_routes && job_is_live(s, j->key) &&
-        str_eq(image_name(job_config(s, j->key)), use->name))
-        return true;
     if (takes_tag(use, is_forced)) return take_tag(s, x, j, wanted, use->stored);
+    if (!use->stored.id.n) return true;
 
     /* Two databases with one name may have got different images from release 0.10. */
     return take_stored(s, x, j, wanted, own.id.n && task_data_mb(task) ? own : use->stored);

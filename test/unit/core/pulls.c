@@ -33,7 +33,7 @@ static struct small_cluster *m;
 static struct {
     int pushed, crashing, deleted; /* images */
     int64_t pull_ms;
-    bool registry_is_down;
+    bool registry_is_down, agents_hide_images;
     bool has[AGENTS][IMAGES];
     struct {
         const char *name;
@@ -64,6 +64,7 @@ static void note_launches(struct rig *r)
 
 static void report(const struct launch *l, int state, int image, const char *message)
 {
+    if (world.agents_hide_images) image = 0;
     struct status_update u = { .task_id = str_c(l->task),
                                .agent_id = str_c(TEXT("a%d", l->agent)),
                                .state = state,
@@ -119,6 +120,8 @@ static int set_up(void **state)
     world.pushed = 1;
     m = small_cluster_new(1, (const int[]){ 4, 4, 4, 0 });
     m->rig.config.allow_docker = true;
+    m->rig.config.has_mesos_role = true;
+    m->rig.config.mesos_role = STR("aurora");
     m->rig.config.executors = &command;
     m->rig.config.n_executors = 1;
     m->rig.after_step = note_launches;
@@ -456,6 +459,46 @@ static void test_a_change_takes_the_tag_for_all_jobs_of_its_name(void **state)
     assert_string_equal(images(), "122");
 }
 
+/* No agent has a disk for its volume, so it stays pending. */
+static const char *database(void)
+{
+    const char *job = job_json("db", "latest", 1), *at = strstr(job, "'resources'");
+    return TEXT("%.*s'metadata':[{'key':'aurora.data.size_mb','value':'9999999'}],%s", (int)(at - job), job, at);
+}
+
+static int count_pulls_of_tags(void)
+{
+    int n = 0;
+    for (int i = 0; i < world.n_launches; i++) n += world.launches[i].pulls_always;
+    return n;
+}
+
+/* Releases a new worker with the image name of `other`, whose image is unknown. */
+static void force_release_beside(const char *other)
+{
+    world.agents_hide_images = true;
+    call("applyJob", TEXT("{'request':%s}", other));
+    small_run(m, MINUTE);
+    call("startRelease", TEXT("{'request':{'application':" KEY("shop") ",'jobs':[%s,%s],'force':true}}",
+                              job_json("worker", "latest", 1), other));
+    small_run(m, MINUTE);
+    assert_int_equal(small_available(m, "worker"), 1);
+}
+
+static void test_force_pulls_the_tag_of_an_unknown_image(void **state)
+{
+    (void)state;
+    force_release_beside(web("latest", 1));
+    assert_true(count_pulls_of_tags() > 0);
+}
+
+static void test_no_other_job_pulls_the_tag_of_a_database(void **state)
+{
+    (void)state;
+    force_release_beside(database());
+    assert_int_equal(count_pulls_of_tags(), 0);
+}
+
 static void test_a_return_to_a_tag_takes_its_newest_image(void **state)
 {
     (void)state;
@@ -518,6 +561,8 @@ int main(void)
         TEST(test_a_task_that_pulls_is_not_given_up),
         TEST(test_an_interrupted_pull_is_no_success),
         TEST(test_a_change_takes_the_tag_for_all_jobs_of_its_name),
+        TEST(test_force_pulls_the_tag_of_an_unknown_image),
+        TEST(test_no_other_job_pulls_the_tag_of_a_database),
         TEST(test_a_return_to_a_tag_takes_its_newest_image),
         TEST(test_no_call_sets_the_image),
         TEST(test_a_failed_release_never_goes_live),
