@@ -4,6 +4,7 @@
 #include "core/jobs/data_warnings.h"
 #include "core/launch/plan.h"
 #include "core/record/facts.h"
+#include "core/routes/routes.h"
 #include "core/store/secret_records.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/release_marks.h"
@@ -68,6 +69,10 @@ void plan_list_changed_jobs(struct api_release_result *result, const struct api_
 /* The release looks again when it begins, and then also in -secrets_dir. */
 static void plan_missing_secrets(struct sched *s, struct call_plan *plan, const struct api_task_config *task)
 {
+    struct str of_route = routes_missing_secret(s, task, &s->step.scratch);
+    if (of_route.p)
+        plan_add(plan, API_PLAN_STEP_KIND_WAIT, "%s. The release would fail before its first change.", of_route.p);
+
     const struct api_job_key *job = task->job;
     struct secret_list named = launch_plan_make(task, &s->step.scratch)->secrets;
     for (uint32_t i = 0; i < named.n; i++) {

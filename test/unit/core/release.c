@@ -260,6 +260,19 @@ CASE(the_whole_file_is_checked_first)
     assert_string_equal(running(), "");
 }
 
+CASE(the_plan_names_the_missing_secret_of_a_route)
+{
+    with.port = ",{'namedPort':'http'}";
+    with.task = ",'metadata':[{'key':'aurora.routes','value':'[{\\'host\\':\\'a.test\\',\\'path\\':\\'/\\',"
+                "\\'port\\':\\'http\\',\\'certificate\\':\\'NONE\\',\\'passwordSecret\\':\\'site\\'}]'}]";
+    result_of(send_file("planRelease", "web=1", ""));
+    const struct api_plan *plan = m->rig.reply->plan;
+    assert_int_equal(plan->n_steps, 2);
+    assert_int_equal(plan->steps[1].kind, API_PLAN_STEP_KIND_WAIT);
+    EXPECT_IN(plan->steps[1].text.p, "needs the secret site; run 'aurora secret set role/prod/site'");
+    EXPECT_IN(run("web=1")->failure->reason.p, "needs the secret site");
+}
+
 CASE(pruning_is_planned_comes_last_and_can_be_reverted)
 {
     run("web=1 worker=1 nightly=1");
@@ -1309,6 +1322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(jobs_are_deployed_in_order_and_only_for_a_change),
         TEST(the_whole_file_is_checked_first),
+        TEST(the_plan_names_the_missing_secret_of_a_route),
         TEST(pruning_is_planned_comes_last_and_can_be_reverted),
         TEST(only_a_job_of_another_application_needs_adopt),
         TEST(canaries_hold_the_release_for_as_long_as_it_takes),
