@@ -69,17 +69,6 @@ void item_append(struct item *parent, struct item *child)
     parent->last = child;
 }
 
-void item_remove(struct item *parent, const struct item *child)
-{
-    struct item *rest = parent->first;
-    parent->first = parent->last = NULL;
-    while (rest) {
-        struct item *item = rest;
-        rest = rest->next;
-        if (item != child) item_append(parent, item);
-    }
-}
-
 struct item *item_copy(const struct item *item)
 {
     struct item *copy = ARENA_NEW(&client.arena, struct item);

@@ -46,7 +46,6 @@ bool item_is_true(const struct item *item);
 struct item *item_new(enum item_kind kind);
 /* Appends an item that has no parent. */
 void item_append(struct item *parent, struct item *child);
-void item_remove(struct item *parent, const struct item *child);
 /* A deep copy without a parent. */
 struct item *item_copy(const struct item *item);
 /* Turns a string into a list of one, and leaves other items. */
