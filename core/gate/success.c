@@ -130,6 +130,9 @@ static struct instance_finding judge_unavailable(struct sched *s, const struct s
     if (status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(THROTTLED)) || crash_before(s, t))
         return (struct instance_finding){ is_overdue(s, q, t) ? FOUND_FAILED : FOUND_UNDECIDED, why };
 
+    /* No wait brings lost data back. */
+    if (t->status == API_SCHEDULE_STATUS_PENDING && instance_awaits_import(s, t->config, t->instance_id))
+        return (struct instance_finding){ FOUND_OVERDUE, "waits for data that is lost (see 'aurora volume list')" };
     if (is_overdue(s, q, t)) return (struct instance_finding){ FOUND_OVERDUE, why };
     return (struct instance_finding){ is_about_to_start(s, t) ? FOUND_UNDECIDED : FOUND_ABSENT, why };
 }

@@ -157,6 +157,21 @@ struct str directories_obstacle(struct sched *s, const struct config *config)
     return (struct str){ 0 };
 }
 
+bool instance_awaits_import(struct sched *s, const struct config *config, int32_t instance)
+{
+    const struct api_job_key *job = config->api->job;
+    const struct api_persistent_volume *v = store_instance_volume(s->store, job, instance);
+    if (v && v->lost && task_data_mb(config->api) && !transfer_of_instance(s, job, instance)) return true;
+    if (!config_has_storage(config)) return false;
+
+    for (uint32_t i = 0; i < storage_count(config_plan(config)); i++) {
+        struct api_job_key key = directory_key_at(config_plan(config), i);
+        const struct api_shared_directory *d = directory_find(s->store, &key);
+        if (d && d->lost && !transfer_of_instance(s, &key, SHARED_DIRECTORY)) return true;
+    }
+    return false;
+}
+
 /* ---------------- records ---------------- */
 
 void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct config *config,

@@ -45,6 +45,8 @@ struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *j
     "with 'aurora volume delete'"
 /* The same for the shared directories of a config that has some. */
 struct str directories_obstacle(struct sched *s, const struct config *config);
+/* Whether its volume or one of its directories is lost, and nobody has begun to bring that back. */
+bool instance_awaits_import(struct sched *s, const struct config *config, int32_t instance);
 /* The transfer of a shared directory that keeps tasks with this config from running; NULL: none. */
 const struct listed_transfer *transfer_blocking_config(const struct sched *s, const struct config *config);
 /* Whether its last transfer, under this leader, has found that the directory is not in the shared storage. */

@@ -463,6 +463,8 @@ static void a_volume_that_is_marked_lost_is_awaited_and_not_destroyed(void **sta
     assert_int_equal(m->n_processes, 1);
     assert_true(list_volumes(m)->volumes->lost);
     assert_says(explanation(m, 0), "Waiting for its data to be restored");
+    assert_true(call_on_job(m, "getJobStatus", 0, ",'wait':{'waitedMs':0,'asksOutcome':true}"));
+    assert_int_equal(m->rig.reply->result->job_status_result->outcome, API_SERVICE_OUTCOME_FAILS);
 
     model_return_agent(m, agent, true);
     model_run(m, 60 * SECOND);
