@@ -5,12 +5,15 @@
 
 #include "core/base/alloc.h"
 #include "core/launch/output_mark.h"
+#include "core/launch/output_times.h"
 #include "core/launch/sandbox.h"
+#include "core/launch/task_members.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* What Linux appends to the path of a descriptor whose name has been removed. */
@@ -21,6 +24,7 @@
 enum {
     MAX_LISTED_NAMES = 4096,                    /* in one search */
     SMALL_STREAM_BYTES = 3 * OUTPUT_HEAD_BYTES, /* trimming would gain next to nothing */
+    SEARCHED_BYTES = 4096,                      /* at a time, for a newline */
 };
 
 static const char *const stream_names[] = { "stdout", "stderr" };
@@ -74,7 +78,9 @@ static void add_stream(struct streams *s, int fd, const char *name)
         close(fd);
         return;
     }
-    s->v[s->n++] = (struct stream){ fd, st.st_ino, allocated_bytes(&st), name ? xstrdup(name) : NULL };
+    s->v[s->n++] = (struct stream){
+        .fd = fd, .inode = st.st_ino, .bytes = allocated_bytes(&st), .name = name ? xstrdup(name) : NULL
+    };
 }
 
 /* Sessions and checks come and go, and a descriptor would keep their deleted files on the disk. */
@@ -95,6 +101,8 @@ void streams_close(struct streams *s)
     for (uint32_t i = 0; i < s->n; i++) {
         close(s->v[i].fd);
         free(s->v[i].name);
+        free(s->v[i].path);
+        free(s->v[i].times_name);
     }
     s->n = 0;
 }
@@ -114,6 +122,20 @@ int stream_open(const struct stream *s, int flags)
 {
     /* Without O_NONBLOCK, a lease would make this wait. */
     return open(path_of_descriptor(s->fd).text, flags | O_NONBLOCK | O_CLOEXEC);
+}
+
+int64_t stream_line_start(int fd, int64_t from, int64_t to)
+{
+    char bytes[SEARCHED_BYTES];
+    while (to > from) {
+        int64_t n = MIN(to - from, SEARCHED_BYTES);
+        to -= n;
+        if (pread(fd, bytes, (size_t)n, to) != n) return -1;
+
+        const char *newline = memrchr(bytes, '\n', (size_t)n);
+        if (newline) return to + (newline + 1 - bytes);
+    }
+    return -1;
 }
 
 /* ---------------- files in a sandbox ---------------- */
@@ -155,6 +177,14 @@ static const char *directory_of_task(struct search *s, const char *task)
     return arena_strf(&s->arena, "containers/%s/", container).p;
 }
 
+static void set_place(struct search *s, struct stream *own, const char *directory, const char *task, const char *name)
+{
+    struct str sidecar;
+    (void)member_id_split(str_c(task), &sidecar);
+    own->path = xstrdup(arena_strf(&s->arena, "%s%s", directory, name).p);
+    own->times_name = xstrdup(output_times_name(sidecar, str_c(name), &s->arena).p);
+}
+
 static bool find_own(struct search *s, const char *task, const char *name)
 {
     const char *link = output_link_path(s->links_dir, s->checkpoint, task, name, &s->arena);
@@ -165,15 +195,17 @@ static bool find_own(struct search *s, const char *task, const char *name)
     bool needs_link = link && fd < 0;
     add_stream(s->streams, fd, own_name);
 
-    if (!streams_of_task(s->streams, task, name)) {
-        const char *directory = directory_of_task(s, task);
-        if (directory) add_stream(s->streams, open_output(s, directory, name), own_name);
-    }
+    const char *directory = directory_of_task(s, task);
+    if (directory && !streams_of_task(s->streams, task, name))
+        add_stream(s->streams, open_output(s, directory, name), own_name);
+
+    const struct stream *own = streams_of_task(s->streams, task, name);
+    if (!own) return false;
+    if (directory && !own->path) set_place(s, &s->streams->v[own - s->streams->v], directory, task, name);
 
     /* If linking fails, the next search tries again. */
-    const struct stream *own = streams_of_task(s->streams, task, name);
-    if (own && needs_link) (void)output_link_make(link, own->fd);
-    return own != NULL;
+    if (needs_link) (void)output_link_make(link, own->fd);
+    return true;
 }
 
 /* Adds the streams of each directory below `directory` that matches the pattern. */

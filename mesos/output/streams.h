@@ -17,6 +17,9 @@ struct stream {
     ino_t inode;
     int64_t bytes; /* allocated, when it was last measured */
     char *name;    /* TASK.stdout or TASK.stderr for a task's own stream; NULL for others, such as a session's */
+    /* Of a task's own stream, in the executor's sandbox: where readers look for it, and for its times. Both are NULL
+     * until that is known, and do not change afterwards. */
+    char *path, *times_name;
 };
 
 /* A zeroed set is empty. */
@@ -39,5 +42,7 @@ bool streams_have(const struct streams *s, ino_t inode);
 const struct stream *streams_of_task(const struct streams *s, const char *task, const char *name);
 /* Returns a new descriptor for reading or writing, or -1. */
 int stream_open(const struct stream *s, int flags);
+/* The offset after the last newline between two offsets of an open stream, or -1 if there is none. */
+int64_t stream_line_start(int fd, int64_t from, int64_t to);
 
 #endif

@@ -60,23 +60,15 @@ static int write_mark(int fd, int64_t resume)
     return 0;
 }
 
-/* The start of the line that has this offset, if that is near. */
-static int64_t line_start(int fd, int64_t offset)
-{
-    char before[LINE_SEARCH_BYTES];
-    if (pread(fd, before, sizeof(before), offset - LINE_SEARCH_BYTES) != sizeof(before)) return offset;
-
-    const char *newline = memrchr(before, '\n', sizeof(before));
-    if (!newline) return offset;
-    return offset - LINE_SEARCH_BYTES + (newline + 1 - before);
-}
-
 /* Nothing is cached between calls, since the task can truncate the file at any time. */
 static int trim_file(int fd, int64_t tail_bytes)
 {
     int64_t size = lseek(fd, 0, SEEK_END);
     if (size - tail_bytes <= OUTPUT_MARK_END + LINE_SEARCH_BYTES) return 0;
-    int64_t resume = line_start(fd, size - tail_bytes);
+
+    /* Resume with a whole line, if one begins nearby. */
+    int64_t resume = stream_line_start(fd, size - tail_bytes - LINE_SEARCH_BYTES, size - tail_bytes);
+    if (resume < 0) resume = size - tail_bytes;
 
     /* What is gone stays gone. */
     int64_t earlier = read_mark(fd);

@@ -1,5 +1,6 @@
 #include "mesos/output/watch.h"
 
+#include "mesos/output/arrivals.h"
 #include "mesos/output/chore.h"
 #include "mesos/output/disk_use.h"
 #include "mesos/output/paths.h"
@@ -27,6 +28,9 @@ enum {
     EXCESS_MEMORY_MS = 30 * 1000, /* an excess explains a kill for this long */
     CORE_PARTS = 10,              /* all searches together get a tenth of a core, and so does all measuring */
     QUIET_CORE_PARTS = 1000,
+    NOTE_CORE_PARTS = 250, /* the notes of arrivals get this share, within the next two bounds */
+    MIN_NOTE_PAUSE_MS = 1000,
+    MAX_NOTE_PAUSE_MS = 5000,
 };
 
 struct watch {
@@ -58,6 +62,12 @@ struct watch {
     bool needs_measuring;
     int64_t measured_ms;
     struct disk_use use;
+
+    /* So does this one, since a note must neither wait for trimming nor delay it. */
+    struct chore note;
+    struct arrivals arrivals;
+    bool may_have_new_streams;
+    int64_t note_ms; /* when the next look for arrivals is due */
 };
 
 /* ---------------- chores, each in its thread ---------------- */
@@ -101,6 +111,11 @@ static void run_trim(void *arg)
     w->trim_error = trim_streams(&w->streams, w->keep_bytes);
 }
 
+static void run_note(void *arrivals)
+{
+    arrivals_note(arrivals);
+}
+
 /* Mesos reports only the sum. */
 static void explain_kill(const struct watch *w)
 {
@@ -129,6 +144,10 @@ static void run_finish(void *arg)
     struct watch *w = arg;
     run_search(w);
     if (w->result == CHECKPOINT_READ && checkpoint_was_killed_for_disk(&w->checkpoint)) explain_kill(w);
+
+    arrivals_adopt(&w->arrivals, &w->streams, w->checkpoint.sandbox);
+    if (arrivals_look(&w->arrivals)) arrivals_note(&w->arrivals);
+    arrivals_release(&w->arrivals);
 
     /* Closing a deleted file frees its blocks, which can take long. */
     streams_close(&w->streams);
@@ -193,6 +212,27 @@ static void measure_if_due(struct watch *w, const struct watch_tick *tick)
     w->needs_measuring = !w->measure.is_running;
 }
 
+static void note_arrivals_if_due(struct watch *w, const struct watch_tick *tick)
+{
+    if (chore_collect(&w->note)) {
+        int64_t pause_ms = chore_pause_ms(&w->note, (int64_t)NOTE_CORE_PARTS * tick->n_watches);
+        w->note_ms = MAX(w->note_ms, tick->now_ms + MIN(pause_ms, MAX_NOTE_PAUSE_MS));
+    }
+    if (w->note.is_running || w->finish.is_running) return;
+
+    /* A new stream gets its file at once, so that readers can tell that it has notes. */
+    if (w->may_have_new_streams && !w->search.is_running && !w->trim.is_running) {
+        uint32_t before = w->arrivals.n;
+        arrivals_adopt(&w->arrivals, &w->streams, w->checkpoint.sandbox);
+        w->may_have_new_streams = false;
+        if (w->arrivals.n > before) w->note_ms = tick->now_ms;
+    }
+    if (tick->now_ms < w->note_ms) return;
+
+    w->note_ms = tick->now_ms + MIN_NOTE_PAUSE_MS;
+    if (arrivals_look(&w->arrivals)) chore_start(&w->note, run_note, &w->arrivals);
+}
+
 static void note_excess(struct watch *w, int64_t now_ms)
 {
     if (disk_use_total(&w->use) > w->checkpoint.disk_bytes) {
@@ -243,7 +283,7 @@ struct watch *watch_new(const struct output_settings *settings, const char *exec
 
 static void watch_free(struct watch *w)
 {
-    assert(!w->measure.is_running && !w->streams.n);
+    assert(!w->measure.is_running && !w->note.is_running && !w->streams.n);
     checkpoint_release(&w->checkpoint);
     free(w->measurement.sandbox);
     free(w->measurement.layer);
@@ -273,7 +313,7 @@ bool watch_step(struct watch *w, const struct watch_tick *tick)
         w->measured_ms = w->look_ms = tick->now_ms;
     }
     if (chore_collect(&w->search)) {
-        w->needs_measuring = w->result == CHECKPOINT_READ;
+        w->needs_measuring = w->may_have_new_streams = w->result == CHECKPOINT_READ;
         w->look_ms = tick->now_ms;
     }
     bool has_just_trimmed = chore_collect(&w->trim);
@@ -281,9 +321,10 @@ bool watch_step(struct watch *w, const struct watch_tick *tick)
         note_trim(w);
         w->look_ms = tick->now_ms;
     }
+    note_arrivals_if_due(w, tick);
     if (tick->now_ms < w->look_ms || w->search.is_running || w->trim.is_running || w->finish.is_running) return true;
 
-    if (!w->measure.is_running && is_over(w, tick->now_ms))
+    if (!w->measure.is_running && !w->note.is_running && is_over(w, tick->now_ms))
         chore_start(&w->finish, run_finish, w);
     else
         look(w, has_just_trimmed, tick);

@@ -1,4 +1,5 @@
-/* Keeps the output of one running executor within its `disk`, and explains a kill for disk at its end. */
+/* Keeps the output of one running executor within its `disk`, notes when it arrives, and explains a kill for disk at
+ * its end. */
 #ifndef AURORA_MESOS_OUTPUT_WATCH_H
 #define AURORA_MESOS_OUTPUT_WATCH_H
 

@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
@@ -223,22 +222,6 @@ class Application(unittest.TestCase):
             self.deploy(repair, file="repair.json")
             self.assertEqual("started\n" * starts, self.aurora("task logs www/prod/db"))
             self.deploy(db)
-
-    def test_output_by_time(self):
-        now = time.time()
-
-        def ago(minutes, form):
-            return time.strftime(form, time.gmtime(now - 60 * minutes))
-        lines = [(2, "starting"), (2, ago(90, "%F %T,5 old")), (1, ago(80 - 120, "%FT%T+02:00 old")), (1, " at old"),
-                 (1, ago(5, "10.0.0.1 - - [%d/%b/%Y:%T +0000] new")), (2, ago(4, "%Y/%m/%d %T new")), (2, " at new"),
-                 (1, ago(3, "%FT%T.25Z new")), (2, ago(3, "%F %T.3 UTC new"))]
-        self.deploy(MIGRATE | {"command": "; ".join(f"echo '{text}' >&{fd}" for fd, text in lines)},
-                    service("plain", command="printf undated; exec sleep 600"))
-        texts = [text for _, text in lines]
-        self.assertEqual(texts, self.aurora("task logs --by-time www/prod/migrate").splitlines())
-        self.assertEqual(texts[4:], self.aurora("task logs --since 1h www/prod/migrate").splitlines())
-        wait_until(lambda: "undated" in self.aurora("task logs www/prod/plain"), DEADLINE_S, what="output")
-        self.assertRegex(self.aurora("task logs --since 1s www/prod/plain"), "have no times.*\nundated\n")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,5 @@
 """`aurora task logs` and `app logs` across tasks: --since, output that is gone, and jobs that appear."""
 import json
-import re
-import time
 import unittest
 from pathlib import Path
 
@@ -13,8 +11,6 @@ from trial import Trial
 
 TIER = "ci"
 
-NOW = "$(date -u +%FT%T.%NZ)"
-
 
 class Case(TaskClientTest):
     def key(self, name):
@@ -24,9 +20,9 @@ class Case(TaskClientTest):
         done = self.aurora("task", "logs", *options, f"{self.ROLE}/prod/{name}")
         return done.stdout.decode(), done.stderr.decode()
 
-    def release(self, name, word, prefix=NOW, **update):
+    def release(self, name, word, **update):
         """Returns the id of a task that has printed the word."""
-        self.deploy(name, f"echo {prefix} {word}; exec sleep 999", update={"watch": "0s", **update})
+        self.deploy(name, f"echo {word}; exec sleep 999", update={"watch": "0s", **update})
 
         def settled():
             status = self.c.rpc("getJobStatus", job=self.key(name))["result"]["jobStatusResult"]
@@ -37,7 +33,7 @@ class Case(TaskClientTest):
 
     def run_application(self, word, services=("front",)):
         def job(name, then, **fields):
-            return {"job": f"{self.ROLE}/prod/{name}", "command": f"echo {NOW} {word} >&2; {then}", "cpus": 0.05,
+            return {"job": f"{self.ROLE}/prod/{name}", "command": f"echo {word} >&2; {then}", "cpus": 0.05,
                     "ram": 64, **fields}
         jobs = [job("migrate", "true", service=False),
                 *(job(name, "exec sleep 999", update={"watch": "1s"}) for name in services)]
@@ -46,7 +42,7 @@ class Case(TaskClientTest):
 
     def application_lines(self, *options):
         done = self.aurora("app", "logs", *options, f"{self.ROLE}/prod/store")
-        return re.sub(r"\S+Z ", "", done.stdout.decode()).splitlines()
+        return done.stdout.decode().splitlines()
 
     def since(self, name, span="1h"):
         """The last word of each line, and the warnings."""
@@ -64,9 +60,6 @@ class SinceTest(Case):
         self.assertEqual(self.since("web"), (["one", "two", "three"], ""))
         for span in ("3600", "2020-01-05 14:30:00 CET"):
             self.assertEqual(self.since("web", span)[0], ["one", "two", "three"])
-        second = self.logs("web", "--since=1h")[0].splitlines()[1].split()[-2]
-        for period, words in ([], ["one", "two"]), (["--since", second], ["two"]):
-            self.assertEqual(re.findall(r"(?m)\w+$", self.logs("web", "--until", second, *period)[0]), words)
         for wrong in "--follow", "--tail=1", "--since=1s":
             self.aurora("task", "logs", "--until=1h", wrong, "www/prod/web", status=2)
         lines = self.logs("web", "--since=1h", "--json")[0].splitlines()
@@ -102,15 +95,6 @@ class SinceTest(Case):
         self.assertEqual((first["job"].split("/")[-1], first["instance"], first["release"]), ("migrate", 0, 2))
 
     @extended
-    def test_lines_without_times_follow_their_tasks(self):
-        self.release("plain", "one")
-        self.release("plain", "two", prefix="")
-        self.release("plain", "three", prefix="")
-        self.assertEqual(self.since("plain")[0], ["one", "two", "three"])
-        time.sleep(2)
-        self.assertEqual(self.since("plain", "1s")[0], ["three"])
-
-    @extended
     def test_an_extra_instance_is_only_history(self):
         for word in ("one", "two"):
             self.release("surge", word, surge=1, watch="1s")
@@ -119,7 +103,7 @@ class SinceTest(Case):
 
     @extended
     def test_a_pattern_has_finished_and_new_jobs(self):
-        self.deploy("p-done", f"echo {NOW} migrated", "FINISHED", service=False)
+        self.deploy("p-done", f"echo migrated", "FINISHED", service=False)
         self.release("p-web", "serving")
         self.assertEqual(self.since("p-*"), (["migrated", "serving"], ""))
 
@@ -163,7 +147,7 @@ class TrialTest(Case):
         self.c = Trial(env={"CONTAINERS_CONF": "/nowhere", "DOCKER_HOST": "unix:///nowhere"})
         self.addCleanup(self.c.close)
         self.c.start()
-        self.deploy("group", f"echo {NOW} main; exec sleep 999", sidecars={"s": {"command": "exec sleep 999"}})
+        self.deploy("group", f"echo main; exec sleep 999", sidecars={"s": {"command": "exec sleep 999"}})
         for word in ("one", "two"):
             self.release("web", word)
         self.run_application("one")

@@ -169,8 +169,7 @@ class SlowNight(Case):
         self.show_two_weeks(b)
         b.find("[data-mark=Release]")
         b.find(".moments").send_keys(Keys.ARROW_LEFT)
-        b.wait_gone("loading all 9000 orders\n")
-        b.wait("0 v1: waiting for work")
+        b.wait("There are no lines in this time")
         host = self.c.tasks(jobName="web")[0]["assignedTask"]["slaveHost"]
         for name, path in ("server", "/scheduler"), ("machine", f"/scheduler?view=agents&host={host}"):
             b.open(path, "CPU, in cores")

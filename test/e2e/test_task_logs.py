@@ -108,7 +108,9 @@ class TaskLogsTest(unittest.TestCase):
         self.start("long", "seq 40000 >&2")
         numbers = [str(n + 1) for n in range(40000)]
         self.assertEqual(self.logs("long", "--all").stderr.split(), numbers)
-        self.assertEqual(self.logs("long").stderr.split(), numbers[-(65536 // 6):])
+        *tail, warning = self.logs("long").stderr.splitlines()
+        self.assertEqual(tail, numbers[-(65536 // 6):])
+        self.assertIn("only the end of 1 file is shown", warning)
 
     def test_last_and_previous_run(self):
         mark = f"{self.c.dir}/repaired"

@@ -6,11 +6,12 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 import uuid
 from pathlib import Path
 
-from agent_directory import MB, Executor, allocated, append, trimmer
+from agent_directory import MB, Executor, allocated, append, noted_parts, trimmer
 from cluster import wait_until
 
 BUILD = os.path.abspath(os.environ["BUILD"])
@@ -215,6 +216,67 @@ class Trimmer(unittest.TestCase):
         self.mount("-t", "ramfs", "none", self.work)
         self.assertRegex(self.start().log, "output-unbounded .*not supported.*\noutput-not-linked ")
         self.assertEqual(self.status()[0], "unable")
+
+    def wait_noted(self, stream, *sizes):
+        wait_until(lambda: [n for n, _, _ in noted_parts(stream) if n] == list(sizes), DEADLINE_S)
+
+    def test_the_times_of_output_are_noted_across_restarts(self):
+        e = Executor(self.work).launch()
+        e.stdout.write_text("one\n")
+        process = self.start()
+        self.wait_noted(e.stdout, 4)
+        process.kill9()
+
+        before_ms = time.time() * 1000
+        append(e.stdout, 1)
+        after_ms = time.time() * 1000
+        self.start()
+        self.wait_noted(e.stdout, 4, MB)
+        (_, first, _), *_, (_, began, ended) = noted_parts(e.stdout)
+        self.assertEqual(first, 0)
+        self.assertTrue(began <= before_ms <= ended <= after_ms + 10)
+
+        # Emptied, and then longer than before.
+        e.stdout.write_text("y" * 2 * MB)
+        self.wait_noted(e.stdout, 2 * MB)
+
+        # The last note is taken when the task has ended, and none describes a file that has taken a stream's name.
+        e.stdout.rename(e.sandbox / "stdout.1")
+        append(e.stdout, 3)
+        e.stderr.write_text("last words")
+        e.terminate()
+        self.wait_noted(e.stderr, 10)
+        self.wait_noted(e.stdout)
+
+    def test_full_notes_are_thinned(self):
+        e = Executor(self.work).launch()
+        notes = e.sandbox / ".aurora-stdout.times"
+        e.stdout.write_text("\n" * 5000)
+        notes.write_text("aurora-output times 1\n" + "1000 999 1 0\n" * 5000)
+        self.start()
+        append(e.stdout, 1)
+        wait_until(lambda: sum(n for n, _, _ in noted_parts(e.stdout)) == 5000 + MB, DEADLINE_S)
+        self.assertIn(notes.stat().st_size, range(1, 50000))
+
+    def test_nothing_in_the_place_of_the_notes_is_written(self):
+        victim = self.dir / "victim"
+        victim.write_text(text := "aurora-output times 1\n5 5 1 0\n")
+        plants = [lambda path: path.symlink_to(victim), lambda path: path.hardlink_to(victim), os.mkfifo]
+        executors = [Executor(self.work).launch() for _ in plants]
+        for e, plant in zip(executors, plants, strict=True):
+            e.stdout.write_text("one\n")
+            for name in (".aurora-stdout.times", ".aurora-stdout.times.new"):
+                plant(e.sandbox / name)
+        self.start()
+        for e in executors:
+            wait_until((e.sandbox / ".aurora-stdout.times").is_file, DEADLINE_S)
+            self.wait_noted(e.stdout, 4)
+
+            # Notes that the task has deleted return with the next one.
+            (e.sandbox / ".aurora-stdout.times").unlink()
+            append(e.stdout, 1)
+            self.wait_noted(e.stdout, 4, MB)
+        self.assertEqual(victim.read_text(), text)
 
     def test_bad_arguments(self):
         for words, text in (([], "--work_dir must be"), (["--what"], "--what"), (["x"], "must be an option"),

@@ -211,9 +211,8 @@ class DailyTest(unittest.TestCase):
         self.b.wait("Z <b>Error 2")
         self.assertRegex(self.b.find(".job-output .log").text, r"^0 v1: \S+ <b>Error 2$")
         self.b.type(".job-output input", "old-")
-        self.b.wait("old-1")
         self.b.press("1 h")
-        self.b.wait("No line matches in this time")
+        self.b.wait("old-1")  # the date in a line is only text
         self.b.press("Between")
         self.b.wait("old-1")
         self.look("output")

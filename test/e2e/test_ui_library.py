@@ -10,7 +10,7 @@ class Library(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.js(library("config", "event-stream", "expression", "format", "line-diff", "line-time", "links", "messages", "route", "troubles", "uptime", "usage"))
+        cls.browser.js(library("config", "event-stream", "expression", "format", "line-diff", "links", "messages", "route", "troubles", "uptime", "usage"))
 
     @classmethod
     def tearDownClass(cls):
@@ -88,13 +88,6 @@ class Library(unittest.TestCase):
         for a, b, shown_a, shown_b in [("abcdefghij", "abcdxfghij", "2cdEfg3", "2cdXfg3"), ("abcdefgh", "abcdxefgh", "2cdef2", "2cdXef2"),
                                        ("abcdefghi", "xbcdefghy", "Abc3ghI", "Xbc3ghY"), ("ab", "ba", "Ab", "bA"), ("aa", "aaa", "aa", "aaA")]:
             self.assertEqual((shown_a, shown_b), (diff(a, b), diff(b, a)))
-
-    def test_times_of_lines(self):
-        noon = 1769860800000
-        for line, ms in {"2026-01-31T12:00:00.25Z a": noon + 250, "[2026-01-31 14:00:00 +0200] a": noon, "2026/01/31 12:00:00,5": noon + 500,
-                         "10.0.0.1 - - [31/Jan/2026:06:30:00 -05:30] a": noon, "1:M 31 Jan 2026 12:00:00 a": noon,
-                         "12:00:00": None, "31 Foo 2026 12:00:00": None, "x" * 64 + "2026-01-31T12:00:00": None}.items():
-            self.assertEqual(ms, self.call("line_time.lineTime", line), line)
 
     def test_samples_of_usage(self):
         first = {"at": 10_000, "cpuSecs": 1}

@@ -1,4 +1,5 @@
 """The work directory of a Mesos agent, without the agent, and aurora-output on it."""
+import contextlib
 import struct
 import uuid
 from pathlib import Path
@@ -29,6 +30,17 @@ def append(path, megabytes):
     with path.open("ab") as f:
         f.write((b"x" * 127 + b"\n") * int(megabytes * MB / 128))
     return path
+
+
+def noted_parts(stream: Path) -> list[tuple[int, int, int]]:
+    """The bytes, the first and the last time of each note on a main process's stream (core/launch/output_times.h)."""
+    parts: list[tuple[int, int, int]] = []
+    with contextlib.suppress(FileNotFoundError):
+        for line in stream.with_name(f".aurora-{stream.name}.times").read_text().split("\n")[1:-1]:
+            pause, span, size, _ = map(int, line.split())
+            first = pause + (parts[-1][2] if parts else 0)
+            parts.append((size, first, first + span))
+    return parts
 
 
 class Executor:

@@ -42,7 +42,7 @@ DECISIONS = ["test_availability.AvailabilityTest.test_host_drain_moves_one_insta
 ON_MESOS = [*DECISIONS, "test_command_contract", "test_containers", "test_launch_commands", "test_task_exec",
             "test_client_follow", "test_daily_work",
             "test_names", "test_secrets", "test_shared_storage", "test_shop", "test_stack",
-            "test_app_django", "test_logs_since",
+            "test_app_django", "test_logs_since", "test_output_times",
             "test_shared_transfers", "test_offsite", "test_dump_presets", "test_offsite_copies.OldContainersTest",
             "test_image_volumes.AgentTest",
             "test_dumps.DockerTest", "test_volume_owners", "test_app_destroy", "test_app_images.InCluster",

@@ -10,6 +10,7 @@
 
 #include <cjson/cJSON.h>
 #include <ctype.h>
+#include <sys/param.h>
 
 /* ---------------- a piece of a file ---------------- */
 
@@ -137,10 +138,15 @@ static void end_tail(int64_t kept_from, struct buf *out)
     json_end_object(out);
 }
 
+int64_t sandbox_tail_start(struct str data, int64_t offset, int64_t kept_from)
+{
+    const char *newline = offset > kept_from && data.n ? memchr(data.p, '\n', data.n) : NULL;
+    return newline ? offset + (newline + 1 - data.p) : offset;
+}
+
 void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t kept_from, struct buf *out)
 {
-    const char *line = offset > kept_from && data.n ? memchr(data.p, '\n', data.n) : NULL;
-    uint32_t skip = line ? (uint32_t)(line + 1 - data.p) : 0;
+    uint32_t skip = (uint32_t)(sandbox_tail_start(data, offset, kept_from) - offset);
     data = (struct str){ data.p + skip, data.n - skip };
     data.n = whole_characters(data);
     offset += skip;
@@ -148,20 +154,57 @@ void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t k
     end_tail(kept_from, out);
 }
 
-void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out)
+static void begin_own_range(struct str data, int64_t offset, int64_t size, struct buf *out)
 {
-    data.n = whole_characters(data);
     struct buf own = { 0 };
     own_output_filter(data, &own);
     begin_range((struct str){ buf_cstr(&own), (uint32_t)own.len }, offset, offset + data.n, size, out);
-    json_end_object(out);
     buf_release(&own);
+}
+
+void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out)
+{
+    data.n = whole_characters(data);
+    begin_own_range(data, offset, size, out);
+    json_end_object(out);
 }
 
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out)
 {
     begin_range((struct str){ buf_cstr(&tail->text), (uint32_t)tail->text.len }, tail->from, size, size, out);
     end_tail(tail->kept_from, out);
+}
+
+int64_t sandbox_write_parts(const struct output_period *p, struct str data, int64_t offset,
+                            const struct sandbox_query *q, struct buf *out)
+{
+    int64_t at = offset, end = offset + whole_characters(data);
+    while (at < end) {
+        struct period_part part = period_part_at(p, at);
+        struct str bytes = { data.p + (at - offset), (uint32_t)(MIN(part.end, end) - at) };
+
+        json_add_separator(out);
+        if (q->own)
+            begin_own_range(bytes, at, p->end, out);
+        else
+            begin_range(bytes, at, at + bytes.n, p->end, out);
+        if (p->has_notes) json_add_int_field(out, "at", part.at_ms);
+        if (part.may_be_outside) json_add_bool_field(out, "mayBeOutside", true);
+        json_end_object(out);
+        at += bytes.n;
+    }
+    return end;
+}
+
+void sandbox_end_period(const struct output_period *p, int64_t next, int64_t kept_from, struct buf *out)
+{
+    json_end_array(out);
+    json_add_int_field(out, "start", p->start);
+    json_add_int_field(out, "next", next);
+    json_add_int_field(out, "size", MAX(p->end, next));
+
+    /* A gap before the period has taken nothing from it. */
+    end_tail(kept_from > p->start ? kept_from : 0, out);
 }
 
 void sandbox_write_gap(int64_t offset, int64_t resume, int64_t size, struct buf *out)

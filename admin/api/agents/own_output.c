@@ -131,7 +131,14 @@ bool own_tail_prepend(struct own_tail *t, struct str piece, int64_t offset, uint
 
     struct str kept = { buf_cstr(&joined), (uint32_t)joined.len };
     bool is_full = kept.n >= max_bytes;
-    if (kept.n > max_bytes) kept = from_second_line((struct str){ kept.p + kept.n - max_bytes, max_bytes });
+    if (kept.n > max_bytes) {
+        uint32_t excess = kept.n - max_bytes;
+        kept = from_second_line((struct str){ kept.p + excess, max_bytes });
+
+        /* At least as many bytes of the file are dropped. If records are among them, that may not be whole lines. */
+        t->from += (int64_t)(joined.len - kept.n);
+        while (t->from < offset + piece.n && piece.p[t->from - offset - 1] != '\n') t->from++;
+    }
     buf_reset(&t->text);
     buf_add_str(&t->text, kept);
     buf_release(&joined);

@@ -11,7 +11,7 @@ void own_output_filter(struct str text, struct buf *out);
 /* The end of a task's own output, collected backwards: health checks can bury it under many records. */
 struct own_tail {
     struct buf text;
-    int64_t from;      /* file offset of the first byte that was examined; initially the file's size */
+    int64_t from;      /* file offset from which the text was collected; initially the file's size */
     int64_t kept_from; /* the search ends here: at 0, or at the end of the gap in trimmed output */
 };
 

@@ -3,12 +3,14 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/json/write.h"
 #include "core/launch/output_gap.h"
 #include "net/http_client.h"
 #include "net/url.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 /* An agent's address is looked up again if it does not answer and the list is older than this. */
@@ -54,6 +56,8 @@ struct reader {
     struct secret_sizes secret_sizes;
     struct own_tail own_tail;
     unsigned n_tail_pieces;
+    struct output_period period; /* with SANDBOX_PERIOD, `size` is its end */
+    int64_t period_bytes;        /* that have been read for the response */
     struct agents_waiter waiter;
     struct http_call call;
     struct buf target, ip;
@@ -81,6 +85,7 @@ static void free_reader(struct exchange *x)
     buf_release(&r->ip);
     buf_release(&r->piece);
     buf_release(&r->own_tail.text);
+    free(r->period.times.v);
     arena_release(&r->arena);
     free(r);
     free_if_over(s);
@@ -170,7 +175,13 @@ static void look_for_agent(struct reader *r, uint64_t max_age_ms)
 
 static uint32_t piece_bytes(const struct reader *r)
 {
-    return r->q.want == SANDBOX_DOWNLOAD || (r->tail && r->q.own) ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
+    return r->q.want != SANDBOX_PIECE || (r->tail && r->q.own) ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
+}
+
+/* The notes are read before the size, so a file that is shorter than they say has been emptied. */
+static bool asks_for_times(const struct reader *r)
+{
+    return r->q.times_path.p && !r->q.unless_private;
 }
 
 /* Splits the path of the query at its last slash. */
@@ -207,6 +218,12 @@ static void write_target(struct reader *r)
     if (r->q.unless_private) {
         buf_adds(t, "/files/browse?path=");
         url_encode(r->q.mounts_in.p ? r->q.mounts_in : directory_of(r, &(struct str){ 0 }), t);
+        return;
+    }
+    if (asks_for_times(r)) {
+        buf_adds(t, "/files/read?path=");
+        url_encode(r->q.times_path, t);
+        buf_addf(t, "&offset=0&length=%d", OUTPUT_TIMES_BYTES);
         return;
     }
     buf_adds(t, r->q.want == SANDBOX_LIST ? "/files/browse?path=" : "/files/read?path=");
@@ -291,13 +308,81 @@ static void ask_for_piece_before(struct reader *r, int64_t end)
     ask(r);
 }
 
+static void end_period(struct reader *r)
+{
+    sandbox_end_period(&r->period, r->at, r->own_tail.kept_from, &r->x.answer.body);
+    reply(r);
+}
+
+/* A tail may be as long as the search for its start, and its pieces end early, at lines. */
+static void continue_period(struct reader *r)
+{
+    int64_t wanted = r->q.offset < 0 ? (int64_t)2 * OWN_TAIL_PIECES * LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
+    if (r->at >= r->size || r->period_bytes >= wanted || r->x.answer.body.len >= PERIOD_MAX_BYTES)
+        end_period(r);
+    else
+        ask(r);
+}
+
+static void read_period_from(struct reader *r, int64_t offset)
+{
+    r->tail = false;
+    r->at = MAX(offset, r->period.start);
+    json_begin_object(&r->x.answer.body);
+    json_begin_array_field(&r->x.answer.body, "pieces");
+    continue_period(r);
+}
+
+static void on_period_piece(struct reader *r, struct str piece)
+{
+    /* The file has been emptied. The next request begins anew. */
+    if (!piece.n) {
+        end_period(r);
+        return;
+    }
+
+    int64_t from = r->at;
+    piece.n = (uint32_t)MIN(piece.n, r->size - from);
+    struct str kept = output_before_gap(piece, from, r->resume);
+    if (r->q.whole_lines && from + kept.n < r->size) kept = output_whole_lines(kept);
+
+    /* A gap has a response of its own, as it has without a period. */
+    if (!kept.n && !r->period_bytes) {
+        r->at = MIN(r->resume, r->size);
+        sandbox_write_gap(from, r->at, r->size, &r->x.answer.body);
+    }
+    if (!kept.n) {
+        end_period(r);
+        return;
+    }
+
+    /* Whole pieces count, so that no content can raise the number of requests. */
+    r->at = sandbox_write_parts(&r->period, kept, from, &r->q, &r->x.answer.body);
+    r->period_bytes += LIMIT_SANDBOX_PIECE_BYTES;
+    continue_period(r);
+}
+
+static void on_size_for_period(struct reader *r, int64_t size)
+{
+    period_locate(&r->period, size);
+    r->size = r->own_tail.from = r->period.end;
+    if (r->tail && r->period.start < r->period.end)
+        ask_for_piece_before(r, r->size);
+    else
+        read_period_from(r, r->at > size ? 0 : r->at); /* a file that was emptied begins anew */
+}
+
 static void on_own_tail(struct reader *r, struct str piece)
 {
-    if (own_tail_prepend(&r->own_tail, piece, r->at, r->q.length) || ++r->n_tail_pieces == OWN_TAIL_PIECES) {
+    uint32_t length = MIN(r->q.length, LIMIT_SANDBOX_PIECE_BYTES);
+    bool is_complete = own_tail_prepend(&r->own_tail, piece, r->at, length) || r->own_tail.from <= r->period.start;
+    if (!is_complete && ++r->n_tail_pieces < OWN_TAIL_PIECES) {
+        ask_for_piece_before(r, r->own_tail.from);
+    } else if (r->q.want == SANDBOX_PERIOD) {
+        read_period_from(r, r->own_tail.from);
+    } else {
         sandbox_write_own_tail(&r->own_tail, r->size, &r->x.answer.body);
         reply(r);
-    } else {
-        ask_for_piece_before(r, r->own_tail.from);
     }
 }
 
@@ -305,7 +390,9 @@ static void on_size(struct reader *r, int64_t size)
 {
     r->asked_size = false;
     r->size = size;
-    if (r->q.want == SANDBOX_DOWNLOAD && r->can_have_gap && size > OUTPUT_HEAD_BYTES && size > r->at) {
+    if (r->q.want == SANDBOX_PERIOD) {
+        on_size_for_period(r, size);
+    } else if (r->q.want == SANDBOX_DOWNLOAD && r->can_have_gap && size > OUTPUT_HEAD_BYTES && size > r->at) {
         ask_about_gap(r, GAP_MARK);
     } else if (r->q.want == SANDBOX_DOWNLOAD) {
         begin_download(r);
@@ -360,13 +447,15 @@ static void on_tail(struct reader *r, struct str piece)
         r->at = kept_from;
     }
 
+    r->own_tail.kept_from = kept_from;
     if (r->q.own) {
-        r->own_tail.kept_from = kept_from;
         on_own_tail(r, piece);
-        return;
+    } else if (r->q.want == SANDBOX_PERIOD) {
+        read_period_from(r, MIN(sandbox_tail_start(piece, r->at, kept_from), r->size));
+    } else {
+        sandbox_write_tail(piece, r->at, r->size, kept_from, &r->x.answer.body);
+        reply(r);
     }
-    sandbox_write_tail(piece, r->at, r->size, kept_from, &r->x.answer.body);
-    reply(r);
 }
 
 static void on_piece_at_offset(struct reader *r, struct str piece)
@@ -404,6 +493,8 @@ static void on_gap_known(struct reader *r)
         begin_download(r);
     else if (r->tail)
         on_tail(r, piece);
+    else if (r->q.want == SANDBOX_PERIOD)
+        on_period_piece(r, piece);
     else
         on_piece_at_offset(r, piece);
 }
@@ -456,10 +547,14 @@ static void on_machine(struct reader *r, struct str body)
 
 static void on_not_found(struct reader *r)
 {
-    if (!r->q.other_path.p || r->streaming || r->gap_question != GAP_NOT_ASKED) {
+    if (!r->q.other_path.p || r->streaming || r->x.answer.body.len || r->gap_question != GAP_NOT_ASKED) {
         fail(r, 404, r->q.not_found);
         return;
     }
+
+    /* The notes are those of the missing file. */
+    r->q.times_path = (struct str){ 0 };
+    period_take_notes(&r->period, STR(""));
     if (r->q.executor_sandbox.p && !r->asked_executor_log) {
         r->asked_executor_log = true;
         ask(r);
@@ -520,6 +615,18 @@ static void on_status_of_file(struct reader *r, struct str list)
     }
 }
 
+/* The job may have put anything in their place, so every response that has no notes means that there are none. */
+static void on_times(struct reader *r, struct str body)
+{
+    struct buf text = { 0 };
+    int64_t offset;
+    if (sandbox_read_piece(body, &text, &offset))
+        period_take_notes(&r->period, (struct str){ buf_cstr(&text), (uint32_t)text.len });
+    buf_release(&text);
+    r->q.times_path = (struct str){ 0 };
+    ask(r);
+}
+
 static void on_success(struct reader *r, struct str body)
 {
     struct buf data = { 0 };
@@ -564,6 +671,8 @@ static void on_answer(struct http_call *c, int err)
         /* it may have another address now */
     } else if (err) {
         fail(r, 502, err == ERR_TIMEOUT ? "The request to the agent timed out" : "The agent does not respond");
+    } else if (asks_for_times(r)) {
+        on_times(r, c->status == 200 ? c->ret_body : STR(""));
     } else if (c->status == 200) {
         on_success(r, c->ret_body);
     } else if (c->status == 401) {
@@ -617,11 +726,13 @@ void sandbox_serve(struct sandbox *s, struct http_request *request, const struct
     r->q.other_path = arena_str(&r->arena, q->other_path);
     r->q.executor_sandbox = arena_str(&r->arena, q->executor_sandbox);
     r->q.mounts_in = arena_str(&r->arena, q->mounts_in);
+    r->q.times_path = arena_str(&r->arena, q->times_path);
+    r->period = (struct output_period){ .wanted = q->period, .life = q->life };
     r->at = q->offset;
     r->size = -1;
     r->can_have_gap = output_can_have_gap(q->path);
-    r->tail = q->want == SANDBOX_PIECE && q->offset < 0;
-    r->asked_size = r->tail || q->want == SANDBOX_DOWNLOAD;
+    r->tail = (q->want == SANDBOX_PIECE || q->want == SANDBOX_PERIOD) && q->offset < 0;
+    r->asked_size = r->tail || q->want == SANDBOX_DOWNLOAD || q->want == SANDBOX_PERIOD;
     r->x.free = free_reader;
     r->x.answer.content_type = TYPE_JSON;
     DL_APPEND(s->readers, r);

@@ -12,6 +12,7 @@
 #define AURORA_ADMIN_API_AGENTS_SANDBOX_H
 
 #include "admin/api/agents/agents.h"
+#include "admin/api/agents/output_period.h"
 #include "admin/api/agents/own_output.h"
 #include "admin/api/rpc/exchange.h"
 
@@ -22,6 +23,7 @@ struct sandbox;
 
 enum sandbox_want {
     SANDBOX_PIECE,    /* {"offset": 0, "next": 5, "size": 5, "data": "text\n"} */
+    SANDBOX_PERIOD,   /* {"pieces": [..], "start": 0, "next": 5, "size": 5}: the output of a period, with its times */
     SANDBOX_LIST,     /* [{"name": "stdout", "folder": false, "size": 5, "at": 1766167200000}] */
     SANDBOX_USAGE,    /* {"at": 1766167200000, "cpuSecs": 93.4, "cpuLimit": 4, "ramMb": 2910, ...} */
     SANDBOX_DOWNLOAD, /* the file from the offset on; with -1, the last LIMIT_SANDBOX_DOWNLOAD_BYTES of it */
@@ -37,13 +39,15 @@ struct sandbox_query {
     /* With other_path: the sandbox of a task group's executor, with a slash at the end. A member whose fetch has failed
      * has its files below it, where only the executor's log names them. */
     struct str executor_sandbox;
-    int64_t offset;        /* of the piece; -1: the last one, from the start of a line */
-    bool own;              /* omit the records of Mesos from the piece (own_output.h) */
-    bool whole_lines;      /* a piece of output that is not the last one ends with a line, if it can */
-    bool skips_gaps;       /* a download from an offset need not have every byte */
-    bool unless_private;   /* first look at the file's status, and deny access if it may have a secret */
-    struct str mounts_in;  /* with unless_private: task_place_open_mounts() */
-    uint32_t length;       /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
+    int64_t offset;               /* of the piece; -1: the last one, from the start of a line */
+    bool own;                     /* omit the records of Mesos from the piece (own_output.h) */
+    bool whole_lines;             /* a piece of output that is not the last one ends with a line, if it can */
+    bool skips_gaps;              /* a download from an offset need not have every byte */
+    bool unless_private;          /* first look at the file's status, and deny access if it may have a secret */
+    struct str mounts_in;         /* with unless_private: task_place_open_mounts() */
+    uint32_t length;              /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES; of a period's, PERIOD_MAX_BYTES */
+    struct ms_range period, life; /* with SANDBOX_PERIOD: what is wanted, and when the task ran */
+    struct str times_path; /* likewise: the notes of the file (core/launch/output_times.h); unset if it has none */
     const char *not_found; /* the error if the agent has no such file; static */
 };
 
@@ -65,11 +69,18 @@ bool sandbox_read_piece(struct str json, struct buf *data, int64_t *ret_offset);
 /* Writes a piece as an answer to our client. Leaves out a character that is not complete. size: of the file; -1: not
  * known. */
 void sandbox_write_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
-/* The same for the last piece, from its first complete line on. kept_from: the end of the gap; 0: there is none. */
+/* The offset of the first complete line in the last piece. */
+int64_t sandbox_tail_start(struct str data, int64_t offset, int64_t kept_from);
+/* Like sandbox_write_piece() for the last piece, from that line on. kept_from: the end of the gap; 0: there is none. */
 void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t kept_from, struct buf *out);
-/* Like these two, without the records of Mesos. */
+/* Like those two, without the records of Mesos. */
 void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out);
+/* Appends the data to an array, as one piece for each part of the period. Returns the offset after what it has taken. */
+int64_t sandbox_write_parts(const struct output_period *p, struct str data, int64_t offset,
+                            const struct sandbox_query *q, struct buf *out);
+/* Ends the response that has these pieces. */
+void sandbox_end_period(const struct output_period *p, int64_t next, int64_t kept_from, struct buf *out);
 /* Writes the piece that stands for a gap. Its data tell the users of clients that know nothing of gaps. */
 void sandbox_write_gap(int64_t offset, int64_t resume, int64_t size, struct buf *out);
 /* Writes the error of a download that would lack bytes. */

@@ -6,10 +6,12 @@
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/output_times.h"
 #include "core/launch/shared_storage.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/tasks/downloads.h"
+#include "core/store/task.h"
 #include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -78,6 +80,16 @@ int64_t page_number(const struct page *p, const char *name, int64_t otherwise, i
     return !ok ? otherwise : v < max ? v : max;
 }
 
+/* From its assignment to its end, or to the present. */
+static struct ms_range life_of(const struct task *t, int64_t now_ms)
+{
+    struct ms_range life = { .last_ms = now_ms };
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) life.first_ms = t->events[i].timestamp_ms;
+    if (status_in(t->status, TASKS_TERMINAL)) life.last_ms = task_last_event_ms(t);
+    return life;
+}
+
 /* The client may read the task's files. */
 static void serve_place(struct page *p, const struct task *t, struct str name, struct sandbox_query q, struct arena *a)
 {
@@ -93,7 +105,7 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
     }
 
     /* The fetcher logs the URL of the task's secrets. Nobody may see it while it works. */
-    bool reads_file = q.want == SANDBOX_PIECE || q.want == SANDBOX_DOWNLOAD;
+    bool reads_file = q.want == SANDBOX_PIECE || q.want == SANDBOX_PERIOD || q.want == SANDBOX_DOWNLOAD;
     if (reads_file && download_of_secrets_is_open(p->view->sched, t->id)) {
         refuse(p, 404, "There is no such file. The task has not started yet");
         return;
@@ -104,13 +116,17 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
 
     /* A member of a group that could not be launched has no sandbox. The executor's log has the cause. */
     bool is_output = str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"));
-    if (is_output && page_number(p, "executor", 0, 1)) {
-        q.path = arena_strf(a, "%s%.*s", task_place_executor_sandbox(&place, framework_id, a).p, STR_ARG(name));
+    bool is_of_executor = is_output && page_number(p, "executor", 0, 1);
+    struct str sandbox = task_place_executor_sandbox(&place, framework_id, a);
+    if (is_of_executor) {
+        q.path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
     } else if (place.plan->kind == LAUNCH_GROUP && status_in(t->status, TASKS_TERMINAL) && is_output) {
-        struct str sandbox = task_place_executor_sandbox(&place, framework_id, a);
         q.other_path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
         if (!place.process->sidecar.p) q.executor_sandbox = sandbox;
     }
+    if (q.want == SANDBOX_PERIOD && is_output && !is_of_executor)
+        q.times_path = arena_strf(a, "%s%s", sandbox.p, output_times_name(place.process->sidecar, name, a).p);
+    q.life = life_of(t, p->site->c.now_ms(p->site->c.arg));
     q.unless_private = reads_file && place.plan->has_secret_files;
     if (q.unless_private && !is_output) q.mounts_in = task_place_open_mounts(&place, framework_id, a);
     q.client = auth_client(p->site->c.auth, p->request);
@@ -145,10 +161,17 @@ static void serve(struct page *p, struct sandbox_query q, const char *file_param
 
 void page_output(struct page *p)
 {
-    int64_t length = page_number(p, "length", LIMIT_SANDBOX_PIECE_BYTES, LIMIT_SANDBOX_PIECE_BYTES);
-    struct sandbox_query q = { .want = SANDBOX_PIECE,
-                               .offset = page_number(p, "offset", -1, INT64_MAX / 2),
-                               .length = length ? (uint32_t)length : 1 };
+    struct sandbox_query q = { .want = SANDBOX_PIECE, .offset = page_number(p, "offset", -1, INT64_MAX / 2) };
+    q.period.first_ms = page_number(p, "since", -1, INT64_MAX / 2);
+    q.period.last_ms = page_number(p, "until", INT64_MAX / 2, INT64_MAX / 2);
+    int64_t most = LIMIT_SANDBOX_PIECE_BYTES;
+    if (q.period.first_ms >= 0) {
+        q.want = SANDBOX_PERIOD;
+        most = PERIOD_MAX_BYTES;
+    }
+
+    int64_t length = page_number(p, "length", most, most);
+    q.length = length ? (uint32_t)length : 1;
     serve(p, q, "file", true);
 }
 

@@ -1,6 +1,7 @@
 #include "admin/client/lib/outputs.h"
 
 #include "admin/client/lib/output.h"
+#include "core/base/alloc.h"
 #include "core/base/limits.h"
 #include "core/base/mask.h"
 #include "core/json/tree.h"
@@ -99,7 +100,7 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
 /* ---- gaps ---- */
 
 /* 0 if it is missing. */
-static int64_t byte_count(const struct node *piece, const char *name)
+static int64_t integer(const struct node *piece, const char *name)
 {
     const struct node *field = node_member(piece, name);
     return field ? (int64_t)field->number : 0;
@@ -110,7 +111,6 @@ static void skip_gap(struct output *o, int64_t from, int64_t resume)
     /* The end of an incomplete line is gone, so the line counts as removed. */
     o->removed += resume - from + (int64_t)o->line.len;
     buf_reset(&o->line);
-    o->next = resume;
 }
 
 const char *output_take_removed(struct output *o, struct arena *a)
@@ -136,37 +136,58 @@ static void pass_lines(struct output *o, struct str data, output_line_cb fn, voi
     }
 }
 
-static void take_piece(struct output *o, const struct node *piece, output_line_cb fn, void *arg, bool *ret_more)
+static void take_piece(struct output *o, const struct node *piece, output_line_cb fn, void *arg)
 {
-    struct str data = node_member(piece, "data")->string;
-    int64_t from = byte_count(piece, "offset"), next = byte_count(piece, "next"), size = byte_count(piece, "size");
+    const struct node *data = node_member(piece, "data");
+    if (!data || data->kind != NODE_STRING) return;
 
     if (node_member(piece, "removed")) {
-        skip_gap(o, from, next);
-        if (!o->pause_at) o->pause_at = size;
-        *ret_more = next < size;
+        skip_gap(o, integer(piece, "offset"), integer(piece, "next"));
+        if (!o->pause_at) o->pause_at = integer(piece, "size");
         return;
     }
+    if (!data->string.n) return;
 
-    pass_lines(o, data, fn, arg);
-    o->removed += byte_count(piece, "removedBefore");
-    *ret_more = next < size && next != o->next;
+    bool has_time = node_member(piece, "at") != NULL;
+    o->at_ms = has_time ? integer(piece, "at") : o->started_ms;
+    o->lacks_times |= !has_time;
+    o->may_be_outside |= node_member(piece, "mayBeOutside") != NULL;
+    pass_lines(o, data->string, fn, arg);
+}
+
+/* The response is a piece, or has a list of them. Returns whether more is there already. */
+static bool take_response(struct output *o, const struct node *response, output_line_cb fn, void *arg)
+{
+    const struct node *list = node_member(response, "pieces");
+    const struct node *first = list ? list->first : response;
+    int64_t from = o->next, next = integer(response, "next");
+    if (from < 0) o->is_cut = (first ? integer(first, "offset") : next) > integer(response, "start");
+
+    for (const struct node *piece = first; piece; piece = list ? piece->next : NULL) take_piece(o, piece, fn, arg);
+    o->removed += integer(response, "removedBefore");
     o->next = next;
+    return next < integer(response, "size") && next != from;
+}
+
+static const char *path_of_next(struct output *o, struct arena *a)
+{
+    if (!o->path) o->path = output_path("output", o->task_id, o->sidecar, "file", o->file, &client.arena);
+    const char *path = o->next < 0 ? o->path : arena_strf(a, "%s&offset=%lld", o->path, (long long)o->next).p;
+    if (!o->raw) path = arena_strf(a, "%s&own=1", path).p;
+    if (!o->period) return path;
+
+    path = arena_strf(a, "%s&length=%u&since=%lld", path, o->period->response_bytes, (long long)o->period->since_ms).p;
+    return o->period->until_ms ? arena_strf(a, "%s&until=%lld", path, (long long)o->period->until_ms).p : path;
 }
 
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more)
 {
     struct arena a = { 0 };
-    const struct node *piece;
-    const char *path, *why;
-    if (!o->path) o->path = output_path("output", o->task_id, o->sidecar, "file", o->file, &client.arena);
-    path = o->next < 0 ? o->path : arena_strf(&a, "%s&offset=%lld", o->path, (long long)o->next).p;
-    if (!o->raw) path = arena_strf(&a, "%s&own=1", path).p;
-    enum status st = ask(o->cluster, path, &a, &piece, &why);
-    const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next");
-    *ret_more = false;
+    const struct node *response;
+    const char *why;
+    enum status st = ask(o->cluster, path_of_next(o, &a), &a, &response, &why);
     if (!why || !o->error || strcmp(why, o->error) != 0) o->error = why ? arena_str(&client.arena, str_c(why)).p : NULL;
-    if (!st && data && data->kind == NODE_STRING && next) take_piece(o, piece, fn, arg, ret_more);
+    *ret_more = !st && node_member(response, "next") && take_response(o, response, fn, arg);
     arena_release(&a);
 
     /* A reader that has met a gap may never reach the end, and other files are waiting. */
@@ -182,63 +203,82 @@ void output_end(struct output *o, output_line_cb fn, void *arg)
     buf_release(&o->line);
 }
 
+/* ---- lines that are held back ---- */
+
+void output_lines_add(const struct output *o, struct str line, void *lines)
+{
+    struct output_lines *l = lines;
+    buf_add_str(&l->text, line);
+    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    l->v[l->n++] = (struct held_line){ l->text.len, o->at_ms };
+}
+
+struct str output_lines_text(struct output_lines *lines, uint32_t i)
+{
+    size_t from = i ? lines->v[i - 1].end : 0;
+    return (struct str){ buf_cstr(&lines->text) + from, (uint32_t)(lines->v[i].end - from) };
+}
+
+void output_lines_release(struct output_lines *lines)
+{
+    free(lines->v);
+    buf_release(&lines->text);
+    *lines = (struct output_lines){ 0 };
+}
+
 /* ---- the last lines ---- */
-
-/* The offset in the text at which its last n lines begin. Its last line is complete. */
-static size_t start_of_last_lines(const struct buf *text, uint32_t n, bool *ret_has_more)
-{
-    size_t from = text->len;
-    for (uint32_t lines = 0; from; from--)
-        if (text->data[from - 1] == '\n' && lines++ == n) break;
-    *ret_has_more = from > 0;
-    return from;
-}
-
-static void append_line(const struct output *o, struct str line, void *text)
-{
-    (void)o;
-    buf_add_str(text, line);
-    buf_addc(text, '\n');
-}
 
 enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb fn, void *arg)
 {
-    struct buf text = { 0 };
-    bool has_more = false, more;
+    struct output_lines lines = { 0 };
+    bool more;
 
     /* The first attempt is the piece that the scheduler chooses. Each further one reads four times as far back, up to
      * the same end. Its first line may be incomplete, so it must have a line more than is wanted. */
     o->next = -1;
-    enum status st = output_read(o, append_line, &text, &more);
+    enum status st = output_read(o, output_lines_add, &lines, &more);
     for (int64_t end = o->next, start = end, window = LIMIT_SANDBOX_PIECE_BYTES; !st && !o->error && start > 0;) {
-        start_of_last_lines(&text, n_lines, &has_more);
-        if (has_more) break;
+        if (lines.n > n_lines) break;
         window *= 4;
         o->next = start = end > window ? end - window : 0;
-        buf_reset(&text);
+        output_lines_release(&lines);
         buf_reset(&o->line);
         for (more = true; !st && more && o->next < end;) {
             int64_t removed = o->removed;
-            st = output_read(o, append_line, &text, &more);
+            st = output_read(o, output_lines_add, &lines, &more);
             if (o->removed == removed) continue;
 
             /* The last lines are those after a gap, however few they are. */
-            buf_reset(&text);
+            output_lines_release(&lines);
             o->removed = o->next - OUTPUT_HEAD_BYTES;
             start = 0;
         }
     }
 
     /* An unfinished last line is one of those that are wanted. */
-    size_t from = start_of_last_lines(&text, n_lines - (n_lines && o->line.len), &has_more);
+    uint32_t n_whole = n_lines - (n_lines && o->line.len);
     if (!n_lines) buf_reset(&o->line);
+    if (lines.n > n_whole) lines.first = lines.n - n_whole;
 
     /* People are not warned of a gap that lies before the lines that they asked for. */
-    if (has_more && !client.json) o->removed = 0;
-    for (struct str rest = { buf_cstr(&text) + from, (uint32_t)(text.len - from) }; rest.n;)
-        fn(o, str_cut(&rest, '\n'), arg);
-    buf_release(&text);
+    if (lines.first && !client.json) o->removed = 0;
+    int64_t last_ms = o->at_ms;
+    for (uint32_t i = lines.first; i < lines.n; i++) {
+        o->at_ms = lines.v[i].at_ms;
+        fn(o, output_lines_text(&lines, i), arg);
+    }
+    o->at_ms = last_ms;
+    output_lines_release(&lines);
     return st;
+}
+
+/* The offset in the text at which its last n lines begin. Its last line is complete. */
+static size_t start_of_last_lines(const struct buf *text, uint32_t n)
+{
+    size_t from = text->len;
+    for (uint32_t lines = 0; from; from--)
+        if (text->data[from - 1] == '\n' && lines++ == n) break;
+    return from;
 }
 
 struct tail {
@@ -315,7 +355,7 @@ static void add_file_tail(const char *process, const char *file, void *tail)
 
     const char *removed = output_take_removed(&o, &client.arena);
     if (removed) buf_addf(t->out, "(%s: %s)\n", file, removed);
-    size_t from = start_of_last_lines(&text, t->n_lines, &more);
+    size_t from = start_of_last_lines(&text, t->n_lines);
     add_traceback_head(t->out, &text, from, *process ? strlen(process) + strlen(": ") : 0);
     buf_add(t->out, buf_cstr(&text) + from, text.len - from);
     buf_release(&text);

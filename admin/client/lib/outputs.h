@@ -4,6 +4,12 @@
 
 #include "admin/client/lib/rpc.h"
 
+/* Asks for the lines of a period, with their times, and in larger responses. A scheduler of 0.10 ignores it. */
+struct output_range {
+    int64_t since_ms, until_ms; /* 0: no bound */
+    uint32_t response_bytes;
+};
+
 /* A file in the sandbox of a task, read line by line. */
 struct output {
     struct cluster *cluster;
@@ -21,6 +27,11 @@ struct output {
     int64_t removed;     /* bytes that trimming has removed before `next`, and that the user has not been told of */
     int64_t pause_at;    /* the file's size when this pass met its first gap; 0: it has met none */
     bool is_behind;      /* the last pass ended at pause_at, not at the end of the file */
+    const struct output_range *period; /* or NULL */
+    int64_t at_ms;       /* when the line that is being passed on arrived; if that is not noted, started_ms */
+    bool lacks_times;    /* it has had lines without a time */
+    bool may_be_outside; /* it has had lines whose time is too vague to tell whether they belong to the period */
+    bool is_cut;         /* it began with the last lines, and there are earlier ones */
     bool raw;            /* with the log of the Mesos executor */
     bool optional;       /* of a removed instance or an earlier task: a read error is only a warning */
     bool ending;         /* another task has taken the place of this one */
@@ -28,6 +39,21 @@ struct output {
 
 /* Gets a line without its end. */
 typedef void (*output_line_cb)(const struct output *o, struct str line, void *arg);
+
+/* Lines that are held back, with their times. A zeroed one is empty. */
+struct output_lines {
+    struct held_line {
+        size_t end; /* in `text` */
+        int64_t at_ms;
+    } * v;
+    uint32_t first, n, cap; /* `first` is for the reader */
+    struct buf text;
+};
+/* An output_line_cb. */
+void output_lines_add(const struct output *o, struct str line, void *lines);
+struct str output_lines_text(struct output_lines *lines, uint32_t i);
+/* Leaves it empty. */
+void output_lines_release(struct output_lines *lines);
 
 /* "/api/v1/page?task=..&param=value", in the arena. `sidecar` may be NULL. */
 const char *output_path(const char *page, struct str task_id, const char *sidecar, const char *param, const char *value,

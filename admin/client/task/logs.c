@@ -8,26 +8,26 @@
 #include "admin/client/lib/times.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
-#include "admin/client/task/dated_lines.h"
+#include "admin/client/task/merge.h"
 #include "core/base/alloc.h"
+#include "core/base/limits.h"
 #include "core/base/quantity.h"
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+#include <sys/param.h>
 
 #define LOOK_MS 1000
 /* While a task writes much, to stay ahead of trimming. */
 #define BUSY_LOOK_MS 100
 /* How often to look for instances that were replaced. */
 #define TASKS_MS 2000
+/* What a merge holds of all files together, unless that leaves less than one piece for each. */
+#define MERGED_BYTES (64u << 20)
 
 struct log_options log_options = { .tail = -1 };
-
-/* With --by-time, the lines that are there at the start. */
-static struct dated_lines held;
 
 static bool read_time(const char *text, struct time_span *ret, struct buf *why)
 {
@@ -37,9 +37,7 @@ static bool read_time(const char *text, struct time_span *ret, struct buf *why)
     if (is_duration && seconds <= 3650 * 86400) text = arena_strf(&client.arena, "%fs", seconds).p;
 
     log_options.by_time = true;
-
-    /* Count from the start of this second, since most lines have no finer time. */
-    return time_read(text, (int64_t)time(NULL) * 1000, TIME_AGO, ret, why);
+    return time_read(text, time_now_ms(), TIME_AGO, ret, why);
 }
 
 static bool parse_since(const char *text, void *to, struct buf *why)
@@ -70,7 +68,7 @@ const struct option log_range_options[] = {
     FLAG("all", 'a', &log_options.all, "print the whole output (default: about the last 64 KiB)"),
     VALUE("tail", 'n', "N", parse_lines, &log_options.tail, "begin with the last N lines of each file"),
     VALUE("since", 0, "TIME", parse_since, &log_options.since_ms,
-          "the lines of all tasks that ran since this time, such as 10m or 2027-01-05, merged by time"),
+          "the lines that all tasks wrote since this time, such as 10m or 2027-01-05, merged by time"),
     VALUE("until", 0, "TIME", parse_until, &log_options.until_ms, "the same, up to and including this time"),
     OPTIONS_END,
 };
@@ -82,7 +80,7 @@ struct job_files {
     enum log_source source;
     const char *subject; /* begins its warnings */
     bool is_active;
-    bool has_warned_undated;
+    bool has_warned_of_times;
     struct output *v;
     uint32_t n, cap;
     bool has_any; /* or has had */
@@ -100,7 +98,7 @@ static struct {
     uint32_t n, cap;
     bool is_following; /* a job that is added now is new, so all its output is */
     bool is_busy;      /* in this round, a file had more than one piece */
-    bool has_warned_undated;
+    uint32_t n_cut;    /* files of which only the end was printed, without the user's asking for that */
 } jobs;
 
 /* ---- lines ---- */
@@ -154,10 +152,8 @@ static void print_line(const struct output *f, struct str line, void *arg)
         buf_add_str(&out, line);
     }
     buf_addc(&out, '\n');
-    if (log_options.by_time && !files->is_following)
-        dated_lines_add(&held, line, (struct str){ buf_cstr(&out), (uint32_t)out.len }, to == stderr);
-    else
-        (void)fwrite(out.data, 1, out.len, to);
+    if (to == stderr) (void)fflush(stdout); /* both may go to one file */
+    (void)fwrite(out.data, 1, out.len, to);
     buf_release(&out);
 }
 
@@ -429,22 +425,27 @@ static void report_unreadable(const struct job_files *files, const struct output
         warn("%sinstance %d, %s: %s", files->subject, f->instance, f->file, f->error);
 }
 
-static enum status read_file(struct job_files *files, struct output *f)
+/* Makes one request, or with --tail those for the last lines. An unfinished last line is passed on too, unless its
+ * end may still be read. */
+static enum status read_on(struct job_files *files, struct output *f, output_line_cb fn, void *arg, bool *ret_more)
 {
     const char *before = f->error;
-    enum status st = STATUS_OK;
-    bool is_tail = log_options.tail >= 0 && f->next < 0;
-    if (is_tail) st = output_read_last(f, (uint32_t)log_options.tail, print_line, files);
-    report_removed(files, f);
-    for (bool more = !is_tail; more && !st;) {
-        st = output_read(f, print_line, files, &more);
-        report_removed(files, f);
-        jobs.is_busy |= more;
+    bool is_at_tail = f->next < 0;
+    enum status st;
+    *ret_more = false;
+    if (is_at_tail && log_options.tail >= 0) {
+        st = output_read_last(f, (uint32_t)log_options.tail, fn, arg);
+    } else {
+        st = output_read(f, fn, arg, ret_more);
+        jobs.n_cut += is_at_tail && f->is_cut;
     }
+    jobs.is_busy |= *ret_more;
+    report_removed(files, f);
 
     /* A file that does not exist yet must not lose its beginning. */
     if (f->error && f->next < 0 && strstr(f->error, "no such file")) f->next = 0;
     if (f->error && f->error != before) report_unreadable(files, f);
+    if (!*ret_more && (f->ending || !log_options.follow)) output_end(f, fn, arg);
     return st;
 }
 
@@ -454,46 +455,65 @@ static void close_file(struct job_files *files, struct output *f)
     output_end(f, print_line, files);
 }
 
-static void end_dated_file(struct job_files *files, const struct output *f)
+static enum status flush_lines(void)
 {
-    bool is_of_application = files->source == LOG_APPLICATION;
-    if (!log_options.since_ms && !is_of_application) {
-        if (!dated_lines_end_file(&held, 0))
-            warn("%sinstance %d, %s: its lines have no times, so all are shown, before the others", files->subject,
-                 f->instance, f->file);
-        return;
-    }
-
-    /* Among many tasks, lines without times are placed where their task began. */
-    if (dated_lines_end_file(&held, f->started_ms * 1000) || files->has_warned_undated) return;
-
-    /* Most applications have some such lines, so one warning is enough, unless they may be too old. */
-    if (is_of_application && f->started_ms >= log_options.since_ms && jobs.has_warned_undated) return;
-    jobs.has_warned_undated = true;
-    warn("%sinstance %d, %s: its lines have no times, so all are shown, at the start of their task", files->subject,
-         f->instance, f->file);
-    files->has_warned_undated = true;
+    if (fflush(stdout) != 0 || ferror(stdout)) return fail(STATUS_CRASH, "The output cannot be written.");
+    return STATUS_OK;
 }
 
-/* Reads all files to their present end, and forgets those of tasks that were replaced. */
-static enum status read_files(struct job_files *files)
+/* Forgets the files of tasks that were replaced. */
+static void close_ended_files(struct job_files *files)
 {
-    enum status st = STATUS_OK;
     uint32_t n = 0;
     for (uint32_t i = 0; i < files->n; i++) {
-        if (!st) st = read_file(files, &files->v[i]);
-
-        /* An unfinished last line is sorted too. */
-        if (files->v[i].ending || (log_options.by_time && !log_options.follow))
+        if (files->v[i].ending)
             close_file(files, &files->v[i]);
         else
             files->v[n++] = files->v[i];
-        if (log_options.by_time && !files->is_following) end_dated_file(files, &files->v[i]);
     }
     files->n = n;
-    (void)fflush(stdout);
-    if (!st && ferror(stdout)) return fail(STATUS_CRASH, "The output cannot be written.");
+}
+
+/* Reads all files to their present end, one after another. */
+static enum status read_files(struct job_files *files)
+{
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; i < files->n; i++)
+        for (bool more = true; more && !st;) st = read_on(files, &files->v[i], print_line, files, &more);
+    close_ended_files(files);
+    return st ? st : flush_lines();
+}
+
+static void report_times(struct job_files *files, const struct output *f)
+{
+    if (files->has_warned_of_times || (!f->lacks_times && !f->may_be_outside)) return;
+    files->has_warned_of_times = true;
+    if (f->lacks_times)
+        warn("%sinstance %d, %s: no times are noted for its lines, so all are shown, at the start of their task",
+             files->subject, f->instance, f->file);
+    else
+        warn(
+            "%sinstance %d, %s: the times of some lines are noted only roughly, so they may be from outside the period",
+            files->subject, f->instance, f->file);
+}
+
+static enum status read_for_merge(struct output *f, struct output_lines *to, void *files, bool *ret_more)
+{
+    enum status st = flush_lines();
+    if (!st) st = read_on(files, f, output_lines_add, to, ret_more);
+    report_times(files, f);
     return st;
+}
+
+static enum status merge_files(uint32_t n_files)
+{
+    struct merge_input *inputs = ARENA_ARRAY(&client.arena, struct merge_input, n_files), *in = inputs;
+    for (struct job_files *files = jobs.v; files < jobs.v + jobs.n; files++)
+        for (uint32_t i = 0; i < files->n; i++) *in++ = (struct merge_input){ .file = &files->v[i], .arg = files };
+
+    enum status st = merge_by_time(inputs, n_files, read_for_merge, print_line);
+    for (uint32_t i = 0; i < jobs.n; i++) close_ended_files(&jobs.v[i]);
+    return st ? st : flush_lines();
 }
 
 /* ---- which jobs ---- */
@@ -513,14 +533,35 @@ void logs_add_job(const struct job_key *key, struct cluster *cluster, enum log_s
 
 /* ---- all jobs ---- */
 
-static enum status read_first(struct job_files *files)
+/* Returns the number of files. */
+static uint32_t set_period(const struct output_range *period)
 {
-    enum status st = log_options.sidecar ? proxy_check_release(files->cluster) : STATUS_OK;
-    if (!st) st = find_tasks(files);
-    if (!st) st = read_files(files);
-    files->is_following = true;
-    if (!st && !files->has_any && log_options.follow && files->is_active)
-        warn("%s has not run yet; waiting for an instance to start", files->key.text);
+    uint32_t n = 0;
+    for (uint32_t j = 0; j < jobs.n; j++)
+        for (uint32_t i = 0; i < jobs.v[j].n; i++, n++) jobs.v[j].v[i].period = period;
+    return n;
+}
+
+/* Prints the output that is there at the start. */
+static enum status read_first(void)
+{
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; !st && i < jobs.n; i++) {
+        if (log_options.sidecar) st = proxy_check_release(jobs.v[i].cluster);
+        if (!st) st = find_tasks(&jobs.v[i]);
+    }
+
+    struct output_range period = { log_options.since_ms, log_options.until_ms, MERGED_BYTES };
+    uint32_t n_files = set_period(&period);
+    if (!st && log_options.by_time && n_files) {
+        period.response_bytes = MAX(MERGED_BYTES / n_files, LIMIT_SANDBOX_PIECE_BYTES);
+        st = merge_files(n_files);
+    }
+    for (uint32_t i = 0; !st && !log_options.by_time && i < jobs.n; i++) st = read_files(&jobs.v[i]);
+    (void)set_period(NULL);
+
+    if (!st && jobs.n_cut)
+        warn("only the end of %s is shown; --all and --since read further back", plural(jobs.n_cut, "file"));
     return st;
 }
 
@@ -535,6 +576,12 @@ static enum status follow(const struct log_selector *selector)
 {
     enum status st = STATUS_OK;
     jobs.is_following = true;
+    for (uint32_t i = 0; i < jobs.n; i++) {
+        jobs.v[i].is_following = true;
+        if (!jobs.v[i].has_any && jobs.v[i].is_active)
+            warn("%s has not run yet; waiting for an instance to start", jobs.v[i].key.text);
+    }
+
     int64_t looked_at = client_now_ms();
     for (struct wait w = { .pause_ms = LOOK_MS };
          !st && (selector->outlasts_tasks || any_is_active()) && wait_round(&w);) {
@@ -596,12 +643,9 @@ enum status logs_run(const struct log_selector *selector)
     /* Alone, --until reads from the first task on. */
     if (log_options.until_ms && !log_options.since_ms) log_options.since_ms = 1;
     if (log_options.since_ms && log_options.tail < 0) log_options.all = true;
-    held.since_us = log_options.since_ms * 1000;
-    held.until_us = log_options.until_ms ? (log_options.until_ms + 1) * 1000 : INT64_MAX;
 
     enum status st = selector->select();
-    for (uint32_t i = 0; !st && i < jobs.n; i++) st = read_first(&jobs.v[i]);
-    if (!st && log_options.by_time) st = dated_lines_print(&held);
+    if (!st) st = read_first();
     if (!st && log_options.follow) st = follow(selector);
     for (uint32_t i = 0; i < jobs.n; i++) st = close_job(&jobs.v[i], st);
     free(jobs.v);

@@ -18,7 +18,7 @@ static const struct option options[] = {
     SEVERAL_ARGUMENTS("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_texts, &arguments,
                       "a job, or some of its instances; also a job file, or ROLE/ENV or a pattern as in 'job list'"),
     GROUP(log_range_options),
-    FLAG("by-time", 0, &log_options.by_time, "merge the files by the times that their lines begin with"),
+    FLAG("by-time", 0, &log_options.by_time, "merge the files by the times at which their lines were written"),
     VALUE("sidecar", 0, "NAME", parse_text, &log_options.sidecar, "the output of this sidecar"),
     FLAG("previous", 'p', &log_options.previous, "the run before the current one, for example after a crash"),
     VALUE("file", 0, "NAME", parse_text, &log_options.file,

@@ -1,13 +1,12 @@
 // Reads the output of many tasks, keeps the lines that a search wants, and merges them by time.
 import { useEffect, useRef, useState } from "react";
 import { get } from "./api.js";
-import { lineTime } from "./line-time";
 import { ESCAPES, findOutputs, outputUrl, sandboxOf, STREAMS } from "./output.js";
 import { ENDED } from "./states.js";
 import type { Task } from "./task-history";
 
 export const MOST_LINES = 1000;
-/** Of the end of each file. */
+/** Of the end of each file's part in the period. */
 export const SEARCHED_MB = 16;
 const LONGEST_LINE = 4000;
 const PAUSE_MS = 2000;
@@ -31,14 +30,23 @@ export interface Line {
 
 interface Piece {
     offset: number;
+    data: string;
+    /** When its lines arrived, if the agent has noted that. */
+    at?: number;
+    mayBeOutside?: boolean;
+    removed?: number;
+}
+
+/** `start` and `size` are the offsets at which the output of the period begins and ends. */
+interface Pieces {
+    pieces: Piece[];
+    start: number;
     next: number;
     size: number;
-    data: string;
-    removed?: number;
     removedBefore?: number;
 }
 
-/** Without a filter or an end, the newest lines are wanted, and the last piece of each file has those. */
+/** A filter searches far back. A period with an end may have tasks that are not among the latest. */
 export const isDeep = (search: Search) => !!search.text || search.toMs < Infinity;
 export const mostTasks = (search: Search) => (isDeep(search) ? 500 : 30);
 
@@ -57,55 +65,59 @@ class Stream {
     removed = 0;
     /** Its beginning was not read, and may have lines that are wanted. */
     isCut = false;
+    /** It has lines for which no time is noted. They count as written when their task began. */
+    lacksTimes = false;
+    /** It has lines whose time is too vague to tell whether they belong to the period. */
+    mayBeOutside = false;
     private next: number | null = null;
     private unfinished = "";
-    /** Of the last line that had a time. */
-    private time: number | null = null;
     /** Lines are sorted by the greatest time so far, so that they keep their order. */
-    private latest = 0;
+    private latest: number;
 
     constructor(
         private task: Task,
         private file: string,
         private search: Search,
-    ) {}
-
-    private ask(offset: number | null, signal: AbortSignal): Promise<Piece> {
-        const place = { ...sandboxOf(this.task.id, this.search.sidecar), file: this.file };
-        return get(outputUrl("output", { ...place, own: 1, ...(offset !== null && { offset }) }), { signal });
+    ) {
+        this.latest = startOf(task);
     }
 
-    /** The line, if the search wants it. One without a time belongs to the line before it. */
+    private ask(offset: number | null, fromMs: number, signal: AbortSignal): Promise<Pieces> {
+        const { sidecar, toMs } = this.search;
+        const place = { ...sandboxOf(this.task.id, sidecar), file: this.file, own: 1 };
+        const period = { since: Math.max(0, Math.floor(fromMs)), ...(toMs < Infinity && { until: Math.max(0, Math.ceil(toMs)) }) };
+        return get(outputUrl("output", { ...place, ...period, ...(offset !== null && { offset }) }), { signal });
+    }
+
+    /** The line, if the search wants it. */
     private select(raw: string): Line[] {
-        const time = lineTime(raw) ?? this.time;
-        if (time !== null && (time < this.search.fromMs || time > this.search.toMs)) return [];
         const text = raw.replace(ESCAPES, "");
         if (!text.toLowerCase().includes(this.search.text.toLowerCase())) return [];
 
-        const at = time === null ? this.latest || startOf(this.task) : Math.max(time, this.latest);
         const shown = text.length > LONGEST_LINE ? `${text.slice(0, LONGEST_LINE)}…` : text;
-        return [{ taskId: this.task.id, instance: this.task.instance, at, text: shown }];
+        return [{ taskId: this.task.id, instance: this.task.instance, at: this.latest, text: shown }];
     }
 
-    private add(raw: string) {
-        const time = lineTime(raw);
-        if (time !== null && this.time === null) {
-            // What precedes the file's first time is older still.
-            this.lines.forEach((line) => (line.at = Math.min(line.at, time)));
-            this.latest = time;
-            if (time < this.search.fromMs) [this.lines, this.isCut] = [[], false];
+    private takePiece(piece: Piece) {
+        if (piece.removed) {
+            this.removed += piece.removed;
+            this.unfinished = "";
+            return;
         }
-        this.time = time ?? this.time;
-        this.latest = Math.max(this.latest, time ?? 0);
-        this.lines.push(...this.select(raw));
+        if (!piece.data) return;
+
+        this.latest = Math.max(this.latest, piece.at ?? 0);
+        this.lacksTimes ||= piece.at === undefined;
+        this.mayBeOutside ||= piece.at !== undefined && !!piece.mayBeOutside;
+        const lines = (this.unfinished + piece.data).split("\n");
+        this.unfinished = (lines.pop() ?? "").slice(0, LONGEST_LINE + 1);
+        lines.forEach((line) => this.lines.push(...this.select(line)));
     }
 
-    private take(piece: Piece) {
-        this.next = piece.next;
-        this.removed += piece.removed ?? piece.removedBefore ?? 0;
-        const lines = piece.removed ? [] : (this.unfinished + piece.data).split("\n");
-        this.unfinished = (lines.pop() ?? "").slice(0, LONGEST_LINE + 1);
-        lines.forEach((line) => this.add(line));
+    private take(response: Pieces) {
+        this.next = response.next;
+        this.removed += response.removedBefore ?? 0;
+        response.pieces.forEach((piece) => this.takePiece(piece));
         this.lines = this.lines.slice(-MOST_LINES - 1);
     }
 
@@ -113,22 +125,25 @@ class Stream {
     async read(signal: AbortSignal) {
         const isFollowing = this.next !== null;
         if (this.next === null) {
-            const tail = await this.ask(null, signal);
-            const start = isDeep(this.search) ? Math.max(0, tail.size - SEARCHED_MB * 2 ** 20) : tail.offset;
-            this.isCut = start > 0;
-            if (start === tail.offset) return this.take(tail);
+            const tail = await this.ask(null, this.search.fromMs, signal);
+            const tailStart = tail.pieces[0]?.offset ?? tail.next;
+            const start = isDeep(this.search) ? Math.max(tail.start, tail.size - SEARCHED_MB * 2 ** 20) : tailStart;
+            this.isCut = start > tail.start;
+            if (start === tailStart) return this.take(tail);
             this.next = start;
         }
 
         // Stop after a fixed amount, because a task can write faster than the page reads.
         for (const end = this.next + SEARCHED_MB * 2 ** 20; this.next < end; ) {
             const from: number = this.next;
-            const piece = await this.ask(from, signal);
 
-            // In a file without times, new lines count as written when they arrive.
-            if (isFollowing && piece.data && this.time === null) this.latest = Date.now();
-            this.take(piece);
-            if (piece.next <= from || piece.next >= piece.size) return;
+            // What is new is never too old, even if the agent has not noted it yet.
+            const response = await this.ask(from, isFollowing ? 0 : this.search.fromMs, signal);
+
+            // In a file without times, new lines count as written when the page gets them.
+            if (isFollowing && response.pieces.some((piece) => piece.at === undefined)) this.latest = Date.now();
+            this.take(response);
+            if (response.next <= from || response.next >= response.size) return;
         }
     }
 
@@ -168,6 +183,8 @@ function merge(readings: Reading[]) {
         hasMoreLines: lines.length > MOST_LINES,
         removed: streams.reduce((sum, stream) => sum + stream.removed, 0),
         cutFiles: streams.filter((stream) => stream.isCut).length,
+        untimedFiles: streams.filter((stream) => stream.lacksTimes).length,
+        mayBeOutside: streams.some((stream) => stream.mayBeOutside),
         errors: readings.flatMap((reading) => reading.error ?? []),
     };
 }

@@ -38,7 +38,7 @@ function searchOf({ text, minutes, from, to, sidecar }: Form): Search {
 
 /** A sentence for each way in which the lines are not all that was printed. */
 function omissions(output: JobOutput, search: Search, tasks: number, { completeSinceMs }: TaskHistory) {
-    const { errors, removed, cutFiles, hasMoreLines } = output;
+    const { errors, removed, cutFiles, untimedFiles, mayBeOutside, hasMoreLines } = output;
     const files = count(cutFiles, "file");
     return [
         completeSinceMs > search.fromMs && `Tasks that terminated before ${moment(completeSinceMs)} may be missing.`,
@@ -47,6 +47,8 @@ function omissions(output: JobOutput, search: Search, tasks: number, { completeS
         tasks > mostTasks(search) && `Only the latest ${mostTasks(search)} of ${number(tasks)} tasks were read.`,
         cutFiles > 0 && isDeep(search) && `Only the last ${SEARCHED_MB} MB of ${files} were searched.`,
         cutFiles > 0 && !isDeep(search) && `Only the end of ${files} was read. A filter searches further back.`,
+        untimedFiles > 0 && `No times are noted for ${count(untimedFiles, "file")}, so lines from outside this time may be shown.`,
+        mayBeOutside && "The times of some lines are noted only roughly, so they may be from outside this time.",
         hasMoreLines && `These are the last ${number(MOST_LINES)} lines.`,
     ].filter((sentence) => sentence !== false);
 }
