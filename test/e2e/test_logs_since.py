@@ -57,7 +57,7 @@ class SinceTest(Case):
 
     def test_every_task_and_what_is_gone(self):
         tasks = [self.release("web", word) for word in ("one", "two", "three")]
-        self.assertEqual(self.since("web"), (["one", "two", "three"], ""))
+        wait_until(lambda: self.since("web") == (["one", "two", "three"], ""), DEADLINE_S, pause=0.2)
         for span in ("3600", "2020-01-05 14:30:00 CET"):
             self.assertEqual(self.since("web", span)[0], ["one", "two", "three"])
         for wrong in "--follow", "--tail=1", "--since=1s":
@@ -105,7 +105,7 @@ class SinceTest(Case):
     def test_a_pattern_has_finished_and_new_jobs(self):
         self.deploy("p-done", f"echo migrated", "FINISHED", service=False)
         self.release("p-web", "serving")
-        self.assertEqual(self.since("p-*"), (["migrated", "serving"], ""))
+        wait_until(lambda: self.since("p-*") == (["migrated", "serving"], ""), DEADLINE_S, pause=0.2)
 
         followed = Followed(self.spawn("task", "logs", "-f", "www/prod/p-*"))
         followed.wait("serving")

@@ -33,7 +33,7 @@ struct upkeep {
     int notice_fd; /* a file in memory, from which the trimmer reports the survey's notice; -1: none */
     struct child *trimmer, *remover, *sweeper, *pruner;
     struct inventory inventory;
-    bool needs_trimmer, is_surveying, is_searching;
+    bool is_surveying, is_searching;
     uint32_t failed_sweeps;        /* in a row */
     uint64_t survey_ms;            /* when the survey in progress began, or else when the next is due */
     uint64_t removal_ms, prune_ms; /* when the next is due */
@@ -93,9 +93,8 @@ static void on_trimmer_end(const struct child_result *result, void *arg)
     close_if_idle(u);
 }
 
-void upkeep_expect_output(struct upkeep *u)
+static void ensure_trimmer(struct upkeep *u)
 {
-    u->needs_trimmer = true;
     if (u->trimmer || u->close_cb) return;
 
     /* The file system is the user's own, of which a tenth would be much. */
@@ -147,7 +146,6 @@ static void remove_paths(const struct words *paths, void *arg)
         WORDS_ADD(&argv, "rm", "-rf", "--one-file-system");
         words_add_list(&argv, (const char *const *)paths->v, paths->n);
         u->remover = start_child(u, argv.v, 0, on_removed);
-        u->needs_trimmer = true; /* it removes the links to their output */
         words_release(&argv);
     }
     close_if_idle(u);
@@ -242,9 +240,9 @@ static void on_tick(uv_timer_t *timer)
 {
     struct upkeep *u = timer->data;
     uint64_t now_ms = uv_now(u->config->loop);
-    if (u->needs_trimmer) upkeep_expect_output(u);
+    ensure_trimmer(u);
 
-    if (u->needs_trimmer && !u->is_surveying && now_ms >= u->survey_ms) {
+    if (!u->is_surveying && now_ms >= u->survey_ms) {
         u->is_surveying = true;
         u->survey_ms = now_ms;
         disk_survey_start(u->runner, on_surveyed, u);
@@ -271,8 +269,9 @@ struct upkeep *upkeep_new(struct runner *r)
     if (u->config->image_gc_delay_ms) engine_record_pulls(runner_engine(r));
     tend_engine(u, uv_now(u->config->loop));
 
-    /* The trimmer does this too, and reports the result, but it starts only after the first sandbox exists. */
+    /* The trimmer does this too, and reports the result, but the first sandbox may come before it. */
     (void)file_system_prepare(u->config->work_dir);
+    ensure_trimmer(u);
 
     uv_timer_init(u->config->loop, &u->timer);
     u->timer.data = u;

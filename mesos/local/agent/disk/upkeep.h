@@ -12,8 +12,6 @@ struct upkeep;
 
 /* It removes what an earlier mesos-local has left, so adoption must precede it. */
 struct upkeep *upkeep_new(struct runner *r);
-/* Starts the trimmer, if that has not happened yet. */
-void upkeep_expect_output(struct upkeep *u);
 /* The last result of inventory.h. The call starts a new measurement if that is old. */
 const struct inventory *upkeep_inventory(struct upkeep *u);
 /* cb is called from the loop. The runner must last until then. */

@@ -5,7 +5,6 @@
 #include "mesos/local/agent/container/container_options.h"
 #include "mesos/local/agent/disk/mounts.h"
 #include "mesos/local/agent/disk/records.h"
-#include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/local/agent/disk/volumes.h"
 #include "mesos/local/agent/environment.h"
 #include "mesos/local/agent/sandbox/attachments.h"
@@ -219,7 +218,6 @@ static void prepare(struct run *run, struct buf *why)
     }
     task_set_sandbox(run->task, run->sandbox.path);
     run->records = records_begin(run);
-    upkeep_expect_output(r->upkeep);
     if (r->names) run_join_names(run);
     if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) || !mounts_prepare(run, why) ||
         !attachments_record(run, why)) {

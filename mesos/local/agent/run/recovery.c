@@ -84,5 +84,4 @@ void runner_start(struct runner *r, struct master *m)
     arena_release(&a);
 
     r->upkeep = upkeep_new(r);
-    if (r->engine.adopted.n) upkeep_expect_output(r->upkeep);
 }
