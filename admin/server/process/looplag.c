@@ -7,7 +7,7 @@
 #define NS_PER_MS 1000000u
 #define NS_PER_US 1000u
 
-static uint64_t thread_cpu_ns(void)
+uint64_t thread_cpu_ns(void)
 {
     struct timespec t = { 0 };
     (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);

@@ -27,4 +27,7 @@ void looplag_start(struct looplag *l, uv_loop_t *loop, struct stats *stats);
 void looplag_tick(struct looplag *l);
 void looplag_stop(struct looplag *l);
 
+/* The CPU time that the calling thread has used. */
+uint64_t thread_cpu_ns(void);
+
 #endif

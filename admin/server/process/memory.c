@@ -1,8 +1,11 @@
 #include "admin/server/process/memory.h"
 
+#include "admin/server/process/looplag.h"
+
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* Buffers of log entries and answers have some hundred kilobytes. On the heap, unlike in new mappings, they find pages
@@ -14,11 +17,15 @@
 #define HEAPS 6
 /* Trim again if the heap has grown by a quarter since the last time, and by at least this much. */
 #define GROWN_BYTES ((int64_t)8 << 20)
-#define TRIM_INTERVAL_MS 600000
+/* Nothing shows that memory has been freed, so also trim as often as that is cheap: for this part of the time. */
+#define TRIM_PARTS 5000
+#define SHORTEST_PAUSE_MS 10000
+#define LONGEST_PAUSE_MS 600000
 
 /* Static, since a process has one heap. */
 static struct {
     int64_t own, at_ms; /* memory after the last trim, and its time */
+    int64_t cpu_us;     /* that it took */
     bool running;
     uv_work_t work;
 } trim;
@@ -46,7 +53,9 @@ bool memory_read(struct memory *ret)
 static void trim_in_pool(uv_work_t *w)
 {
     (void)w;
+    uint64_t before_ns = thread_cpu_ns();
     (void)malloc_trim(0);
+    trim.cpu_us = (int64_t)((thread_cpu_ns() - before_ns) / 1000);
 }
 
 static void after_trim(uv_work_t *w, int status)
@@ -63,7 +72,8 @@ void memory_trim(uv_loop_t *loop, int64_t now_ms)
     struct memory m;
     if (trim.running || !memory_read(&m)) return;
     bool grown = m.own > trim.own + trim.own / 4 && m.own > trim.own + GROWN_BYTES;
-    if (!grown && now_ms - trim.at_ms < TRIM_INTERVAL_MS) return;
+    int64_t pause_ms = MIN(SHORTEST_PAUSE_MS + trim.cpu_us * TRIM_PARTS / 1000, LONGEST_PAUSE_MS);
+    if (!grown && now_ms - trim.at_ms < pause_ms) return;
     trim.at_ms = now_ms;
     trim.running = uv_queue_work(loop, &trim.work, trim_in_pool, after_trim) == 0;
 }

@@ -48,11 +48,42 @@ static void trimming_takes_nothing_that_is_used(void **state)
     free(bytes);
 }
 
+static void trim_at(uv_loop_t *loop, int64_t now_ms)
+{
+    memory_trim(loop, now_ms);
+    uv_run(loop, UV_RUN_DEFAULT);
+}
+
+/* As with stalled connections: the heap is trimmed at its peak, and does not grow afterwards. */
+static void what_is_freed_after_a_peak_is_returned_soon(void **state)
+{
+    (void)state;
+    enum { BLOCKS = 1000, BLOCK_BYTES = 2 * MANY / BLOCKS, PEAK_MS = 9000000 };
+    uv_loop_t loop;
+    uv_loop_init(&loop);
+    char *blocks[BLOCKS];
+    for (int i = 0; i < BLOCKS; i++) blocks[i] = memset(xmalloc(BLOCK_BYTES), 7, BLOCK_BYTES);
+    trim_at(&loop, PEAK_MS);
+    struct memory peak, after;
+    assert_true(memory_read(&peak));
+
+    /* The last block keeps free() from shortening the heap. */
+    for (int i = 0; i < BLOCKS - 1; i++) free(blocks[i]);
+    trim_at(&loop, PEAK_MS + 120000);
+    assert_true(memory_read(&after));
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* those have allocators of their own */
+    assert_true(after.own < peak.own - MANY);
+#endif
+    free(blocks[BLOCKS - 1]);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_used_is_counted),
         cmocka_unit_test(trimming_takes_nothing_that_is_used),
+        cmocka_unit_test(what_is_freed_after_a_peak_is_returned_soon),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
