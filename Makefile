@@ -372,7 +372,7 @@ fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20 SEED=1
 	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20) $(if $(SEED),--seed $(SEED))
 bench-programs: $(BENCH) $(B)/test/bench_work $(B)/test/tool_metered
 .PHONY: bench-programs
-bench: deps-bench ## measure, side by side with the disk, nginx, etcd and NOMAD=PATH: make bench ONLY=log,http
+bench: deps-bench ## measure, side by side with the disk, nginx, etcd, NOMAD=PATH and TRAEFIK=PATH: make bench ONLY=log,http
 	+@$(SUBMAKE) all bench-programs
 	@$(PYTHON) test/bench/bench.py --build build $(if $(ONLY),--only $(ONLY))
 run: deps ## start a small Mesos cluster and a scheduler, and run docs/examples/hello.json

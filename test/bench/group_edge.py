@@ -1,4 +1,5 @@
-"""An edge with 1,000 hosts beside HAProxy with one hand-written backend; how soon it applies a change; uploads."""
+"""An edge with 1,000 hosts beside HAProxy with one hand-written backend, and beside Traefik if $TRAEFIK names its
+program; how soon it applies a change; uploads."""
 import contextlib
 import json
 import os
@@ -6,11 +7,14 @@ import socket
 import subprocess
 import threading
 import time
+import urllib.request
 from pathlib import Path
+from typing import NamedTuple
 
 from cluster import Cluster, Process, free_port, wait_until
 from edges import Edge, web_job
 from group_http import wrk
+from group_output import cpu_seconds
 from slow_line import SlowLine
 from table import get, median, row, spread
 
@@ -56,6 +60,11 @@ function request() at = at % #all + 1; return all[at] end
 """
 
 
+class Proxy(NamedTuple):
+    port: int
+    pid: int
+
+
 def deploy(c, name, numbers):
     routes = [{"host": f"host{n}.test", "certificate": "none"} for n in numbers]
     response = c.rpc("applyJob", job=f"www/prod/{name}", command="true", ports=["http"], routes=routes, cpus=0.01,
@@ -74,7 +83,42 @@ def start_haproxy(stack, c, name, ports, rules):
     haproxy.spawn()
     stack.callback(haproxy.kill9)
     haproxy.wait_ready(lambda: get(ports[0], "/") == b"hello")
-    return ports[0]
+    return Proxy(ports[0], haproxy.popen.pid)
+
+
+def start_traefik(stack: contextlib.ExitStack, c: Cluster, program: str) -> Proxy:
+    """With the edge's hosts and backends, a buffered access log, and retries. It contacts nobody else."""
+    def service(job: str) -> dict[str, object]:
+        return {"loadBalancer": {"servers": [{"url": f"http://127.0.0.1:{ports[job]}"}]}}
+
+    ports = {t["assignedTask"]["task"]["job"]["name"]: t["assignedTask"]["assignedPorts"]["http"] for t in c.tasks()}
+    routers = {f"host{n}": {"rule": f"Host(`host{n}.test`)", "service": "busy" if n <= BUSY_HOSTS else f"job{n}",
+                            "middlewares": ["retry"]} for n in range(1, HOSTS + 1)}
+    routes, port = Path(c.dir, "routes.yaml"), free_port()
+    routes.write_text(json.dumps({"http": {"routers": routers, "services": {job: service(job) for job in ports},
+                                           "middlewares": {"retry": {"retry": {"attempts": 3}}}}}))
+    traefik = Process("traefik", [program, "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false",
+                                  f"--entryPoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={routes}",
+                                  f"--accessLog.filePath={c.dir}/traefik.access", "--accessLog.bufferingSize=100"], c.dir)
+    traefik.spawn()
+    stack.callback(traefik.kill9)
+    request = urllib.request.Request(f"http://127.0.0.1:{port}/", headers={"Host": f"host{HOSTS}.test"})
+    traefik.wait_ready(lambda: urllib.request.urlopen(request, timeout=60).read() == b"hello")
+    return Proxy(port, traefik.popen.pid)
+
+
+def processes_of(pid: int) -> list[int]:
+    """With all descendants."""
+    children = [int(n) for path in Path(f"/proc/{pid}/task").glob("*/children") for n in path.read_text().split()]
+    return [pid, *(n for child in children for n in processes_of(child))]
+
+
+def load(proxy: Proxy, script: str) -> tuple[float, float]:
+    """Requests per second, and the proxy's CPU time for each, in microseconds."""
+    processes = processes_of(proxy.pid)
+    before = sum(map(cpu_seconds, processes))
+    rate = wrk(f"http://127.0.0.1:{proxy.port}/", SECONDS, f"--script={script}")[0]
+    return rate, (sum(map(cpu_seconds, processes)) - before) * 1e6 / (rate * SECONDS)
 
 
 def store_log(listener, path):
@@ -92,18 +136,24 @@ def compare_rates(stack, c, edge, rounds):
     same = start_haproxy(stack, c, "same", [free_port()], f"{server}{SAME_WORK}{c.dir}/log.sock\n")
     bare = start_haproxy(stack, c, "bare", [free_port()], server)
 
+    others = [(same, "HAProxy with one backend", ">= 0.9"), (bare, "HAProxy without log, headers and retries", "")]
+    if os.environ.get("TRAEFIK"):
+        others.append((start_traefik(stack, c, os.environ["TRAEFIK"]), "Traefik with the same hosts", ""))
+
     Path(c.dir, "requests.lua").write_text(REQUESTS)
-    rates = {port: [] for port in (edge.http_port, same, bare)}
+    ours = Proxy(edge.http_port, edge.popen.pid)
+    results = {proxy: [] for proxy in (ours, *(other for other, _, _ in others))}
     for i in range(rounds):
-        for port in reversed(rates) if i % 2 else rates:
-            rates[port].append(wrk(f"http://127.0.0.1:{port}/", SECONDS, f"--script={c.dir}/requests.lua")[0])
+        for proxy in reversed(results) if i % 2 else results:
+            results[proxy].append(load(proxy, f"{c.dir}/requests.lua"))
     assert os.path.getsize(f"{c.dir}/same.access") and os.path.getsize(edge.state / "access.log")
 
-    ours = rates[edge.http_port]
-    for port, what, aim in ((same, "with one backend", ">= 0.9"), (bare, "without log, headers and retries", "")):
-        ratio = median(a / b for a, b in zip(ours, rates[port], strict=True))
-        row(f"requests/s through an edge with {HOSTS} hosts", f"{median(ours):.0f}",
-            f"HAProxy {what} {median(rates[port]):.0f}", f"{ratio:.2f}", aim)
+    for proxy, name, aim in others:
+        rates, costs = ([(a[i], b[i]) for a, b in zip(results[ours], results[proxy], strict=True)] for i in (0, 1))
+        for what, pairs, goal in ((f"requests/s through an edge with {HOSTS} hosts", rates, aim),
+                                  ("its CPU time for each, in µs", costs, "")):
+            row(what, f"{median(a for a, _ in pairs):.0f}", f"{name} {median(b for _, b in pairs):.0f}",
+                f"{median(a / b for a, b in pairs):.2f}", goal)
 
 
 def ms_until(edge, number, status, began):
