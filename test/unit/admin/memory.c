@@ -71,7 +71,7 @@ static void what_is_freed_after_a_peak_is_returned_soon(void **state)
     for (int i = 0; i < BLOCKS - 1; i++) free(blocks[i]);
     trim_at(&loop, PEAK_MS + 120000);
     assert_true(memory_read(&after));
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* those have allocators of their own */
+#ifndef SANITIZED /* sanitizers have allocators of their own */
     assert_true(after.own < peak.own - MANY);
 #endif
     free(blocks[BLOCKS - 1]);
