@@ -28,9 +28,9 @@ enum {
     EXCESS_MEMORY_MS = 30 * 1000, /* an excess explains a kill for this long */
     CORE_PARTS = 10,              /* all searches together get a tenth of a core, and so does all measuring */
     QUIET_CORE_PARTS = 1000,
-    NOTE_CORE_PARTS = 250, /* the notes of arrivals get this share, within the next two bounds */
+    NOTE_CORE_PARTS = 400, /* the notes of arrivals get this share, within the next two bounds */
     MIN_NOTE_PAUSE_MS = 1000,
-    MAX_NOTE_PAUSE_MS = 5000,
+    MAX_NOTE_PAUSE_MS = 9000,
 };
 
 struct watch {
