@@ -134,7 +134,7 @@ class OnACluster(unittest.TestCase):
         jobs = [SERVICE | {"job": f"www/prod/{name}", "command": "echo up; exec sleep 999"} for name in ("a", "b")]
         self.aurora("job run", {"application": "www/prod/shop", "jobs": [*jobs, CRON | {"job": "www/prod/nightly"}]})
         wait_until(lambda: self.aurora("app logs @shop").count(": up") == 2, pause=0.2)
-        self.assertEqual(self.aurora("app logs @shop").count("have no times"), 1)
+        wait_until(lambda: "warning" not in self.aurora("app logs @shop"), pause=0.2)
         for name in "nightly", "a":
             self.assertIn("running", self.aurora("app list"))
             self.aurora(f"job stop @{name}")

@@ -7,6 +7,7 @@ from cluster import Cluster, wait_until
 from followed import Followed
 from task_client import DEADLINE_S, TaskClientTest
 from tiers import extended
+from transfers import start_meters
 from trial import Trial
 
 TIER = "ci"
@@ -54,6 +55,9 @@ class SinceTest(Case):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(Cluster(agents=2))
+
+    def setUp(self):
+        start_meters(self, self.c)
 
     def test_every_task_and_what_is_gone(self):
         tasks = [self.release("web", word) for word in ("one", "two", "three")]

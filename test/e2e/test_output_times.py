@@ -12,6 +12,7 @@ from browser import Browser
 from cluster import wait_until
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
 from tiers import extended
+from transfers import start_meters
 from trimming import LINE, append, numbered
 
 TIER = "ci"
@@ -30,6 +31,9 @@ class OutputTimes(TaskClientTest):
     def setUpClass(cls) -> None:
         cls.c = cls.enterClassContext(new_cluster())
         cls.c.start()
+
+    def setUp(self) -> None:
+        start_meters(self, self.c)
 
     def start(self, name: str, **fields: Any) -> Path:
         """Returns the sandbox of a quiet task, in which the test writes the output."""
@@ -156,7 +160,8 @@ class OutputTimes(TaskClientTest):
         self.write(sandbox / "stdout", b"four\n")
         browser.js("const now = arguments[0] + 600000; Date.now = () => now", since_ms)
         browser.press("10 min")
-        wait_until(lambda: browser.find(".job-output .log").text == "0 v1: four", DEADLINE_S)
+        shown = "return document.querySelector('.job-output .log')?.textContent"
+        wait_until(lambda: browser.js(shown) == "0 v1: four", DEADLINE_S, pause=0.2)
 
         (sandbox / ".aurora-stdout.times").unlink()
         browser.press("24 h")

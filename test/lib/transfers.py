@@ -68,7 +68,7 @@ def install_on_agents(cluster):
 
 def start_meters(case: unittest.TestCase, c: Cluster) -> None:
     """Gives each real agent its aurora-output. mesos-local does that work itself."""
-    for i, _ in enumerate(c.master.agents, 1):
+    for i, _ in enumerate(getattr(c.master, "agents", []), 1):
         work = Path(c.dir, f"agent{i}/work")
         meter = Process(f"aurora-output{i}", [f"{c.build}/aurora-output", f"--work_dir={work}"], c.dir)
         meter.spawn()
