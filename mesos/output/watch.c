@@ -39,6 +39,7 @@ struct watch {
     int64_t since_ms, look_ms, end_look_ms;
     int64_t least_free_bytes, most_free_bytes; /* of the file system, since the last search */
     bool is_failing;
+    bool may_have_new_streams; /* a search has ended since `arrivals` last took them */
 
     /* Of these three chores one runs at a time, and owns the fields below them. */
     struct chore search, trim, finish;
@@ -66,7 +67,6 @@ struct watch {
     /* So does this one, since a note must neither wait for trimming nor delay it. */
     struct chore note;
     struct arrivals arrivals;
-    bool may_have_new_streams;
     int64_t note_ms; /* when the next look for arrivals is due */
 };
 

@@ -99,7 +99,8 @@ def start_traefik(stack: contextlib.ExitStack, c: Cluster, program: str) -> Prox
                                            "middlewares": {"retry": {"retry": {"attempts": 3}}}}}))
     traefik = Process("traefik", [program, "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false",
                                   f"--entryPoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={routes}",
-                                  f"--accessLog.filePath={c.dir}/traefik.access", "--accessLog.bufferingSize=100"], c.dir)
+                                  f"--accessLog.filePath={c.dir}/traefik.access", "--accessLog.bufferingSize=100"],
+                      c.dir)
     traefik.spawn()
     stack.callback(traefik.kill9)
     request = urllib.request.Request(f"http://127.0.0.1:{port}/", headers={"Host": f"host{HOSTS}.test"})

@@ -107,7 +107,7 @@ class SinceTest(Case):
 
     @extended
     def test_a_pattern_has_finished_and_new_jobs(self):
-        self.deploy("p-done", f"echo migrated", "FINISHED", service=False)
+        self.deploy("p-done", "echo migrated", "FINISHED", service=False)
         self.release("p-web", "serving")
         wait_until(lambda: self.since("p-*") == (["migrated", "serving"], ""), DEADLINE_S, pause=0.2)
 
@@ -151,7 +151,7 @@ class TrialTest(Case):
         self.c = Trial(env={"CONTAINERS_CONF": "/nowhere", "DOCKER_HOST": "unix:///nowhere"})
         self.addCleanup(self.c.close)
         self.c.start()
-        self.deploy("group", f"echo main; exec sleep 999", sidecars={"s": {"command": "exec sleep 999"}})
+        self.deploy("group", "echo main; exec sleep 999", sidecars={"s": {"command": "exec sleep 999"}})
         for word in ("one", "two"):
             self.release("web", word)
         self.run_application("one")

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <cjson/cJSON.h>
+#include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -52,6 +53,26 @@ static void read_as_session(struct str text)
     buf_release(&out);
 }
 
+/* The text is both the notes and the output that they date. */
+static void read_as_times(struct str text)
+{
+    struct buf notes = { 0 }, out = { 0 };
+    buf_adds(&notes, OUTPUT_TIMES_HEADER);
+    buf_add_str(&notes, text);
+    struct output_period period = { .wanted = { 5, 500 }, .life = { 1, 1000 } };
+    period_take_notes(&period, (struct str){ buf_cstr(&notes), (uint32_t)notes.len });
+    period_locate(&period, text.n);
+
+    buf_addc(&out, '[');
+    (void)sandbox_write_parts(&period, text, 0, &(struct sandbox_query){ .own = text.n % 2 }, &out);
+    buf_addc(&out, ']');
+    assert_json(&out);
+    output_times_write(&out, &period.times, 1000);
+    free(period.times.v);
+    buf_release(&notes);
+    buf_release(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct str text = { (const char *)data, (uint32_t)n };
@@ -59,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     int64_t offset;
     use_list_after_response(text);
     read_as_session(text);
+    read_as_times(text);
     if (sandbox_read_piece(text, &piece, &offset) && offset >= 0 && offset < INT64_MAX / 2) {
         sandbox_write_tail((struct str){ buf_cstr(&piece), (uint32_t)piece.len }, offset, -1, offset - offset % 2,
                            &out);

@@ -38,8 +38,8 @@ static void the_format_stays(void **state)
 static void reading_ends_at_a_line_that_no_agent_has_finished(void **state)
 {
     (void)state;
-    static const char *const lines[] = { "1 1 5 0",     "1 1 5\n",   "1 1 5 0 0\n", "1 -1 5 0\n",
-                                         "1 1 -5 0\n",  "1 1 5 6\n", "x 1 5 0\n",   "9223372036854775807 1 5 0\n",
+    static const char *const lines[] = { "1 1 5 0",    "1 1 5\n",   "1 1 5 0 0\n", "1 -1 5 0\n",
+                                         "1 1 -5 0\n", "1 1 5 6\n", "x 1 5 0\n",   "9223372036854775807 1 5 0\n",
                                          "\n1 1 5 0\n" };
     for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
         struct buf text = { 0 };
