@@ -160,7 +160,7 @@ class OutputTimes(TaskClientTest):
         self.write(sandbox / "stdout", b"four\n")
         browser.js("const now = arguments[0] + 600000; Date.now = () => now", since_ms)
         browser.press("10 min")
-        shown = "return document.querySelector('.job-output .log')?.textContent"
+        shown = "return document.querySelector('.job-output .log')?.textContent.trim()"
         wait_until(lambda: browser.js(shown) == "0 v1: four", DEADLINE_S, pause=0.2)
 
         (sandbox / ".aurora-stdout.times").unlink()
