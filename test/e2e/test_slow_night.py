@@ -169,7 +169,10 @@ class SlowNight(Case):
         self.show_two_weeks(b)
         b.find("[data-mark=Release]")
         b.find(".moments").send_keys(Keys.ARROW_LEFT)
-        b.wait("There are no lines in this time")
+        b.wait_gone("loading all 9000 orders\n")
+
+        # Only the scheduler's clock is faked, so the task's first line may or may not be dated at its start.
+        wait_until(lambda: re.search("0 v1: waiting for work|There are no lines in this time", b.text()), DEADLINE_S)
         host = self.c.tasks(jobName="web")[0]["assignedTask"]["slaveHost"]
         for name, path in ("server", "/scheduler"), ("machine", f"/scheduler?view=agents&host={host}"):
             b.open(path, "CPU, in cores")
