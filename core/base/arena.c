@@ -141,6 +141,12 @@ void *arena_alloc(struct arena *a, size_t n)
     return p ? memset(p, 0, padded(n)) : NULL;
 }
 
+void arena_reserve(struct arena *a, size_t n)
+{
+    assert(!a->chunks);
+    a->chunks = chunk_new(padded(n), NULL);
+}
+
 struct str arena_str(struct arena *a, struct str s)
 {
     if (!s.p) return s;

@@ -20,6 +20,8 @@ void *arena_alloc_unset(struct arena *a, size_t n);
 /* For decoders: n zeroed elements of `size` bytes, not NULL for n = 0. Returns NULL if that exceeds the arena's limit,
  * which is LIMIT_CODEC_ARENA_BYTES if the arena has none. */
 void *decode_alloc(struct arena *a, uint64_t n, size_t size);
+/* Gives an empty arena room for exactly n bytes of `used`, so that one which lives long wastes none. */
+void arena_reserve(struct arena *a, size_t n);
 /* A copy that ends with a NUL. An unset str stays unset. */
 struct str arena_str(struct arena *a, struct str s);
 struct str arena_strf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

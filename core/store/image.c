@@ -11,10 +11,11 @@
 
 /* Something that has left the store. */
 struct retired {
-    enum { RETIRED_TASK, RETIRED_ARENA, RETIRED_BLOCK } kind;
+    enum { RETIRED_TASK, RETIRED_ARENA, RETIRED_COPY, RETIRED_BLOCK } kind;
     union {
         const struct task *task;
         struct arena_chunk *chunks;
+        struct stored_copy *copy;
         void *block;
     };
 };
@@ -49,6 +50,8 @@ static void free_retired(struct retired r)
         task_unref(r.task);
     else if (r.kind == RETIRED_ARENA)
         arena_release(&(struct arena){ .chunks = r.chunks });
+    else if (r.kind == RETIRED_COPY)
+        stored_copy_free(r.copy);
     else
         free(r.block);
 }
@@ -93,6 +96,11 @@ void store_retire_task(struct store *s, const struct task *t)
 void store_retire_arena(struct store *s, struct arena a)
 {
     if (a.chunks) retire(s, (struct retired){ RETIRED_ARENA, .chunks = a.chunks });
+}
+
+void store_retire_copy(struct store *s, struct stored_copy *copy)
+{
+    if (copy) retire(s, (struct retired){ RETIRED_COPY, .copy = copy });
 }
 
 void store_retire_block(struct store *s, void *malloced)

@@ -75,106 +75,123 @@ void intern_fetch(const struct intern_pool *pool, const struct str *v, uint32_t 
 
 /* ---- configs ---- */
 
-enum { KEPT_ENCODING_BYTES = 64 << 10 };
-
 static uint32_t hash_address(const struct api_task_config *api)
 {
     return hash_key(&api, sizeof(void *));
 }
 
-static struct config *known_by_address(const struct config_pool *pool, const struct api_task_config *api)
+static struct config_entry *find_by_address(const struct config_pool *pool, const struct api_task_config *api)
 {
-    if (pool->last_api == api) return pool->last;
+    if (pool->last_api == api) return config_entry(pool->last);
     struct table_link *l = table_first(&pool->by_api, hash_address(api));
     while (l && container_of(l, struct config_entry, by_api)->pub.api != api) l = table_next(l);
-    return l ? &container_of(l, struct config_entry, by_api)->pub : NULL;
+    return l ? container_of(l, struct config_entry, by_api) : NULL;
 }
 
-static bool is_equal(const struct config_entry *e, const struct api_task_config *api, const struct buf *encoded)
+/* It finds only a config that has its storage form. `encoded` gets the encoding, and is empty if there is none. */
+static struct config_entry *find_by_value(const struct config_pool *pool, const struct api_task_config *api,
+                                          struct buf *encoded)
 {
-    if (e->pub.n_bytes != encoded->len) return false;
-    if (!e->encoded.len) return thrift_compare(&api_task_config_desc, e->pub.api, api) == 0;
-    return memcmp(e->encoded.data, encoded->data, encoded->len) == 0;
-}
-
-static struct config_entry *find_equal(const struct config_pool *pool, const struct api_task_config *api,
-                                       const struct buf *encoded, uint32_t hash)
-{
-    struct table_link *l = table_first(&pool->by_value, hash);
+    buf_reset(encoded);
+    if (tbinary_write(encoded, &api_task_config_desc, api) != 0) return NULL;
+    struct table_link *l = table_first(&pool->by_value, hash_key(encoded->data, encoded->len));
     for (; l; l = table_next(l)) {
         struct config_entry *e = container_of(l, struct config_entry, by_value);
-        if (is_equal(e, api, encoded)) return e;
+        if (e->pub.n_bytes == encoded->len && thrift_compare(&api_task_config_desc, e->pub.api, api) == 0) return e;
     }
     return NULL;
 }
 
-static struct config_entry *entry_new(struct config_pool *pool, struct arena arena, struct buf encoded, uint32_t hash,
-                                      const struct api_task_config *api)
+static struct config_entry *entry_new(struct config_pool *pool, struct stored_copy *copy, const struct buf *encoded)
 {
     struct config_entry *e = xcalloc(1, sizeof(*e));
     e->pool = pool;
-    e->arena = arena;
-    e->encoded = encoded;
-    e->pub.api = api;
-    e->pub.serial = ++pool->n_created;
-    e->pub.hash = hash_bytes(encoded.data, encoded.len, 0); /* in revisions, which clients keep across upgrades */
-    e->pub.quota_class = config_quota_class(api);
-    e->pub.is_per_agent = task_is_per_agent(api);
-    e->pub.usage = config_usage(api);
-    e->pub.n_bytes = (uint32_t)encoded.len;
-    e->pub.ports = config_ports_decode(api, &e->arena);
-    fixed_ports_count(&pool->fixed_ports, &e->pub, 1);
-    pool->bytes += encoded.len;
-    table_add(&pool->by_value, &e->by_value, hash);
-    table_add(&pool->by_api, &e->by_api, hash_address(api));
-    if (encoded.len > KEPT_ENCODING_BYTES) buf_release(&e->encoded);
+    e->copy = copy;
+    e->pub.api = copy->obj;
+    e->pub.hash = hash_bytes(encoded->data, encoded->len, 0); /* in revisions, which clients keep across upgrades */
+    e->pub.n_bytes = (uint32_t)encoded->len;
+    table_add(&pool->by_value, &e->by_value, hash_key(encoded->data, encoded->len));
+    table_add(&pool->by_api, &e->by_api, hash_address(e->pub.api));
     return e;
 }
 
-static struct config *use_config(struct config_pool *pool, const struct api_task_config *api, struct config *c)
+static struct config_entry *find_or_add(struct config_pool *pool, const struct api_task_config *api)
 {
-    pool->last_api = api;
-    pool->last = c;
-    return config_ref(c);
+    struct buf encoded = { 0 };
+    struct config_entry *e = find_by_address(pool, api);
+    if (!e) e = find_by_value(pool, api, &encoded);
+
+    /* Either it is new, or it lacks its storage form. */
+    if (!e) {
+        struct stored_copy *copy = stored_copy_new(pool, &api_task_config_desc, api, (struct str){ 0 });
+        assert(copy);
+        e = find_by_value(pool, copy->obj, &encoded);
+        if (!e && encoded.len)
+            e = entry_new(pool, copy, &encoded);
+        else
+            stored_copy_free(copy);
+    }
+    buf_release(&encoded);
+    return e;
+}
+
+static void free_if_unwanted(struct config_entry *e)
+{
+    if (e->pub.refs || e->n_keepers) return;
+    struct config_pool *pool = e->pool;
+    table_remove(&pool->by_value, &e->by_value);
+    table_remove(&pool->by_api, &e->by_api);
+    if (!pool->by_value.n) {
+        table_release(&pool->by_value);
+        table_release(&pool->by_api);
+    }
+    stored_copy_free(e->copy);
+    free(e);
+}
+
+struct config_entry *config_keep(struct config_pool *pool, const struct api_task_config *api)
+{
+    struct config_entry *e = find_or_add(pool, api);
+    if (e) e->n_keepers++;
+    return e;
+}
+
+void config_drop(struct config_entry *e)
+{
+    assert(e->n_keepers > 0);
+    e->n_keepers--;
+    free_if_unwanted(e);
+}
+
+static void begin_use(struct config_entry *e)
+{
+    const struct api_task_config *api = e->pub.api;
+    e->pub.serial = ++e->pool->n_created;
+    e->pub.quota_class = config_quota_class(api);
+    e->pub.is_per_agent = task_is_per_agent(api);
+    e->pub.usage = config_usage(api);
+    e->pub.ports = config_ports_decode(api, &e->arena);
+    fixed_ports_count(&e->pool->fixed_ports, &e->pub, 1);
+    e->pool->bytes += e->pub.n_bytes;
+}
+
+static void end_use(struct config_entry *e)
+{
+    if (e->pool->last == &e->pub) e->pool->last_api = NULL;
+    e->pool->bytes -= e->pub.n_bytes;
+    fixed_ports_count(&e->pool->fixed_ports, &e->pub, -1);
+    arena_release(&e->arena);
+    e->pub.ports = NULL;
+    e->plan = NULL;
 }
 
 struct config *config_intern(struct config_pool *pool, const struct api_task_config *api)
 {
-    struct config *known = known_by_address(pool, api);
-    if (known) return use_config(pool, api, known);
-
-    struct arena arena = { 0 };
-    struct buf encoded = { 0 };
-    struct api_task_config *copy = thrift_clone(&api_task_config_desc, api, &arena);
-    thrift_normalize(&api_task_config_desc, copy, &arena);
-    if (tbinary_write(&encoded, &api_task_config_desc, copy) != 0) {
-        arena_release(&arena);
-        buf_release(&encoded);
-        return NULL;
-    }
-    uint32_t hash = hash_key(encoded.data, encoded.len);
-    struct config_entry *e = find_equal(pool, copy, &encoded, hash);
-    if (e) {
-        arena_release(&arena);
-        buf_release(&encoded);
-    } else {
-        e = entry_new(pool, arena, encoded, hash, copy);
-    }
-    return use_config(pool, api, &e->pub);
-}
-
-struct config *config_intern_stored(struct config_pool *pool, const struct api_task_config *api)
-{
-    struct config *known = known_by_address(pool, api);
-    if (known) return use_config(pool, api, known);
-
-    struct buf encoded = { 0 };
-    struct config_entry *e = NULL;
-    if (tbinary_write(&encoded, &api_task_config_desc, api) == 0)
-        e = find_equal(pool, api, &encoded, hash_key(encoded.data, encoded.len));
-    buf_release(&encoded);
-    if (e) return use_config(pool, api, &e->pub);
-    return config_intern(pool, api);
+    struct config_entry *e = find_or_add(pool, api);
+    if (!e) return NULL;
+    if (!e->pub.refs++) begin_use(e);
+    pool->last_api = api;
+    return pool->last = &e->pub;
 }
 
 const struct launch_plan *config_plan(const struct config *c)
@@ -194,6 +211,7 @@ size_t config_launch_bytes(const struct config *c)
 
 struct config *config_ref(struct config *c)
 {
+    assert(c->refs > 0);
     c->refs++;
     return c;
 }
@@ -203,20 +221,8 @@ void config_unref(struct config *c)
     if (!c) return;
     assert(c->refs > 0);
     if (--c->refs) return;
-    struct config_entry *e = config_entry(c);
-    struct config_pool *pool = e->pool;
-    if (pool->last == c) pool->last_api = NULL;
-    table_remove(&pool->by_value, &e->by_value);
-    table_remove(&pool->by_api, &e->by_api);
-    if (!pool->by_value.n) {
-        table_release(&pool->by_value);
-        table_release(&pool->by_api);
-    }
-    e->pool->bytes -= e->pub.n_bytes;
-    fixed_ports_count(&pool->fixed_ports, c, -1);
-    arena_release(&e->arena);
-    buf_release(&e->encoded);
-    free(e);
+    end_use(config_entry(c));
+    free_if_unwanted(config_entry(c));
 }
 
 void config_pool_end(struct config_pool *pool)

@@ -1,5 +1,5 @@
 /* Interned values: host names, agent ids and scheduler names, which are few and occur in every task, and task configs,
- * which the instances of a job share. Equal values have equal pointers. Each value is reference-counted and freed with
+ * which the instances, versions, updates and releases of a job share. Equal values have equal pointers. Each value is reference-counted and freed with
  * its last reference. Not thread-safe.
  *
  * An interned host name is also the head of the index of the host's tasks. */
@@ -10,6 +10,7 @@
 #include "core/base/table.h"
 #include "core/store/config_ports.h"
 #include "core/store/store.h"
+#include "core/store/stored_copy.h"
 
 struct slot; /* core/store/store_impl.h */
 
@@ -53,21 +54,24 @@ static inline struct interned *intern_of(struct str s)
 
 /* ---- configs ---- */
 
-/* The public part (core/store/store.h) comes first. */
+/* The public part (core/store/store.h) comes first. A config is *in use* while it has references. One that only records
+ * and updates keep has just its value, and of `pub` only `api`, `hash` and `n_bytes`. */
 struct config_entry {
     struct config pub;
-    struct table_link by_value; /* by encoded */
+    struct table_link by_value; /* by its encoding */
     struct table_link by_api;   /* by the address of pub.api, to find a config that we gave out without encoding it */
     struct config_pool *pool;
-    struct arena arena;             /* pub.api */
+    struct stored_copy *copy;       /* pub.api */
+    uint32_t n_keepers;             /* config_keep() */
+    struct arena arena;             /* what is derived from it while it is in use */
     const struct launch_plan *plan; /* in the arena; NULL before config_plan() */
-    struct buf encoded;             /* TBinary of the storage form, for fast comparisons; empty if that is large */
 };
 
 struct config_pool {
     struct table by_value, by_api;
+    struct intern_pool texts; /* of stored copies */
     uint64_t n_created;
-    size_t bytes; /* of all encodings */
+    size_t bytes; /* of the encodings of those in use */
     struct fixed_port_counts fixed_ports;
     /* The config that was interned last: the tasks of a message often share one, and so do the changes of a step. Its
      * caller's memory is known only during the operation in progress. */
@@ -78,8 +82,9 @@ struct config_pool {
 /* The interned form of api, with one more reference; NULL if api cannot be encoded. api needs no storage form and is
  * copied if it is new. */
 struct config *config_intern(struct config_pool *pool, const struct api_task_config *api);
-/* The same, but much faster if api has its storage form and is known, and otherwise a little slower. */
-struct config *config_intern_stored(struct config_pool *pool, const struct api_task_config *api);
+/* The same without putting it into use. It stays until config_drop(). */
+struct config_entry *config_keep(struct config_pool *pool, const struct api_task_config *api);
+void config_drop(struct config_entry *e);
 static inline struct config_entry *config_entry(const struct config *c)
 {
     return (struct config_entry *)c;

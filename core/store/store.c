@@ -89,7 +89,7 @@ void store_free(struct store *s)
     if (s->images) return; /* the last image calls this again */
     while (store_has_garbage(s)) store_collect_garbage(s);
     assert(!s->strings.table.n);
-    assert(!s->configs.by_value.n);
+    assert(!s->configs.by_value.n && !s->configs.texts.table.n);
     free((char *)s->framework_id.p);
     free((char *)s->files_key.p);
     free(s);
@@ -138,15 +138,6 @@ static void fetch_tasks(const struct store *s, const struct api_save_tasks *op, 
     intern_fetch(&s->strings, places, n_places);
 }
 
-static struct config *intern_config_of(struct store *s, const struct api_save_tasks *op, uint32_t index)
-{
-    const struct api_task_config *api = op->tasks[index].assigned_task->task;
-
-    /* A step saves its tasks one by one. Several come from the log, where each repeats its job's config. */
-    if (op->n_tasks > 1) return config_intern_stored(&s->configs, api);
-    return config_intern(&s->configs, api);
-}
-
 /* Checks all tasks before it stores the first one, so that a bad op changes nothing. */
 static int save_tasks(struct store *s, const struct api_save_tasks *op)
 {
@@ -157,7 +148,7 @@ static int save_tasks(struct store *s, const struct api_save_tasks *op)
         configs[n] = NULL;
         if (!task_api_valid(&op->tasks[n]))
             err = ERR_INVALID;
-        else if (!(configs[n] = intern_config_of(s, op, n)))
+        else if (!(configs[n] = config_intern(&s->configs, op->tasks[n].assigned_task->task)))
             err = ERR_INVALID;
     }
     for (uint32_t i = 0; i < op->n_tasks && !err; i++) {

@@ -73,7 +73,7 @@ struct role_entry {
 
 /* A host, cron template, quota or maintenance request: one deep copy in storage form under its key. */
 struct record {
-    struct arena arena;
+    struct stored_copy *copy;
     struct str key;
     void *obj;
     size_t bytes; /* of its encoding */
@@ -82,14 +82,14 @@ struct record {
 };
 
 struct update_entry {
-    /* In the arena. An image may show the events that are there: see make_room(). */
+    /* The events are in the arena. An image may show those that are there: see make_room(). */
     struct api_job_update_details pub;
+    struct stored_copy *copy; /* the update as it was stored */
     struct arena arena;
     struct str key; /* role/environment/name/id */
     uint32_t cap_update_events, cap_instance_events;
     struct update_claim claim;
-    const struct launch_plan *plan; /* of the desired task; NULL until it is asked for */
-    size_t bytes;                   /* of the encoding, roughly */
+    size_t bytes; /* of the encoding, roughly */
     struct job_entry *job;
     struct update_entry *job_prev, *job_next;
     struct update_entry *status_prev, *status_next; /* unless there is no event yet */
@@ -244,6 +244,7 @@ bool query_has_instance(const struct api_task_query *q, int32_t instance_id);
 void store_retire_task(struct store *s, const struct task *t);
 /* Takes over the memory. */
 void store_retire_arena(struct store *s, struct arena a);
+void store_retire_copy(struct store *s, struct stored_copy *copy);
 void store_retire_block(struct store *s, void *malloced);
 
 /* ---- core/store/store_record.c ---- */

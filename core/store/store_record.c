@@ -41,25 +41,20 @@ static struct rows *rows_of(struct store *s, const struct map *table)
 int record_put(struct store *s, struct map *table, struct str key, const struct tdesc *d, const void *obj)
 {
     assert(key.p);
-    struct arena arena = { 0 };
-    void *copy = thrift_clone(d, obj, &arena);
-    thrift_normalize(d, copy, &arena);
-    size_t bytes = tbinary_size(d, copy);
+    struct stored_copy *copy = stored_copy_new(&s->configs, d, obj, key);
+    size_t bytes = copy ? tbinary_size(d, copy->obj) : 0;
     if (bytes && table == &s->quotas) bytes += key.n; /* the role is not part of the value */
     if (!bytes) {
-        arena_release(&arena);
+        stored_copy_free(copy);
         return ERR_INVALID;
     }
     struct record *r = record_of(map_find(table, key));
-    struct arena old = { 0 };
-    if (r)
-        old = r->arena; /* freed last, since `key` may be in it */
-    else
-        r = xcalloc(1, sizeof(*r));
-    bool is_new = !r->obj;
-    r->arena = arena;
-    r->obj = copy;
-    r->key = arena_str(&r->arena, key);
+    bool is_new = !r;
+    if (is_new) r = xcalloc(1, sizeof(*r));
+    struct stored_copy *old = r->copy;
+    r->copy = copy;
+    r->obj = copy->obj;
+    r->key = copy->key;
     if (is_new)
         map_add(table, &r->by_key, r->key);
     else
@@ -67,7 +62,7 @@ int record_put(struct store *s, struct map *table, struct str key, const struct 
     struct rows *rows = rows_of(s, table);
     if (is_new) rows_add(rows, sizeof(struct record_row), &r->row);
     *(struct record_row *)rows_edit(rows, r->row) = (struct record_row){ { &r->row }, r->key, r->obj, 0 };
-    store_retire_arena(s, old);
+    store_retire_copy(s, old);
     count_change(s, table, r->bytes, bytes);
     r->bytes = bytes;
     return 0;
@@ -80,7 +75,7 @@ void record_remove(struct store *s, struct map *table, struct str key)
     map_remove(table, &r->by_key);
     rows_remove(rows_of(s, table), r->row);
     count_change(s, table, r->bytes, 0);
-    store_retire_arena(s, r->arena);
+    store_retire_copy(s, r->copy);
     free(r);
 }
 

@@ -1,9 +1,7 @@
 /* Job updates with their events: by key, by job and by status. */
 #include "core/base/err.h"
-#include "core/launch/plan.h"
 #include "core/thrift/job_key.h"
 #include "core/store/store_impl.h"
-#include "core/store/update_plan.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -117,6 +115,7 @@ static void entry_free(struct store *s, struct update_entry *u)
 {
     s->update_bytes -= u->bytes;
     store_retire_arena(s, u->arena);
+    store_retire_copy(s, u->copy);
     free(u);
 }
 
@@ -130,12 +129,16 @@ static void publish_update(struct store *s, struct update_entry *u)
 int store_put_update(struct store *s, const struct api_job_update *update)
 {
     if (!update_valid(update)) return ERR_INVALID;
+    struct stored_copy *stored = stored_copy_new(&s->configs, &api_job_update_desc, update, (struct str){ 0 });
+    if (!stored) return ERR_INVALID;
+
     struct update_entry *u = xcalloc(1, sizeof(*u));
-    struct api_job_update *copy = u->pub.update = thrift_clone(&api_job_update_desc, update, &u->arena);
+    u->copy = stored;
+    struct api_job_update *copy = u->pub.update = stored->obj;
     u->pub.has_update_events = u->pub.has_instance_events = true;
     u->key = update_key_text(copy->summary->key, &u->arena);
     update_backfill_strategy(copy->instructions->settings, &u->arena);
-    thrift_normalize(&api_job_update_desc, copy, &u->arena);
+    thrift_normalize(&api_job_update_settings_desc, copy->instructions->settings, &u->arena);
     size_t bytes = u->key.p ? tbinary_size(&api_job_update_desc, copy) : 0;
     if (!bytes) {
         entry_free(s, u);
@@ -286,13 +289,6 @@ const struct api_job_update_details *store_next_update(const struct store *s, co
     const struct update_entry *u =
         update_of(d ? container_of(d, struct update_entry, pub)->by_key.next : s->updates.first);
     return u ? &u->pub : NULL;
-}
-
-const struct launch_plan *update_desired_plan(const struct api_job_update_details *d)
-{
-    struct update_entry *u = container_of((struct api_job_update_details *)d, struct update_entry, pub);
-    if (!u->plan) u->plan = launch_plan_make(d->update->instructions->desired_state->task, &u->arena);
-    return u->plan;
 }
 
 static int64_t created_ms(const struct update_entry *u)

@@ -5,7 +5,6 @@
 #include "core/base/logline.h"
 #include "core/json/jsonin.h"
 #include "core/launch/plan.h"
-#include "core/store/update_plan.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/availability_options.h"
@@ -89,7 +88,9 @@ int64_t kill_raised_stop_ms(struct sched *s, const struct task *t)
     if (!d || !d->n_update_events || !d->update_events[0].has_when_blocked) return 0;
     if (!d->update->instructions->desired_state) return 0;
 
-    int64_t own_ms = kill_stop_ms(config_plan(t->config)), ms = kill_stop_ms(update_desired_plan(d));
+    struct config *desired = store_intern_config(s->store, d->update->instructions->desired_state->task);
+    int64_t own_ms = kill_stop_ms(config_plan(t->config)), ms = kill_stop_ms(config_plan(desired));
+    config_unref(desired);
     return own_ms >= 0 && ms > own_ms ? ms : 0;
 }
 

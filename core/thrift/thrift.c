@@ -262,17 +262,22 @@ void thrift_sort(const struct tdesc *d, void *obj)
     }
 }
 
-static void normalize_container(const struct tfield *f, void *obj, struct arena *a)
+static void normalize_container(const struct tfield *f, void *obj, struct arena *a, const struct tdesc *shared)
 {
     const struct ttypedesc *t = &f->type;
     *tfield_has(f, obj) = true;
     char *v = *tfield_array(f, obj);
     for (uint32_t i = 0; t->elem->type == TT_STRUCT && i < *tfield_count(f, obj); i++)
-        thrift_normalize(t->elem->st, v + i * t->elem->st->size, a);
+        thrift_normalize_except(t->elem->st, v + i * t->elem->st->size, a, shared);
     sort_container(f, obj);
 }
 
 void thrift_normalize(const struct tdesc *d, void *obj, struct arena *a)
+{
+    thrift_normalize_except(d, obj, a, NULL);
+}
+
+void thrift_normalize_except(const struct tdesc *d, void *obj, struct arena *a, const struct tdesc *shared)
 {
     for (uint32_t i = 0; i < d->n_fields; i++) {
         const struct tfield *f = &d->fields[i];
@@ -283,9 +288,9 @@ void thrift_normalize(const struct tdesc *d, void *obj, struct arena *a)
             assert(set);
         }
         if (f->type.type == TT_STRUCT) {
-            if (set) thrift_normalize(f->type.st, *tfield_array(f, obj), a);
+            if (set && f->type.st != shared) thrift_normalize_except(f->type.st, *tfield_array(f, obj), a, shared);
         } else if (ttype_is_container(f->type.type)) {
-            normalize_container(f, obj, a);
+            normalize_container(f, obj, a, shared);
         } else if (f->type.type != TT_STRING && !f->type.en) {
             *tfield_has(f, obj) = true;
         }
@@ -294,9 +299,21 @@ void thrift_normalize(const struct tdesc *d, void *obj, struct arena *a)
 
 /* ---------------- copies ---------------- */
 
-static void clone_insides(const struct tdesc *d, void *obj, struct arena *a);
+static void clone_insides(const struct tdesc *d, void *obj, struct arena *a, struct tsharing *s);
 
-static void *clone_array(const struct ttypedesc *t, const void *from, uint32_t n, struct arena *a)
+static struct str clone_text(struct str text, struct arena *a, struct tsharing *s)
+{
+    if (!s || text.n < s->text_bytes) return arena_str(a, text);
+    return s->share_text ? s->share_text(s, text) : text;
+}
+
+static const void *clone_struct(const struct tdesc *d, const void *obj, struct arena *a, struct tsharing *s)
+{
+    if (!s || d != s->shared) return thrift_clone_sharing(d, obj, a, s);
+    return s->share_struct ? s->share_struct(s, obj) : obj;
+}
+
+static void *clone_array(const struct ttypedesc *t, const void *from, uint32_t n, struct arena *a, struct tsharing *s)
 {
     if (!n) return NULL;
     size_t size = ttype_size(t);
@@ -304,38 +321,43 @@ static void *clone_array(const struct ttypedesc *t, const void *from, uint32_t n
     assert(to);
     memcpy(to, from, n * size);
     if (t->type == TT_STRING) {
-        struct str *s = (struct str *)to;
-        for (uint32_t i = 0; i < n; i++) s[i] = arena_str(a, s[i]);
+        struct str *texts = (struct str *)to;
+        for (uint32_t i = 0; i < n; i++) texts[i] = clone_text(texts[i], a, s);
     } else if (t->type == TT_STRUCT) {
-        for (uint32_t i = 0; i < n; i++) clone_insides(t->st, to + i * size, a);
+        for (uint32_t i = 0; i < n; i++) clone_insides(t->st, to + i * size, a, s);
     }
     return to;
 }
 
 /* Turns a shallow copy into a deep one. */
-static void clone_insides(const struct tdesc *d, void *obj, struct arena *a)
+static void clone_insides(const struct tdesc *d, void *obj, struct arena *a, struct tsharing *s)
 {
     for (uint32_t i = 0; i < d->n_fields; i++) {
         const struct tfield *f = &d->fields[i];
         if (!tfield_is_set(f, obj)) continue;
         if (f->type.type == TT_STRUCT) {
-            *tfield_array(f, obj) = thrift_clone(f->type.st, *tfield_array(f, obj), a);
+            *tfield_array(f, obj) = (void *)clone_struct(f->type.st, *tfield_array(f, obj), a, s);
         } else if (f->type.type == TT_STRING) {
-            struct str *s = tfield_at(f, obj);
-            *s = arena_str(a, *s);
+            struct str *text = tfield_at(f, obj);
+            *text = clone_text(*text, a, s);
         } else if (ttype_is_container(f->type.type)) {
             uint32_t n = *tfield_count(f, obj);
-            *tfield_array(f, obj) = clone_array(f->type.elem, *tfield_array(f, obj), n, a);
-            if (f->type.key) *tfield_keys(f, obj) = clone_array(f->type.key, *tfield_keys(f, obj), n, a);
+            *tfield_array(f, obj) = clone_array(f->type.elem, *tfield_array(f, obj), n, a, s);
+            if (f->type.key) *tfield_keys(f, obj) = clone_array(f->type.key, *tfield_keys(f, obj), n, a, s);
         }
     }
 }
 
-void *thrift_clone(const struct tdesc *d, const void *obj, struct arena *a)
+void *thrift_clone_sharing(const struct tdesc *d, const void *obj, struct arena *a, struct tsharing *s)
 {
     void *copy = arena_alloc(a, d->size);
     assert(copy);
     memcpy(copy, obj, d->size);
-    clone_insides(d, copy, a);
+    clone_insides(d, copy, a, s);
     return copy;
+}
+
+void *thrift_clone(const struct tdesc *d, const void *obj, struct arena *a)
+{
+    return thrift_clone_sharing(d, obj, a, NULL);
 }

@@ -116,6 +116,18 @@ int thrift_compare(const struct tdesc *d, const void *x, const void *y);
 /* A deep copy in the arena, which must not have a limit. */
 void *thrift_clone(const struct tdesc *d, const void *obj, struct arena *a);
 
+/* The parts that a copy shares with others: inner structs of one type, and long strings. Each function returns the part
+ * to use instead of its argument. If it is NULL, the copy points to the original. */
+struct tsharing {
+    const struct tdesc *shared;
+    uint32_t text_bytes; /* at least */
+    const void *(*share_struct)(struct tsharing *s, const void *obj);
+    struct str (*share_text)(struct tsharing *s, struct str text);
+};
+void *thrift_clone_sharing(const struct tdesc *d, const void *obj, struct arena *a, struct tsharing *s);
+/* thrift_normalize() that does not touch the inner structs of one type. */
+void thrift_normalize_except(const struct tdesc *d, void *obj, struct arena *a, const struct tdesc *shared);
+
 /* The value as in Aurora's messages: JobKey(role:www, environment:prod, name:web). */
 struct str thrift_describe(const struct tdesc *d, const void *obj, struct arena *a);
 
