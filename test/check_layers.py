@@ -17,7 +17,7 @@ MODULES = {
     "mesos": dict(may={"core", "net", "mesos"},
                   libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive", "curl", "isa-l"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},
-                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi"}),
+                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi", "zstd"}),
 }
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
@@ -39,6 +39,7 @@ LIB_OF = [(r"uv\.h|uv/", "uv"), (r"llhttp\.h", "llhttp"), (r"yaml\.h", "yaml"), 
           (r"zookeeper/", "zookeeper"), (r"cjson/", "cjson"), (r"openssl/", "openssl"), (r"zlib\.h", "zlib"),
           (r"systemd/", "systemd"), (r"ldns/", "ldns"), (r"curl/", "curl"), (r"archive(_entry)?\.h", "archive"),
           (r"libdeflate\.h", "libdeflate"), (r"isa-l/", "isa-l"), (r"pcre2\.h", "pcre2"), (r"gssapi/", "gssapi"),
+          (r"zstd\.h", "zstd"),
           (r"uthash\.h|utlist\.h|utarray\.h", "uthash")]
 # Folders of other modules that are as pure as the core.
 PURE_FOLDERS = {"log/paxos"}

@@ -230,7 +230,7 @@ class MoveTest(unittest.TestCase):
             stop(s)
         shutil.rmtree(directory(s))
         self.wait_unregistered()
-        backup = max(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*"))
+        backup = max(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*[0-9]"))
         if kind == OURS:
             self.zk.delete(GROUP_PATH)
             s.argv[0] = f"{OURS}/aurora-scheduler"
@@ -363,7 +363,7 @@ class MoveTest(unittest.TestCase):
         self.assertEqual(kind_of(self.leader()), JAVA)
 
         # A running scheduler has a reader of its own.
-        backup = min(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*"))
+        backup = min(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*[0-9]"))
         self.assert_has_checksum(backup)
         self.admin("scheduler_stage_recovery", backup.name)
         (task,) = self.steady["steady"]

@@ -25,7 +25,7 @@ endif
 PKG_CURL := $(if $(wildcard /usr/include/*/curl/curl.h),,libcurl4-openssl-dev)
 
 PC_SERVER := libuv libprotobuf-c lmdb libcjson libpcre2-8 yaml-0.1 libdeflate libisal zlib openssl krb5-gssapi libsystemd ldns \
-    libarchive sqlite3 $(if $(LLHTTP_ARCHIVE),,libllhttp)
+    libarchive libzstd sqlite3 $(if $(LLHTTP_ARCHIVE),,libllhttp)
 PC_CLIENT := libcurl libcrypto libuv libcjson yaml-0.1 zlib libisal
 LIBRARY_CPPFLAGS := $(if $(LLHTTP_ARCHIVE),-I/usr/share/include/llhttp) $(call pkg_config,--cflags $(PC_SERVER) $(PC_CLIENT))
 LDLIBS := $(call pkg_config,--libs $(PC_SERVER)) $(ZOOKEEPER_LIBS) -lpthread -lm

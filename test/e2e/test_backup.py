@@ -55,7 +55,7 @@ class BackupTest(unittest.TestCase):
 
     def back_up(self, c):
         """Makes a backup of the current state and returns its path."""
-        for name in self.names(c):
+        for name in os.listdir(c.backups):
             os.unlink(os.path.join(c.backups, name))
         self.assert_ok(c.rpc("performBackup"))
         (name,) = self.names(c)

@@ -138,7 +138,8 @@ class WritingTest(TrustTest):
         c.start()
         for year in (2030, 2029):
             clock.show(f"@{year}-01-01 00:00:00")
-            wait_until(lambda y=year: [p.name[17:21] for p in self.backups.glob("scheduler-*")] == [str(y)], DEADLINE_S)
+            wait_until(lambda y=year: [p.name[17:21] for p in self.backups.glob("scheduler-*")] == [str(y)] * 2,
+                       DEADLINE_S)
 
     def test_the_check_says_that_there_are_none(self):
         s = self.cluster().scheduler

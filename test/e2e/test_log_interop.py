@@ -41,8 +41,9 @@ class LogInterop(unittest.TestCase):
         """The state of the scheduler, as shown by a backup."""
         self.assertEqual(c.rpc("performBackup")["responseCode"], "OK")
         folder = os.path.join(c.dir, "backups")
-        (name,) = os.listdir(folder)
+        name, compressed = sorted(os.listdir(folder))
         snapshot = read_backup(os.path.join(folder, name))
+        os.unlink(os.path.join(folder, compressed))
         os.unlink(os.path.join(folder, name))
         return snapshot
 

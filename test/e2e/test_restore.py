@@ -30,7 +30,7 @@ class RestoreTest(GroupTest):
     def back_up(self, s):
         self.roles = write(s, "backed-up", 1)
         self.assertEqual(s.rpc("performBackup")["responseCode"], "OK")
-        (self.backup,) = glob.glob(f"{self.g.dir}/*/scheduler-backup-*")
+        (self.backup,) = glob.glob(f"{self.g.dir}/*/scheduler-backup-*[0-9]")
         write(s, "lost", 1)
 
     def commit(self, s):

@@ -87,7 +87,7 @@ class SecretsTest(unittest.TestCase):
                 *(str(s.get(path)) for path in ("/vars", "/state", "/api/v1/cluster"))]
         s.stop()
         stored = [subprocess.check_output([s.argv[0], "log", "dump", f"--path={self.c.dir}/log"], text=True),
-                  str(max(pathlib.Path(self.c.dir, "backups").glob("scheduler-backup-*")).read_bytes())]
+                  str(max(pathlib.Path(self.c.dir, "backups").glob("scheduler-backup-*[0-9]")).read_bytes())]
         for text in stored:
             self.assertIn("aurora.secret.TOKEN", text)
         for text in [*seen, *stored, s.log]:

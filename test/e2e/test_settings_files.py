@@ -175,7 +175,7 @@ EXTRA_SCHEDULER_ARGS="-x -y"
         self.assertIn("ipAddr is not supported", str(self.c.rpc("createJob", description=job({"ipAddr": 77}))))
         self.call("createJob", description=job({"numGpus": 77}))
         self.call("performBackup")
-        backup = wait_until(lambda: next(Path(self.c.dir, "backups").glob("scheduler-backup*"), None), 30)
+        backup = wait_until(lambda: next(Path(self.c.dir, "backups").glob("scheduler-backup-*[0-9]"), None), 30)
         self.s.stop()
 
         gpus, ips = (bytes([10, 0, field]) + (77).to_bytes(8, "big") for field in (5, 6))

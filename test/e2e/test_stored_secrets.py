@@ -481,7 +481,7 @@ class SurvivalTest(SecretsTest):
         key_id = self.listed()["db"]["keyId"]
         said = f"only the ciphertext of 1 stored secret, and no key. Decrypting needs the key {key_id}"
         self.assertIn(said, self.admin("scheduler_backup_now"))
-        backup = max(pathlib.Path(c.dir, "backups").glob("scheduler-backup-*"))
+        backup = max(pathlib.Path(c.dir, "backups").glob("scheduler-backup-*[0-9]"))
         self.set("db", b"later")
         self.set("later")
 

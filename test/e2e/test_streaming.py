@@ -188,7 +188,7 @@ class DescriptorTest(HttpTest):
 
         operator.sendall(b"Host: x\r\n\r\n")
         self.assertIn(b"200 OK", operator.recv(1000))
-        self.assertEqual(len(list(Path(self.cluster.dir, "backups").iterdir())), 1)
+        self.assertEqual(len(list(Path(self.cluster.dir, "backups").glob("*[0-9]"))), 1)
         with socket.create_connection(("127.0.0.1", s.libprocess_port), 30) as peer:
             peer.sendall(b"GET /metrics/snapshot HTTP/1.0\r\n\r\n")
             self.assertIn(b"200 OK", peer.recv(1000))

@@ -59,7 +59,7 @@ def write_files(c: Cluster, commit: str, end: str) -> None:
     in_backup = all_tasks(c)
     call(c, "snapshot")
     call(c, "performBackup")
-    backups = wait_until(lambda: glob.glob(f"{c.dir}/backups/scheduler-backup-*"), 60, what="the backup")
+    backups = wait_until(lambda: glob.glob(f"{c.dir}/backups/scheduler-backup-*[0-9]"), 60, what="the backup")
     shutil.copy(max(backups), f"{c.dir}/backup")
 
     revision = store_jobs(c, "late")

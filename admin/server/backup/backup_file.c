@@ -1,5 +1,6 @@
 #include "admin/server/backup/backup_file.h"
 
+#include "admin/server/backup/compression.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "log/entry/backup.h"
@@ -71,6 +72,7 @@ bool backup_name_valid(struct str name)
 
 struct out {
     struct file_draft draft;
+    char temp[PATH_MAX], path[PATH_MAX]; /* the draft points to `temp` */
     struct buf bytes;
     const atomic_bool *cancel;
 };
@@ -90,33 +92,56 @@ static int put(const void *data, size_t n, void *arg)
     return o->bytes.len < WRITE_BYTES ? 0 : flush(o);
 }
 
-int backup_write(const char *dir, const char *name, const struct image *image, int64_t rank, const atomic_bool *cancel,
-                 struct buf *err_text)
+/* The file will get its name from publish(). */
+static int open_draft(struct out *o, const char *dir, const char *name, struct buf *err_text)
 {
-    char temp[PATH_MAX], path[PATH_MAX];
-    if (snprintf(temp, sizeof(temp), "%s/" BACKUP_TEMP_PREFIX "%s", dir, name) >= (int)sizeof(temp) ||
-        snprintf(path, sizeof(path), "%s/%s", dir, name) >= (int)sizeof(path))
+    if (snprintf(o->temp, sizeof(o->temp), "%s/" BACKUP_TEMP_PREFIX "%s", dir, name) >= (int)sizeof(o->temp))
         return backup_fail(ENAMETOOLONG, err_text);
+    (void)snprintf(o->path, sizeof(o->path), "%s/%s", dir, name);
 
-    struct out o = { .draft = file_draft_open(temp, O_TRUNC | O_NOFOLLOW, 0644), .cancel = cancel };
-    if (o.draft.error) {
-        (void)unlink(temp); /* it may be a link, which would also stop the next attempt */
-        return backup_fail(o.draft.error, err_text);
-    }
+    o->draft = file_draft_open(o->temp, O_TRUNC | O_NOFOLLOW, 0644);
+    if (!o->draft.error) return 0;
+    (void)unlink(o->temp); /* it may be a link, which would also stop the next attempt */
+    return backup_fail(o->draft.error, err_text);
+}
 
-    int err = backup_encode(image, rank, put, &o);
-    if (!err) err = flush(&o);
-    buf_release(&o.bytes);
+/* `err` is the result of filling the draft. */
+static int publish(struct out *o, int err, struct buf *err_text)
+{
+    if (!err) err = flush(o);
+    buf_release(&o->bytes);
 
     /* The backup was cancelled, or cannot be encoded. */
-    if (err && !o.draft.error) {
-        file_draft_discard(&o.draft);
+    if (err && !o->draft.error) {
+        file_draft_discard(&o->draft);
         buf_adds(err_text, err_str(err));
         return err;
     }
 
-    int number = file_draft_publish(&o.draft, path, DURABLE_NAME);
+    int number = file_draft_publish(&o->draft, o->path, DURABLE_NAME);
     return number ? backup_fail(number, err_text) : 0;
+}
+
+int backup_write(const char *dir, const char *name, const struct image *image, int64_t rank, const atomic_bool *cancel,
+                 struct buf *err_text)
+{
+    struct out o = { .cancel = cancel };
+    int err = open_draft(&o, dir, name, err_text);
+    return err ? err : publish(&o, backup_encode(image, rank, put, &o), err_text);
+}
+
+int backup_write_compressed(const char *dir, const char *name, const atomic_bool *cancel, struct buf *err_text)
+{
+    struct arena a = { 0 };
+    struct out o = { .cancel = cancel };
+    struct backup_source in = { .fd = open(arena_strf(&a, "%s/%s", dir, name).p, O_RDONLY | O_CLOEXEC) };
+    int err = in.fd < 0 ? backup_fail(errno, err_text) : 0;
+    if (!err) err = open_draft(&o, dir, arena_strf(&a, "%s" COMPRESSED_SUFFIX, name).p, err_text);
+    if (!err) err = publish(&o, backup_compress(&in, put, &o), err_text);
+    if (in.fd >= 0) (void)close(in.fd);
+    backup_source_release(&in);
+    arena_release(&a);
+    return err;
 }
 
 /* ---------------- listing ---------------- */
@@ -124,6 +149,13 @@ int backup_write(const char *dir, const char *name, const struct image *image, i
 static int by_name(const void *a, const void *b)
 {
     return str_cmp(*(const struct str *)a, *(const struct str *)b);
+}
+
+struct str backup_name_of_file(struct str file)
+{
+    uint32_t n = strlen(COMPRESSED_SUFFIX);
+    bool has_suffix = file.n > n && memcmp(file.p + file.n - n, COMPRESSED_SUFFIX, n) == 0;
+    return (struct str){ file.p, has_suffix ? file.n - n : file.n };
 }
 
 static int read_names(DIR *d, struct str **ret, uint32_t *ret_n, struct arena *a)
@@ -138,12 +170,13 @@ static int read_names(DIR *d, struct str **ret, uint32_t *ret_n, struct arena *a
             return ERR_TOO_BIG;
         }
         ARRAY_GROW(v, n + 1, cap);
-        v[n++] = arena_str(a, str_c(e->d_name));
+        v[n++] = arena_str(a, backup_name_of_file(str_c(e->d_name)));
     }
     if (n > 1) qsort(v, n, sizeof(*v), by_name);
     *ret = ARENA_ARRAY(a, struct str, n);
-    if (n) memcpy(*ret, v, n * sizeof(*v));
-    *ret_n = n;
+    *ret_n = 0;
+    for (uint32_t i = 0; i < n; i++)
+        if (!i || !str_eq(v[i], v[i - 1])) (*ret)[(*ret_n)++] = v[i];
     free(v);
     return 0;
 }
@@ -160,29 +193,12 @@ int backup_list(const char *dir, struct str **ret, uint32_t *ret_n, struct arena
 
 /* ---------------- reading ---------------- */
 
-struct file {
-    int fd, number;
-};
-
-static int get(void *data, size_t n, size_t *ret_n, void *arg)
-{
-    struct file *in = arg;
-    ssize_t got;
-    do got = read(in->fd, data, n);
-    while (got < 0 && errno == EINTR);
-    if (got < 0) {
-        in->number = errno;
-        return ERR_IO;
-    }
-    *ret_n = (size_t)got;
-    return 0;
-}
-
 static int read_file(int fd, struct store **ret, struct backup_head *ret_head, struct buf *err_text)
 {
-    struct file in = { .fd = fd };
+    struct backup_source in = { .fd = fd };
     struct store *s = store_new();
-    int err = backup_decode(get, &in, s, ret_head);
+    int err = backup_decode(backup_source_read, &in, s, ret_head);
+    backup_source_release(&in);
     if (!err) {
         *ret = s;
         return 0;
@@ -216,16 +232,19 @@ bool backup_is_corrupt(int fd, const atomic_bool *cancel)
     /* Drop the cached pages, which would hide the damage. */
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
 
-    struct file in = { .fd = fd };
+    struct backup_source in = { .fd = fd };
     struct backup_seal seal = { 0 };
     uint8_t bytes[64 << 10];
-    for (size_t n = 1; n;) {
-        if (atomic_load(cancel)) return false;
-
-        /* ESTALE: another scheduler has pruned it from a network file system. */
-        if (get(bytes, sizeof(bytes), &n, &in) != 0) return in.number != ESTALE;
-        backup_seal_feed(&seal, bytes, n);
+    int err = 0;
+    for (size_t n = 1; n && !err && !atomic_load(cancel);) {
+        err = backup_source_read(bytes, sizeof(bytes), &n, &in);
+        if (!err) backup_seal_feed(&seal, bytes, n);
     }
+    backup_source_release(&in);
+
+    /* ESTALE: another scheduler has pruned it from a network file system. */
+    if (atomic_load(cancel) || in.number == ESTALE) return false;
+    if (err) return true;
 
     /* Aurora and releases before 0.6.0 write no checksum, but their files begin with a time. */
     enum backup_seal_state state = backup_seal_check(&seal);
@@ -236,7 +255,11 @@ bool backup_is_corrupt(int fd, const atomic_bool *cancel)
 int backup_read_head(int fd, struct backup_head *ret)
 {
     uint8_t bytes[BACKUP_HEAD_BYTES] = { 0 };
-    if (pread(fd, bytes, sizeof(bytes), 0) < 0) return ERR_IO;
+    size_t n;
+    struct backup_source in = { .fd = fd };
+    int err = backup_source_read(bytes, sizeof(bytes), &n, &in);
+    backup_source_release(&in);
+    if (err == ERR_IO) return err;
     *ret = backup_head_parse(bytes);
     return 0;
 }

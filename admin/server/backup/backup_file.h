@@ -26,11 +26,16 @@ int backup_folder_open(const char *dir, struct buf *err_text);
 int backup_write(const char *dir, const char *name, const struct image *image, int64_t rank, const atomic_bool *cancel,
                  struct buf *err_text);
 
-/* The sorted names of all files in the folder, in a. ERR_TOO_BIG if there are more than LIMIT_BACKUP_NAMES. */
+/* Writes a compressed copy of that file in the same way. Its name has COMPRESSED_SUFFIX. */
+int backup_write_compressed(const char *dir, const char *name, const atomic_bool *cancel, struct buf *err_text);
+
+/* A backup has the name of its file without COMPRESSED_SUFFIX. The result points into the argument. */
+struct str backup_name_of_file(struct str file);
+/* Those names for all files in the folder, sorted, in a. ERR_TOO_BIG above LIMIT_BACKUP_NAMES files. */
 int backup_list(const char *dir, struct str **ret, uint32_t *ret_n, struct arena *a, struct buf *err_text);
 
-/* Loads a file into a new store. ERR_NOT_FOUND if there is no regular file of that name, ERR_IO if it cannot be read;
- * any other error means that it is damaged. */
+/* Loads a file, which may be compressed, into a new store. ERR_NOT_FOUND if there is no regular file of that name,
+ * ERR_IO if it cannot be read; any other error means that it is damaged. */
 int backup_read(const char *path, struct store **ret, struct backup_head *ret_head, struct buf *err_text);
 /* Reads only the beginning of an open file, and verifies nothing. ERR_IO. */
 int backup_read_head(int fd, struct backup_head *ret);

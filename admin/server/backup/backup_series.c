@@ -1,5 +1,6 @@
 #include "admin/server/backup/backup_series.h"
 
+#include "admin/server/backup/compression.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "log/entry/backup.h"
@@ -26,6 +27,7 @@ struct member {
     char name[BACKUP_NAME_BYTES];
     struct backup_head head; /* zeroed if the file does not begin as a backup, which makes it the oldest */
     int64_t modified_ms, bytes;
+    bool is_compressed;
 };
 
 struct series {
@@ -36,10 +38,19 @@ struct series {
 
 /* ---------------- members ---------------- */
 
+/* Whether the file has the name of a backup with this prefix, compressed or not. */
+static bool is_named(const char *file, const char *prefix)
+{
+    char pattern[128], name[BACKUP_NAME_BYTES];
+    (void)snprintf(pattern, sizeof(pattern), "%s" BACKUP_TIME_PATTERN, prefix);
+    (void)snprintf(name, sizeof(name), "%.*s", STR_ARG(backup_name_of_file(str_c(file))));
+    return fnmatch(pattern, name, 0) == 0;
+}
+
 /* Returns a descriptor, or -1 if the file is no member. */
 static int open_member(DIR *dir, const char *name, struct member *ret)
 {
-    if (fnmatch(BACKUP_PREFIX BACKUP_TIME_PATTERN, name, 0) != 0) return -1;
+    if (!is_named(name, BACKUP_PREFIX)) return -1;
     int fd = openat(dirfd(dir), name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0) return -1;
 
@@ -51,16 +62,24 @@ static int open_member(DIR *dir, const char *name, struct member *ret)
     (void)snprintf(ret->name, sizeof(ret->name), "%.*s", BACKUP_NAME_BYTES - 1, name);
     ret->modified_ms = st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
     ret->bytes = st.st_size;
+    ret->is_compressed = backup_name_of_file(str_c(name)).n < strlen(name);
     return fd;
 }
 
+static int compare_names(const struct member *x, const struct member *y)
+{
+    return str_cmp(backup_name_of_file(str_c(x->name)), backup_name_of_file(str_c(y->name)));
+}
+
+/* A compressed copy follows its original. */
 static int newest_first(const void *a, const void *b)
 {
     const struct member *x = a;
     const struct member *y = b;
     if (x->head.rank > y->head.rank) return -1;
     if (x->head.rank < y->head.rank) return 1;
-    return strcmp(y->name, x->name);
+    int order = compare_names(y, x);
+    return order ? order : x->is_compressed - y->is_compressed;
 }
 
 /* False: the directory cannot be opened, and errno says why. */
@@ -94,6 +113,8 @@ static bool exists(const char *dir, const char *prefix, const char *name)
     struct buf path = { 0 };
     buf_addf(&path, "%s/%s%s", dir, prefix, name);
     bool found = lstat(buf_cstr(&path), &st) == 0;
+    buf_adds(&path, COMPRESSED_SUFFIX);
+    found |= lstat(buf_cstr(&path), &st) == 0;
     buf_release(&path);
     return found;
 }
@@ -147,9 +168,15 @@ int backup_series_prune(const char *dir, uint32_t keep, uint32_t *ret_removed, s
     if (!series_open(dir, &s)) return backup_fail(errno, err_text);
 
     int err = 0;
-    for (uint32_t i = keep; i < s.n; i++) {
-        if (unlinkat(dirfd(s.dir), s.v[i].name, 0) == 0)
-            (*ret_removed)++;
+    for (uint32_t i = 0, n_newer = 0; i < s.n; i++) {
+        const struct member *m = &s.v[i];
+        bool has_copy = i + 1 < s.n && m[1].head.rank == m->head.rank && compare_names(m, m + 1) == 0;
+        bool stays = has_copy ? n_newer == 0 : n_newer < keep;
+        n_newer += !has_copy;
+        if (stays) continue;
+
+        if (unlinkat(dirfd(s.dir), m->name, 0) == 0)
+            *ret_removed += !has_copy;
         else if (!err)
             err = backup_fail(errno, err_text);
     }
@@ -163,8 +190,8 @@ void backup_series_remove_unfinished(const char *dir)
     if (!d) return;
     for (struct dirent *e; (e = readdir(d));) {
         struct stat st;
-        bool is_unfinished = fnmatch(BACKUP_TEMP_PREFIX BACKUP_PREFIX BACKUP_TIME_PATTERN, e->d_name, 0) == 0 ||
-                             fnmatch(BACKUP_TEMP_PREFIX COPY_PREFIX BACKUP_TIME_PATTERN, e->d_name, 0) == 0;
+        bool is_unfinished = is_named(e->d_name, BACKUP_TEMP_PREFIX BACKUP_PREFIX) ||
+                             is_named(e->d_name, BACKUP_TEMP_PREFIX COPY_PREFIX);
         if (!is_unfinished || fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) continue;
         if (llabs(time(NULL) - st.st_mtime) > STALE_SECS) (void)unlinkat(dirfd(d), e->d_name, 0);
     }
@@ -220,7 +247,9 @@ int backup_series_read_newest(const char *dir, int64_t offset, struct api_backup
 
     /* The file may have been replaced since it was listed, so all facts come from the new descriptor. */
     struct member m;
-    int fd = s.n ? open_member(s.dir, s.v[0].name, &m) : -1;
+    uint32_t at = 0;
+    while (at < s.n && s.v[at].is_compressed) at++;
+    int fd = at < s.n ? open_member(s.dir, s.v[at].name, &m) : -1;
     series_close(&s);
     if (fd < 0) {
         buf_adds(err_text, "there is none yet; aurora_admin scheduler_backup_now writes one");

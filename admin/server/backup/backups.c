@@ -112,6 +112,7 @@ static void write_to_series(struct backups *b)
     b->err = backup_series_next(b->dir, b->began_ms, b->name, &rank, &b->why);
     if (b->err) return;
     b->err = backup_write(b->dir, b->name, b->head->image, rank, &b->cancel, &b->why);
+    if (!b->err) b->err = backup_write_compressed(b->dir, b->name, &b->cancel, &b->why);
 
     /* Also after a failure, so that a lower -max_saved_backups frees a full disk. */
     b->prune_err = backup_series_prune(b->dir, b->c.max_saved, &b->pruned, &b->prune_why);

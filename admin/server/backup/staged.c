@@ -1,6 +1,7 @@
 #include "admin/server/backup/staged.h"
 
 #include "admin/server/backup/backup_series.h"
+#include "admin/server/backup/compression.h"
 #include "admin/server/backup/inventory.h"
 #include "admin/server/backup/relocation.h"
 #include "core/base/err.h"
@@ -132,6 +133,8 @@ static void stage(struct query *q)
         return;
     }
     struct str path = arena_strf(q->a, "%s/%.*s", q->dir, STR_ARG(args->backup_id));
+    struct str compressed = arena_strf(q->a, "%s" COMPRESSED_SUFFIX, path.p);
+    if (access(path.p, F_OK) != 0 && access(compressed.p, F_OK) == 0) path = compressed;
     if (access(path.p, F_OK) != 0)
         fail_missing(q, path);
     else if (q->g->store)

@@ -376,7 +376,51 @@ static void test_a_retried_restore_has_one_copy(void **state)
     assert_files(f, "before-restore-2023-11-15-03-43 scheduler-backup-2023-11-15-05-43 ");
 }
 
-/* The name of the corrupt one of three backups, or "". */
+static bool has_file(struct fixture *f, const char *name)
+{
+    return access(in(f, name), F_OK) == 0;
+}
+
+static void test_only_the_newest_stays_uncompressed(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-2023-11-15-03-43", f->image, 1, &go_on, &f->why), 0);
+    open_backups(f, 3);
+    for (int i = 0; i < 2; i++) save_after(f, HOUR_MS, BACKUP_OF_SERIES);
+    assert_files(f, "scheduler-backup-2023-11-15-03-43 scheduler-backup-2023-11-15-04-43 "
+                    "scheduler-backup-2023-11-15-05-43 ");
+    assert_true(has_file(f, "scheduler-backup-2023-11-15-03-43")); /* as an earlier release has left it */
+    assert_false(has_file(f, "scheduler-backup-2023-11-15-04-43"));
+    assert_true(has_file(f, "scheduler-backup-2023-11-15-05-43"));
+
+    struct store *back;
+    struct backup_head head;
+    assert_int_equal(backup_read(in(f, "scheduler-backup-2023-11-15-04-43.zst"), &back, &head, &f->why), 0);
+    assert_int_equal(head.timestamp_ms, f->now_ms - HOUR_MS);
+    assert_true(store_hash(back) == store_hash(f->store));
+    store_free(back);
+}
+
+static void test_a_damaged_compressed_backup_is_found(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 1);
+    save_after(f, 0, BACKUP_OF_SERIES);
+    int fd = open(in(f, "scheduler-backup-2023-11-15-03-43.zst"), O_RDWR);
+    uint8_t good[4096];
+    ssize_t n = read(fd, good, sizeof(good));
+    assert_false(backup_is_corrupt(fd, &go_on));
+
+    assert_int_equal(pwrite(fd, &(uint8_t){ good[n - 1] ^ 1 }, 1, n - 1), 1);
+    assert_true(backup_is_corrupt(fd, &go_on));
+    while (n--) {
+        assert_int_equal(ftruncate(fd, n), 0);
+        assert_true(backup_is_corrupt(fd, &go_on));
+    }
+    close(fd);
+}
+
+/* The name of the corrupt one of three files, or "". */
 static const char *scrub_all(struct fixture *f)
 {
     static struct backup_scrub last;
@@ -388,7 +432,8 @@ static void test_every_backup_is_read_back(void **state)
 {
     struct fixture *f = *state;
     open_backups(f, 48);
-    for (int i = 0; i < 3; i++) save_after(f, HOUR_MS, BACKUP_OF_SERIES);
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-2023-11-15-04-43", f->image, 1, &go_on, &f->why), 0);
+    save_after(f, 2 * HOUR_MS, BACKUP_OF_SERIES);
     assert_string_equal(scrub_all(f), "");
 
     /* Each byte of the oldest one is damaged in turn. */
@@ -478,6 +523,8 @@ int main(void)
         TEST(test_a_repeated_hour_replaces_nothing),
         TEST(test_other_files_stay_and_stop_nothing),
         TEST(test_a_retried_restore_has_one_copy),
+        TEST(test_only_the_newest_stays_uncompressed),
+        TEST(test_a_damaged_compressed_backup_is_found),
         TEST(test_every_backup_is_read_back),
         TEST(test_overdue),
         TEST(test_closing_ends_what_waits),
