@@ -16,6 +16,7 @@
 
 enum {
     POLL_MS = 1000,
+    INSTANCES_PER_JOB = 10, /* that cost as much to show */
     MAX_JOBS = LIMIT_RELEASE_JOBS + LIMIT_APPLICATION_JOBS,
 };
 
@@ -303,7 +304,10 @@ enum status release_follow(struct cluster *c, const struct api_release_result *s
     struct api_release_result result = *started;
     result.release = NULL;
     enum status st = STATUS_OK;
-    for (struct wait w = { .pause_ms = wait_prompt_ms(POLL_MS, 0) }; !st && !result.release;) {
+
+    /* A larger release takes longer and has larger responses, so at one rate its cost would grow with the square. */
+    int64_t pause_ms = wait_prompt_ms(POLL_MS, (int64_t)r->n_jobs * INSTANCES_PER_JOB);
+    for (struct wait w = { .pause_ms = pause_ms }; !st && !result.release;) {
         struct arena a = { 0 };
         (void)wait_round(&w);
         st = look(&f, r, &result, &a);
