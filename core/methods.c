@@ -32,20 +32,26 @@
 
 static void get_job_status(struct command *c)
 {
-    job_status_respond(c, wall_last_refusal(c, ((const struct api_get_job_status_args *)c->args)->job));
+    job_status_respond(c, wall_last_refusal);
+}
+
+static void get_job_reports(struct command *c)
+{
+    job_reports_respond(c, wall_last_refusal);
 }
 
 /* clang-format off */
 const struct method method_table[] = {
     /* ReadOnlyScheduler */
     READS(GET_ROLE_SUMMARY, .for_all_users = true, .run = cmd_get_role_summary),
-    READS(GET_JOB_SUMMARY, .for_all_users = true, .role = "role", .optional = "role", .run = cmd_get_job_summary),
+    READS(GET_JOB_SUMMARY, .for_all_users = true, .role = "role", .optional = "role job", .run = cmd_get_job_summary),
     READS(GET_TASKS_STATUS, .for_all_users = true, .query = "query", .run = cmd_get_tasks_status),
     READS(GET_TASKS_WITHOUT_CONFIGS, .for_all_users = true, .query = "query", .run = cmd_get_tasks_without_configs),
     READS(GET_PENDING_REASON, .for_all_users = true, .needs_leader = true, .query = "query",
           .run = cmd_get_pending_reason),
     READS(GET_CONFIG_SUMMARY, .for_all_users = true, .job = "job", .run = cmd_get_config_summary),
-    READS(GET_JOBS, .for_all_users = true, .role = "ownerRole", .optional = "ownerRole", .run = cmd_get_jobs),
+    READS(GET_JOBS, .for_all_users = true, .role = "ownerRole", .optional = "ownerRole job withoutConfigs",
+          .run = cmd_get_jobs),
     READS(GET_QUOTA, .for_all_users = true, .role = "ownerRole", .run = cmd_get_quota),
     READS(POPULATE_JOB_CONFIG, .for_all_users = true, .job = "description.key", .run = cmd_populate_job_config),
     READS(GET_JOB_UPDATE_SUMMARIES, .for_all_users = true, .job = "jobUpdateQuery.jobKey",
@@ -67,11 +73,12 @@ const struct method method_table[] = {
     READS(GET_TASK_HISTORY, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_task_history),
     READS(GET_JOB_STATUS, .for_all_users = true, .needs_leader = true, .job = "job", .optional = "instances wait",
           .run = get_job_status),
+    READS(GET_JOB_REPORTS, .for_all_users = true, .needs_leader = true, .optional = "tasks", .run = get_job_reports),
     READS(GET_JOB_HISTORY, .job = "job", .run = cmd_get_job_history),
-    READS(LIST_APPLICATIONS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role",
+    READS(LIST_APPLICATIONS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role job",
           .run = cmd_list_applications),
     READS(GET_APPLICATION, .needs_leader = true, .job = "application", .is_for_application = true,
-          .run = cmd_get_application),
+          .optional = "withChanges", .run = cmd_get_application),
     READS(GET_RELEASE, .needs_leader = true, .job = "application", .is_for_application = true,
           .optional = "number withChanges withFile", .run = cmd_get_release),
     READS(PLAN_RELEASE, .needs_leader = true, .job = "request.application", .is_for_application = true,

@@ -65,7 +65,7 @@ static void add_roles(struct completion *c)
 /* The environments of a role, or the names of the jobs in one of them. */
 static void add_jobs(struct completion *c, struct str role, struct str environment)
 {
-    struct api_get_jobs_args args = { role };
+    struct api_get_jobs_args args = { .owner_role = role };
     const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_GET_JOBS, &args);
     const struct api_get_jobs_result *all = r ? r->get_jobs_result : NULL;
     for (uint32_t i = 0; all && i < all->n_configs; i++) {
@@ -106,7 +106,7 @@ static void add_secrets(struct completion *c, struct str role, struct str enviro
 
 static void add_applications(struct completion *c, struct str role, struct str environment)
 {
-    struct api_list_applications_args args = { role };
+    struct api_list_applications_args args = { .role = role };
     const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_APPLICATIONS, &args);
     const struct api_applications_result *all = r ? r->applications_result : NULL;
     for (uint32_t i = 0; all && i < all->n_applications; i++) {

@@ -119,15 +119,14 @@ void wall_note_refusals(struct sched *s, const struct api_address_request *reque
     }
 }
 
-struct str wall_last_refusal(struct command *c, const struct api_job_key *key)
+struct str wall_last_refusal(struct sched *s, const struct api_job_key *key, struct arena *a)
 {
-    if (!c->s->config.closed_environments || !job_key_valid(key)) return (struct str){ 0 };
-    struct addressed_job *job = job_of_key(c->s, job_key_text(key, c->a));
-    if (!job || !job->refused_caller.len || c->s->mono_ms - job->refused_ms > REFUSAL_SHOWN_MS)
-        return (struct str){ 0 };
+    if (!s->config.closed_environments) return (struct str){ 0 };
+    struct addressed_job *job = job_of_key(s, job_key_text(key, a));
+    if (!job || !job->refused_caller.len || s->mono_ms - job->refused_ms > REFUSAL_SHOWN_MS) return (struct str){ 0 };
 
     const char *caller = buf_cstr(&job->refused_caller);
-    return arena_strf(c->a,
+    return arena_strf(a,
                       "A call from %s%s was refused within the last hour. To admit such calls, name their environment "
                       "in the job's \"allow\".",
                       strchr(caller, '/') ? "" : "a command of the role ", caller);

@@ -412,6 +412,9 @@
 /* Instances or jobs that a status response lists, and old tasks that it examines for one purpose. */
 #define LIMIT_STATUS_ROWS 1000
 #define LIMIT_STATUS_LOOKS 20000
+/* The memory after which a response of getJobReports ends, and the terminal tasks among a job's latest ones. */
+#define LIMIT_JOB_REPORTS_BYTES (16u << 20)
+#define LIMIT_LATEST_ENDED_TASKS 3
 /* Problems of one kind that have a series of their own in the metrics, and that a status response lists. */
 #define LIMIT_PROBLEMS_NAMED 100
 #define LIMIT_PROBLEM_REASON_BYTES 600

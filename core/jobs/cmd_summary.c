@@ -48,7 +48,7 @@ void cmd_get_role_summary(struct command *c)
 
 struct job_answer {
     struct job_rows jobs;
-    bool no_cron;
+    bool no_cron, omits_configs;
     bool has_extras; /* fields that Aurora's encodings never have */
     struct api_get_jobs_result configs;
     struct api_job_summary_result summaries;
@@ -107,6 +107,7 @@ static uint32_t fill_configs(void *arg, struct answer_tasks *tasks, struct arena
     THRIFT_SET(r, configs, ARENA_ARRAY(a, struct api_job_configuration, answer->jobs.n));
     for (const struct job_row *row; (row = job_rows_next(&answer->jobs));)
         r->n_configs += describe_job(answer, row, row->job.n_tasks - row->job.n_terminal, &r->configs[r->n_configs]);
+    for (uint32_t i = 0; answer->omits_configs && i < r->n_configs; i++) r->configs[i].task_config = NULL;
     return r->n_configs;
 }
 
@@ -152,12 +153,15 @@ static bool is_blank(struct str s)
 }
 
 /* A role of only blanks means all roles, but then without cron templates: as in Aurora. */
-static struct job_answer *find_jobs(struct command *c, struct str role, size_t job_bytes)
+static struct job_answer *find_jobs(struct command *c, struct str role, const struct api_job_key *job, size_t job_bytes)
 {
     struct job_answer *answer = ARENA_NEW(c->a, struct job_answer);
     answer->no_cron = role.p && is_blank(role);
     if (answer->no_cron) role = (struct str){ 0 };
-    answer->jobs = job_rows_of_role(step_image(&c->s->step, 0), role, c->a);
+
+    /* The image keeps alive what the rows point to. */
+    struct image *image = step_image(&c->s->step, 0);
+    answer->jobs = job ? job_rows_of_job(c->s->store, job, c->a) : job_rows_of_role(image, role, c->a);
     if (answer->jobs.n > LIMIT_READ_ROWS) read_is_large(c, answer->jobs.n * job_bytes);
     return answer;
 }
@@ -165,8 +169,9 @@ static struct job_answer *find_jobs(struct command *c, struct str role, size_t j
 void cmd_get_jobs(struct command *c)
 {
     const struct api_get_jobs_args *args = c->args;
-    if (!command_ready(c)) return;
-    struct job_answer *answer = find_jobs(c, args->owner_role, sizeof(struct api_job_configuration));
+    if ((args->job && !command_key_ok(c, args->job)) || !command_ready(c)) return;
+    struct job_answer *answer = find_jobs(c, args->owner_role, args->job, sizeof(struct api_job_configuration));
+    answer->omits_configs = args->without_configs;
     command_result(c)->get_jobs_result = &answer->configs;
     read_complete(c, fill_configs, answer, true);
 }
@@ -174,8 +179,9 @@ void cmd_get_jobs(struct command *c)
 void cmd_get_job_summary(struct command *c)
 {
     const struct api_get_job_summary_args *args = c->args;
-    if (!command_ready(c)) return;
-    struct job_answer *answer = find_jobs(c, args->role, sizeof(struct job_details) + sizeof(struct api_job_summary));
+    if ((args->job && !command_key_ok(c, args->job)) || !command_ready(c)) return;
+    struct job_answer *answer =
+        find_jobs(c, args->role, args->job, sizeof(struct job_details) + sizeof(struct api_job_summary));
     answer->has_extras = c->explains_arguments;
     command_result(c)->job_summary_result = &answer->summaries;
     read_complete(c, fill_summaries, answer, true);

@@ -123,8 +123,9 @@ static const struct batched_read_kind listing_kind = { list_next_batch, finish_l
 
 void cmd_list_applications(struct command *c)
 {
-    struct str role = ((const struct api_list_applications_args *)c->args)->role;
-    if (!command_ready(c)) return;
+    const struct api_list_applications_args *args = c->args;
+    if ((args->job && !command_key_ok(c, args->job)) || !command_ready(c)) return;
+    const struct api_application_member *member = args->job ? member_find(c->s, args->job) : NULL;
 
     const struct store *store = c->s->store;
     struct listing *l = xcalloc(1, sizeof(*l));
@@ -132,7 +133,9 @@ void cmd_list_applications(struct command *c)
     l->keys = ARENA_ARRAY(a, struct str, store_record_count(store, API_RECORD_KIND_APPLICATION));
     for (const struct api_feature_record *r = NULL; (r = store_next_record(store, API_RECORD_KIND_APPLICATION, r));) {
         struct str key = r->key;
-        if (!role.n || str_eq(role, str_cut(&key, '/'))) l->keys[l->n_keys++] = arena_str(a, r->key);
+        const struct api_stored_application *app = member ? application_of_record(r) : NULL;
+        if (args->job && !(app && job_key_eq(app->key, member->application))) continue;
+        if (!args->role.n || str_eq(args->role, str_cut(&key, '/'))) l->keys[l->n_keys++] = arena_str(a, r->key);
     }
 
     l->result = ARENA_NEW(a, struct api_applications_result);
@@ -249,33 +252,52 @@ static void describe_job(struct sched *s, const struct api_stored_application *a
 struct inspection {
     struct batched_read read; /* first member */
     struct api_application *result;
+    bool with_changes;
+    uint32_t n_compared, n_compared_jobs; /* releases, and jobs of the next one */
 };
 
-static bool describe_next_job(struct sched *s, struct batched_read *read)
+static void describe_next_job(struct sched *s, struct api_application *out, struct arena *a)
 {
-    struct api_application *out = ((struct inspection *)read)->result;
-    if (out->n_jobs == out->n_job_names) return false;
-
     struct api_application_job *j = &out->jobs[out->n_jobs];
-    j->key = ARENA_NEW(&read->arena, struct api_job_key);
+    j->key = ARENA_NEW(a, struct api_job_key);
     *j->key = (struct api_job_key){ out->key->role, out->key->environment, out->job_names[out->n_jobs++] };
-    describe_job(s, application_load(s, out->key), j, &read->arena);
+    describe_job(s, application_load(s, out->key), j, a);
+}
+
+static void list_releases(struct sched *s, struct api_application *out, bool with_jobs, struct arena *a)
+{
+    const struct api_stored_application *app = application_load(s, out->key);
+    THRIFT_SET(out, releases, ARENA_ARRAY(a, struct api_release, app->n_releases));
+    for (uint32_t i = app->n_releases; i-- > 0;) {
+        const struct api_stored_release *r = release_find(s, app->key, app->releases[i]);
+        if (r) out->releases[out->n_releases++] = *release_show(s, r->info, with_jobs, a);
+    }
+}
+
+/* Each step describes one job, or compares one job of one release. */
+static bool inspect_further(struct sched *s, struct batched_read *read)
+{
+    struct inspection *k = (struct inspection *)read;
+    struct api_application *out = k->result;
+    if (out->n_jobs < out->n_job_names) {
+        describe_next_job(s, out, &read->arena);
+        return true;
+    }
+
+    if (!out->has_releases) list_releases(s, out, k->with_changes, &read->arena);
+    if (!k->with_changes || k->n_compared == out->n_releases) return false;
+    if (release_compare_job(s, &out->releases[k->n_compared], k->n_compared_jobs++, &read->arena)) return true;
+    k->n_compared++;
+    k->n_compared_jobs = 0;
     return true;
 }
 
 static void finish_inspection(struct command *c, struct batched_read *read)
 {
-    struct api_application *out = ((struct inspection *)read)->result;
-    const struct api_stored_application *app = application_load(c->s, out->key);
-    THRIFT_SET(out, releases, ARENA_ARRAY(c->a, struct api_release, app->n_releases));
-    for (uint32_t i = app->n_releases; i-- > 0;) {
-        const struct api_stored_release *r = release_find(c->s, app->key, app->releases[i]);
-        if (r) out->releases[out->n_releases++] = *release_show(c->s, r->info, false, c->a);
-    }
-    command_result(c)->application = out;
+    command_result(c)->application = ((struct inspection *)read)->result;
 }
 
-static const struct batched_read_kind inspection_kind = { describe_next_job, finish_inspection };
+static const struct batched_read_kind inspection_kind = { inspect_further, finish_inspection };
 
 void cmd_get_application(struct command *c)
 {
@@ -284,6 +306,7 @@ void cmd_get_application(struct command *c)
     if (!app) return;
 
     struct inspection *k = xcalloc(1, sizeof(*k));
+    k->with_changes = args->with_changes;
     k->result = describe_application(c->s, app, &k->read.arena);
     THRIFT_SET(k->result, jobs, ARENA_ARRAY(&k->read.arena, struct api_application_job, app->n_job_names));
     batched_read_start(c, &k->read, &inspection_kind);

@@ -348,6 +348,8 @@ struct str *request_addresses(const struct sched *s, const struct api_release_re
                               struct arena *a);
 /* A copy with its summary and its progress. */
 struct api_release *release_show(struct sched *s, const struct api_release *stored, bool with_jobs, struct arena *a);
+/* Sets the changes of one job of `r`, which is a copy in `a`. Returns false if none is left to compare. */
+bool release_compare_job(struct sched *s, struct api_release *r, uint32_t at, struct arena *a);
 void release_respond(struct command *c, const struct api_release *r);
 void release_respond_as(struct command *c, const struct api_release *r, enum api_release_origin origin);
 /* The release with this number, or the newest for 0. Returns NULL, with an error in the response, for an unknown

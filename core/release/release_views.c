@@ -143,6 +143,29 @@ const struct api_stored_release *release_of_call(struct command *c, const struct
 
 /* ---------------- differences ---------------- */
 
+bool release_compare_job(struct sched *s, struct api_release *r, uint32_t at, struct arena *a)
+{
+    const struct api_release_request *before = request_find(s, r->application, r->replaces);
+
+    /* Stop after the last job. Compare nothing if the replaced release has left the history. */
+    if (at == r->n_jobs || (r->replaces && !before)) return false;
+
+    struct api_release_job *j = &r->jobs[at];
+    const struct api_deploy_request *after = request_job(request_find(s, r->application, r->number), j->key);
+    j->n_changes = 0;
+    if (!after) return true;
+    requests_compare(j, request_job(before, j->key), after, a);
+
+    /* The same name may stand for another image. */
+    const struct api_stored_release *replaced = release_find(s, r->application, r->replaces);
+    const struct api_release_job *old = replaced ? release_job(replaced->info, j->key) : NULL;
+    if (!old || !old->image_id.n || !j->image_id.n || j->n_changes || str_eq(old->image_id, j->image_id)) return true;
+
+    struct str id = arena_str(a, old->image_id);
+    j->changes[j->n_changes++] = (struct api_field_diff){ .field = STR("image"), .before = id, .after = j->image_id };
+    return true;
+}
+
 struct comparison {
     struct batched_read read; /* first member */
     struct api_release *release;
@@ -152,26 +175,7 @@ struct comparison {
 static bool compare_next_job(struct sched *s, struct batched_read *read)
 {
     struct comparison *k = (struct comparison *)read;
-    const struct api_release *r = k->release;
-    const struct api_release_request *before = request_find(s, r->application, r->replaces);
-
-    /* Stop after the last job. Compare nothing if the replaced release has left the history. */
-    if (k->at == r->n_jobs || (r->replaces && !before)) return false;
-
-    struct api_release_job *j = &r->jobs[k->at++];
-    const struct api_deploy_request *after = request_job(request_find(s, r->application, r->number), j->key);
-    j->n_changes = 0;
-    if (!after) return true;
-    requests_compare(j, request_job(before, j->key), after, &read->arena);
-
-    /* The same name may stand for another image. */
-    const struct api_stored_release *replaced = release_find(s, r->application, r->replaces);
-    const struct api_release_job *old = replaced ? release_job(replaced->info, j->key) : NULL;
-    if (!old || !old->image_id.n || !j->image_id.n || j->n_changes || str_eq(old->image_id, j->image_id)) return true;
-
-    struct str id = arena_str(&read->arena, old->image_id);
-    j->changes[j->n_changes++] = (struct api_field_diff){ .field = STR("image"), .before = id, .after = j->image_id };
-    return true;
+    return release_compare_job(s, k->release, k->at++, &read->arena);
 }
 
 static void finish_comparison(struct command *c, struct batched_read *read)

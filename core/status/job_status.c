@@ -53,7 +53,7 @@ struct inquiry {
     struct sched *s;
     struct arena *a;
     struct api_job_status_result *result;
-    struct job_versions versions;
+    int32_t newest_version;
     struct config_facts configs[MAX_CONFIGS];
     uint32_t n_configs;
     size_t config_bytes;     /* examined so far */
@@ -82,9 +82,9 @@ static struct config_facts facts_of_config(struct inquiry *q, const struct confi
     struct config_facts facts = { .config = config };
     if (q->n_configs == MAX_CONFIGS || q->config_bytes > LIMIT_JOB_COMPARED_BYTES) return facts;
 
-    for (uint32_t i = 0; i < q->versions.n; i++) {
-        const struct api_stored_job_version *v = q->versions.v[i];
-        if (thrift_compare(&api_task_config_desc, v->job->task_config, config->api) != 0) continue;
+    for (int32_t number = q->newest_version; number > q->newest_version - LIMIT_JOB_VERSIONS; number--) {
+        const struct api_stored_job_version *v = store_job_version(q->s->store, q->args->job, number);
+        if (!v || thrift_compare(&api_task_config_desc, v->job->task_config, config->api) != 0) continue;
         facts.version = v->info->number;
         if (v->info->failure != API_JOB_UPDATE_STATUS_ROLLED_BACK) break;
     }
@@ -430,62 +430,85 @@ static void describe_wait(struct sched *s, struct inquiry *q)
     q->result->outcome_reason = arena_str(q->a, v.why);
 }
 
-static void finish_inquiry(struct command *c, struct batched_read *read)
+/* After the active tasks have been counted. */
+static void complete_inquiry(struct sched *s, struct inquiry *q)
 {
-    struct inquiry *q = (struct inquiry *)read;
     struct api_job_status_result *r = q->result;
-    q->versions = store_job_versions(c->s->store, q->args->job);
+    const struct api_job_record *record = record_load(s, q->args->job, &s->step.scratch);
+    q->newest_version = record->newest_release;
     keep_lowest_instances(q);
     r->n_instances = q->n_shown;
     THRIFT_SET(r, instances, ARENA_ARRAY(q->a, struct api_instance_status, r->n_instances));
     for (uint32_t i = 0; i < r->n_instances; i++) describe_instance(q, q->shown[i], &r->instances[i]);
 
-    const struct api_job_record *record = record_load(c->s, q->args->job, &c->s->step.scratch);
     describe_record(q, record);
-    r->dns_name = launch_valid_dns_name(q->args->job, c->s->config.dns_domain, q->a);
-    restart_describe(c->s, record, r, q->a);
+    r->dns_name = launch_valid_dns_name(q->args->job, s->config.dns_domain, q->a);
+    restart_describe(s, record, r, q->a);
     judge_job(q, record);
-    const struct api_job_configuration *cron = store_cron_job(c->s->store, q->args->job);
-    struct str zone_problem = cron ? cron_zone_problem(c->s, cron, q->a) : (struct str){ 0 };
+    const struct api_job_configuration *cron = store_cron_job(s->store, q->args->job);
+    struct str zone_problem = cron ? cron_zone_problem(s, cron, q->a) : (struct str){ 0 };
     if (zone_problem.p)
         r->summary =
             r->n_next_runs_ms ? arena_strf(q->a, "%.*s %s", STR_ARG(r->summary), zone_problem.p) : zone_problem;
-    if (q->args->wait) describe_wait(c->s, q);
-    command_result(c)->job_status_result = r;
+    if (q->args->wait) describe_wait(s, q);
+}
+
+/* `q` has only its arena and its arguments, which are in storage form. */
+static void begin_inquiry(struct sched *s, struct inquiry *q, struct str refused_call)
+{
+    q->s = s;
+    q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
+    q->quiet_ms = INT64_MAX;
+
+    struct api_job_status_result *r = q->result = ARENA_NEW(q->a, struct api_job_status_result);
+    r->has_available = r->has_active = r->has_failing = r->has_steady_ms = true;
+    r->has_awaits_promotion = r->has_next_runs_ms = true;
+    r->refused_call = refused_call;
+    const struct job *j = store_job(s->store, q->args->job);
+    if (!j) return;
+
+    describe_job(q, j);
+    r->last_failure = find_last_failure(j, q->args, q->a);
+    const struct task *forced = forced_kill_latest(j);
+    if (!forced) return;
+    r->forced_kill = task_exit(forced, q->a);
+    THRIFT_SET(r, forced_kill_age_ms, task_age_ms(s, forced));
+}
+
+static void finish_inquiry(struct command *c, struct batched_read *read)
+{
+    struct inquiry *q = (struct inquiry *)read;
+    complete_inquiry(c->s, q);
+    command_result(c)->job_status_result = q->result;
 }
 
 static const struct batched_read_kind inquiry_kind = { count_next_batch, finish_inquiry };
 
-void job_status_respond(struct command *c, struct str refused_call)
+void job_status_respond(struct command *c, refused_call_fn *refused_call)
 {
     const struct api_get_job_status_args *sent = c->args;
     if (!job_is_known(c, sent->job)) return;
 
     struct inquiry *q = xcalloc(1, sizeof(*q));
-    q->s = c->s;
     q->a = &q->read.arena;
-    q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
-    q->quiet_ms = INT64_MAX;
     struct api_get_job_status_args *args = thrift_clone(&api_get_job_status_args_desc, sent, q->a);
     thrift_normalize(&api_get_job_status_args_desc, args, q->a);
     q->args = args;
+    begin_inquiry(c->s, q, refused_call(c->s, args->job, q->a));
 
-    struct api_job_status_result *r = q->result = ARENA_NEW(q->a, struct api_job_status_result);
-    r->has_available = r->has_active = r->has_failing = r->has_steady_ms = true;
-    r->has_awaits_promotion = r->has_next_runs_ms = true;
-    r->refused_call = arena_str(q->a, refused_call);
     const struct job *j = store_job(c->s->store, args->job);
-    if (j) {
-        describe_job(q, j);
-        r->last_failure = find_last_failure(j, args, q->a);
-        const struct task *forced = forced_kill_latest(j);
-        if (forced) {
-            r->forced_kill = task_exit(forced, q->a);
-            THRIFT_SET(r, forced_kill_age_ms, task_age_ms(c->s, forced));
-        }
-        if (j->n_tasks - j->n_terminal > LIMIT_STEP_PINS) q->read.image = image_open(c->s->store, IMAGE_TASKS);
-    }
+    if (j && j->n_tasks - j->n_terminal > LIMIT_STEP_PINS) q->read.image = image_open(c->s->store, IMAGE_TASKS);
     batched_read_start(c, &q->read, &inquiry_kind);
+}
+
+struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct str refused_call,
+                                                     struct arena *a)
+{
+    struct inquiry q = { .args = &(struct api_get_job_status_args){ .job = key }, .a = a };
+    begin_inquiry(s, &q, refused_call);
+    (void)count_next_batch(s, &q.read);
+    complete_inquiry(s, &q);
+    return q.result;
 }
 
 const struct api_job_status_result *job_status_now(struct sched *s, struct api_job_key *key, struct api_job_wait *wait,

@@ -7,8 +7,14 @@
 #include "core/sched/command.h"
 #include "core/store/image.h"
 
-/* getJobStatus. `refused_call` is the value of that field, which a later feature knows; it may be unset. */
-void job_status_respond(struct command *c, struct str refused_call);
+/* Returns the field refusedCall of a job's status, which a later feature knows. It may be unset. */
+typedef struct str refused_call_fn(struct sched *s, const struct api_job_key *key, struct arena *a);
+/* getJobStatus and getJobReports. */
+void job_status_respond(struct command *c, refused_call_fn *refused_call);
+void job_reports_respond(struct command *c, refused_call_fn *refused_call);
+/* The result of getJobStatus for a job with few tasks. It is valid until the end of the step. */
+struct api_job_status_result *job_status_in_one_step(struct sched *s, struct api_job_key *key, struct str refused_call,
+                                                     struct arena *a);
 void cmd_get_task_history(struct command *c);
 void cmd_get_cluster_status(struct command *c);
 /* What getJobStatus would tell a client that waits, without the list of instances. It visits the job's active tasks. */

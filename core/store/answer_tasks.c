@@ -2,19 +2,28 @@
 
 #include "core/store/task.h"
 
-static const void *convert_task(const void *source, uint32_t i, struct arena *a)
+struct api_scheduled_task *task_without_data(const struct task *t, struct arena *a)
 {
-    const struct answer_tasks *tasks = source;
     struct api_scheduled_task *task = ARENA_NEW(a, struct api_scheduled_task);
-    task_to_api(tasks->v[i], task, a);
+    task_to_api(t, task, a);
     const struct api_task_config *stored = task->assigned_task->task;
-    if (!tasks->without_data || !stored->executor_config) return task;
+    if (!stored->executor_config) return task;
 
     struct api_task_config *copy = ARENA_NEW(a, struct api_task_config);
     *copy = *stored;
     copy->executor_config = ARENA_NEW(a, struct api_executor_config);
     copy->executor_config->name = stored->executor_config->name;
     task->assigned_task->task = copy;
+    return task;
+}
+
+static const void *convert_task(const void *source, uint32_t i, struct arena *a)
+{
+    const struct answer_tasks *tasks = source;
+    if (tasks->without_data) return task_without_data(tasks->v[i], a);
+
+    struct api_scheduled_task *task = ARENA_NEW(a, struct api_scheduled_task);
+    task_to_api(tasks->v[i], task, a);
     return task;
 }
 

@@ -40,5 +40,7 @@ void answer_tasks_complete(struct answer_tasks *tasks, struct arena *a);
 struct tlazy_list answer_tasks_lazy(const struct answer_tasks *tasks);
 /* As thrift_estimate_size(). A response with work left is larger than `enough`. */
 size_t answer_tasks_estimate_size(const struct answer_tasks *tasks, size_t enough);
+/* task_to_api() without the executor's data. */
+struct api_scheduled_task *task_without_data(const struct task *t, struct arena *a);
 
 #endif

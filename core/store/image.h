@@ -74,6 +74,8 @@ struct job_rows {
 };
 /* As image_add_parts(), but costs little for a role with few jobs. An unset role means all. */
 struct job_rows job_rows_of_role(struct image *i, struct str role, struct arena *a);
+/* Only that job, if it exists. */
+struct job_rows job_rows_of_job(const struct store *s, const struct api_job_key *key, struct arena *a);
 /* The next row; NULL: there are no more. It may be of another role. */
 const struct job_row *job_rows_next_any(struct job_rows *jobs);
 static inline bool job_rows_has(const struct job_rows *jobs, const struct job_row *row)

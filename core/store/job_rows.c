@@ -1,5 +1,6 @@
 /* The rows of jobs and roles. A job changes with each of its tasks, so its row is brought up to date only when an image
  * needs it, or when too many are outdated. */
+#include "core/store/image.h"
 #include "core/store/store_impl.h"
 
 static void fill_job_row(struct job_row *row, const struct job_entry *j)
@@ -60,6 +61,14 @@ void store_note_next_run(struct store *s, const struct job *job, int64_t next_ms
     struct job_entry *j = (struct job_entry *)job;
     j->pub.next_run_ms = next_ms;
     job_row_outdate(s, j);
+}
+
+struct job_rows job_rows_of_job(const struct store *s, const struct api_job_key *key, struct arena *a)
+{
+    const struct job_entry *j = store_job_entry(s, key);
+    struct job_row *row = ARENA_NEW(a, struct job_row);
+    if (j) fill_job_row(row, j);
+    return (struct job_rows){ .n = j != NULL, .copies = row };
 }
 
 struct job_row *store_copy_job_rows(const struct store *s, struct str role, uint32_t max, uint32_t *ret_n,

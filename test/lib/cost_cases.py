@@ -146,6 +146,10 @@ class Requests:
         args = {field: self.usual(node) for field, node in fields_of(METHODS[method]).items()}
         if method == "explain":
             args = {"description": args["description"]}
+        if method in ("getJobs", "getJobSummary", "listApplications") and not (dimension and dimension.path[0] == "job"):
+            del args["job"]  # it would spare them most of their work
+        if method == "getJobReports":
+            args["tasks"] = "ALL"
         if "instance" in args:
             args["instance"] = 0
         if method == "renewCertificate":

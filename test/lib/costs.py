@@ -32,7 +32,7 @@ UNPLACEABLE = [{"numCpus": 100000}, *RESOURCES[1:]]
 # What must exist before a method can succeed.
 NEEDS_JOB = {"restartShards", "killTasks", "addInstances", "forceTaskState", "exportJob", "getConfigSummary",
              "getJobEndpoints", "getJobStatus", "getJobHistory", "stopJob", "startJob", "exportJobVersion",
-             "getTaskHistory",
+             "getTaskHistory", "getJobReports",
              "restartJob", "abortJobRestart", "planRebalance", "rebalanceJob", "getTaskReleases"}
 NEEDS_RELEASE = {"getApplication", "getRelease", "abortRelease", "revertApplication", "destroyApplication"}
 NEEDS_CRON_JOB = {"descheduleCronJob", "startCronJob", "replaceCronTemplate", "revertJob", "scaleJob",

@@ -82,6 +82,10 @@ def usual_arguments(method, description):
     values["application"] = key
     if method["name"] in ("startRelease", "planRelease"):
         values["request"] = {"application": key, "jobs": [{"description": description}]}
+    if method["name"] in ("getJobs", "getJobSummary", "listApplications"):
+        del values["job"]
+    if method["name"] == "getJobReports":
+        values |= {"jobs": [key], "tasks": "ALL"}
     if method["name"] == "renewCertificate":
         values["host"] = "example.com"
     if method["name"] == "addInstances":

@@ -47,16 +47,23 @@ static enum status ask(struct cluster *c, enum api_method method, const void *ar
     return STATUS_UNKNOWN;
 }
 
-enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
-                              const struct api_application **ret)
+static enum status fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
+                         const struct api_application **ret)
 {
     struct api_result *result;
     struct api_job_key application = key->job;
+    struct api_get_application_args args = { .application = &application };
+    if (with_changes) THRIFT_SET(&args, with_changes, true);
     enum status st = cluster_find(key->cluster, ret_cluster);
-    if (!st)
-        st = ask(*ret_cluster, API_METHOD_GET_APPLICATION, &(struct api_get_application_args){ &application }, &result);
+    if (!st) st = ask(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &result);
     if (!st) *ret = result->application;
     return st;
+}
+
+enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
+                              const struct api_application **ret)
+{
+    return fetch(key, false, ret_cluster, ret);
 }
 
 /* ---- list ---- */
@@ -221,8 +228,11 @@ static enum status history(void)
 {
     struct cluster *c;
     const struct api_application *app;
-    enum status st = application_fetch(&o.key, &c, &app);
-    for (uint32_t i = 0; !st && i < app->n_releases; i++) st = complete_release(c, &app->releases[i]);
+    enum status st = fetch(&o.key, true, &c, &app);
+
+    /* Release 0.10.0 ignores withChanges. */
+    for (uint32_t i = 0; !st && i < app->n_releases; i++)
+        if (!app->releases[i].n_jobs) st = complete_release(c, &app->releases[i]);
     if (st) return st;
 
     if (client.json) print_json(&api_application_desc, app);

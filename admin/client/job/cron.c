@@ -191,7 +191,7 @@ static enum status show(void)
 {
     struct cluster *c;
     struct api_response *r;
-    struct api_get_job_summary_args args = { o.key.job.role };
+    struct api_get_job_summary_args args = { .role = o.key.job.role, .job = &o.key.job };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;

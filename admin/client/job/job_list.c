@@ -1,5 +1,6 @@
 /* aurora job list and aurora cron list */
 #include "admin/client/job/each_job.h"
+#include "admin/client/job/job_reports.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/typos.h"
@@ -48,6 +49,8 @@ static const char *availability_text(const struct api_job_status_result *s)
 
 static void add_row(struct listing *l, const char *job, const struct api_job_status_result *s)
 {
+    if (l->only_cron && !s->is_cron && !s->cron_schedule.p) return;
+
     const char *state = tenum_name(&api_job_state_enum, (int32_t)s->state), *reason = one_line(s->reason);
     const char *kind = s->is_cron || s->cron_schedule.p ? "cron" : s->is_service ? "service" : "batch";
     if (!state) state = "?";
@@ -69,7 +72,7 @@ static void add_row(struct listing *l, const char *job, const struct api_job_sta
     buf_addc(&l->json, '}');
 }
 
-static enum status add_job(struct listing *l, const struct found_job *job)
+static enum status fetch_row(struct listing *l, const struct found_job *job)
 {
     struct arena a = { 0 };
     struct api_job_key key = job->key;
@@ -78,7 +81,7 @@ static enum status add_job(struct listing *l, const struct found_job *job)
                               RPC_REPEAT, &a, &r);
     if (!st && r->response_code != API_RESPONSE_CODE_INVALID_REQUEST) st = rpc_check(r); /* else it is gone */
     const struct api_job_status_result *s = !st && r->result ? r->result->job_status_result : NULL;
-    if (s && (s->is_cron || s->cron_schedule.p || !l->only_cron)) add_row(l, job->text, s);
+    if (s) add_row(l, job->text, s);
     arena_release(&a);
     return st;
 }
@@ -94,8 +97,18 @@ static enum status list_with_states(const struct verb *v, bool only_cron)
     buf_addc(&l.json, '[');
 
     enum status st = find_jobs(v, &jobs);
+    struct job_reports reports = { .jobs.v = jobs.v };
     for (uint32_t i = 0; !st && i < jobs.n; i++)
-        if (!only_cron || jobs.v[i].may_be_cron) st = add_job(&l, &jobs.v[i]);
+        if (!only_cron || jobs.v[i].may_be_cron) jobs.v[reports.jobs.n++] = jobs.v[i];
+
+    for (uint32_t i = 0; !st && i < reports.jobs.n; i++) {
+        const struct api_job_report *report = job_reports_at(&reports, i);
+        if (report)
+            add_row(&l, jobs.v[i].text, report->status);
+        else
+            st = fetch_row(&l, &jobs.v[i]);
+    }
+    job_reports_release(&reports);
 
     bool any = l.json.len > 1;
     buf_addc(&l.json, ']');

@@ -1,5 +1,6 @@
 /* aurora job plan and run */
 #include "admin/client/job/file_history.h"
+#include "admin/client/job/job_reports.h"
 #include "admin/client/job/job_set.h"
 #include "admin/client/job/last_look.h"
 #include "admin/client/job/release.h"
@@ -64,6 +65,13 @@ static int32_t present_size(const struct set_job *j, const struct api_job_status
     return exists ? status->wanted : 0;
 }
 
+static void keep_size_of(struct set_job *j, const struct api_job_status_result *status)
+{
+    int32_t size = present_size(j, status);
+    if (size) j->request.description->instance_count = size;
+    if (size && status->reason_code == API_JOB_REASON_STOPPED) THRIFT_SET(&j->request, stays_at_zero, true);
+}
+
 static enum status keep_size(struct set_job *j)
 {
     struct api_response *r;
@@ -71,21 +79,37 @@ static enum status keep_size(struct set_job *j)
     enum status st = rpc_call(j->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
     if (st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return st; /* the job is new */
 
-    const struct api_job_status_result *status = r->result ? r->result->job_status_result : NULL;
-    if (!status) return rpc_check(r);
-
-    int32_t size = present_size(j, status);
-    if (size) j->request.description->instance_count = size;
-    if (size && status->reason_code == API_JOB_REASON_STOPPED) THRIFT_SET(&j->request, stays_at_zero, true);
+    keep_size_of(j, r->result ? r->result->job_status_result : NULL);
     return rpc_check(r);
 }
 
-static void warn_of_new_size(const struct set_job *j)
+static void warn_of_new_size(const struct set_job *j, const struct api_job_status_result *status)
 {
-    int32_t size = present_size(j, diagnosis_fetch(j->cluster, &j->key, &client.arena));
+    int32_t size = present_size(j, status);
     int32_t wanted = j->request.description->instance_count;
     if (size && wanted > 0 && size != wanted)
         warn("%s: %d -> %s; --keep-instances keeps %d", j->key.text, size, plural((uint64_t)wanted, "instance"), size);
+}
+
+static enum status compare_sizes(const struct job_set *set)
+{
+    struct job_reports reports = { .jobs = { .v = ARENA_ARRAY(&client.arena, struct found_job, set->n), .n = set->n } };
+    for (uint32_t i = 0; i < set->n; i++)
+        reports.jobs.v[i] = (struct found_job){ .cluster = set->v[i].cluster, .key = set->v[i].key.job };
+
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; i < set->n && !st; i++) {
+        const struct api_job_report *report = job_reports_at(&reports, i);
+        struct set_job *j = &set->v[i];
+        if (!o.keep_instances)
+            warn_of_new_size(j, report ? report->status : diagnosis_fetch(j->cluster, &j->key, &client.arena));
+        else if (report)
+            keep_size_of(j, report->status);
+        else
+            st = keep_size(j);
+    }
+    job_reports_release(&reports);
+    return st;
 }
 
 /* The jobs are copied as the file has them, so that the same command always makes the same request. */
@@ -125,13 +149,7 @@ static enum status read_jobs(struct job_set *set)
 
     file_set_digest(set);
     if (!o.key.cluster && !set->release) file_track_jobs(o.file, set);
-
-    for (uint32_t i = 0; i < set->n && !st; i++)
-        if (o.keep_instances)
-            st = keep_size(&set->v[i]);
-        else
-            warn_of_new_size(&set->v[i]);
-    return st;
+    return compare_sizes(set);
 }
 
 /* ---- plan ---- */

@@ -1,19 +1,19 @@
 /* aurora job status */
 #include "admin/client/job/app.h"
 #include "admin/client/job/each_job.h"
+#include "admin/client/job/job_reports.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
+#include "core/base/limits.h"
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A service that fails again and again has many old tasks; people want the newest. */
-#define ENDED_SHOWN 3
 #define JOBS_SUGGESTED 3
 
 static struct job_pattern pattern;
@@ -158,8 +158,8 @@ static int by_end(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* Active tasks by instance, others by time. The headings are those of Aurora's client. */
-static void print_some(const struct tasks *l, bool active, reasons all)
+/* Active tasks by instance, and the newest of the others. The headings are those of Aurora's client. */
+static void print_some(const struct tasks *l, bool active, uint32_t n_omitted, reasons all)
 {
     uint32_t n = 0;
     struct table_out t = { .colour_column = 1 };
@@ -167,11 +167,12 @@ static void print_some(const struct tasks *l, bool active, reasons all)
     table_row(&t, "INSTANCE", "STATE", "FOR", "HOST", "MESSAGE", NULL);
     for (uint32_t i = 0; i < l->n; i++) {
         if (status_is_active(l->v[i].status) != active) continue;
-        if (active || n < ENDED_SHOWN) add_row(&t, &l->v[i], all);
+        if (active || n < LIMIT_LATEST_ENDED_TASKS) add_row(&t, &l->v[i], all);
         n++;
     }
+    n += n_omitted;
     printf("%s tasks (%u):%s\n", active ? "Active" : "Inactive", n,
-           !active && n > ENDED_SHOWN ? " the newest; --json has all" : "");
+           !active && n > LIMIT_LATEST_ENDED_TASKS ? " the newest; --json has all" : "");
     if (n)
         table_print(&t);
     else
@@ -260,9 +261,10 @@ static void print_cause(struct cluster *c, const struct api_job_status_result *s
     buf_release(&out);
 }
 
-static void print_tasks(const struct found_job *job, const struct tasks *l, const struct api_job_status_result *status,
+static void print_tasks(const struct found_job *job, const struct tasks *l, const struct api_job_report *report,
                         struct arena *a)
 {
+    const struct api_job_status_result *status = report->status;
     struct buf head = { 0 };
     add_coloured(&head, BOLD, job->text);
     print_buf(&head);
@@ -272,9 +274,9 @@ static void print_tasks(const struct found_job *job, const struct tasks *l, cons
         print_verdict(job->cluster, status);
         print_cause(job->cluster, status);
     }
-    print_some(l, true, find_reasons(job, l, a));
+    print_some(l, true, 0, find_reasons(job, l, a));
     if (status) print_details(status, a);
-    print_some(l, false, NULL);
+    print_some(l, false, (uint32_t)report->omitted_tasks, NULL);
 }
 
 /* ---- the verb ---- */
@@ -360,12 +362,32 @@ static bool names_application(const struct found_job *job)
     return false;
 }
 
+/* Its status is NULL under Java Aurora. */
+static enum status read_job(struct job_reports *reports, uint32_t i, const struct job_key *key, struct arena *a,
+                            struct api_job_report *ret, struct tasks *ret_tasks)
+{
+    const struct api_job_report *report = key->has_instances ? NULL : job_reports_at(reports, i);
+    if (report) {
+        *ret = *report;
+        *ret_tasks = (struct tasks){ report->tasks, report->n_tasks };
+        tasks_sort(ret_tasks);
+        return STATUS_OK;
+    }
+
+    struct cluster *c = reports->jobs.v[i].cluster;
+    enum status st = tasks_of_job(c, key, false, false, a, ret_tasks);
+    *ret = (struct api_job_report){ .status = st ? NULL : (struct api_job_status_result *)diagnosis_fetch(c, key, a) };
+    return st;
+}
+
 static enum status run(void)
 {
-    struct job_list jobs;
+    struct job_list jobs = { 0 };
     struct buf json = { 0 };
     enum status st = jobs_of_pattern_or_file(&job_status, &pattern, &jobs);
     if (file_argument()) accepts_no_tasks = true;
+    struct job_reports reports = { .jobs = jobs,
+                                   .tasks = client.json ? API_REPORTED_TASKS_ALL : API_REPORTED_TASKS_LATEST };
     uint32_t found = 0;
     const struct api_job_status_result *pruned = NULL;
     buf_addc(&json, '[');
@@ -374,8 +396,9 @@ static enum status run(void)
         struct tasks tasks;
         struct job_key key = selection;
         key.job = jobs.v[i].key;
-        st = tasks_of_job(jobs.v[i].cluster, &key, false, false, &a, &tasks);
-        const struct api_job_status_result *status = st ? NULL : diagnosis_fetch(jobs.v[i].cluster, &key, &a);
+        struct api_job_report report;
+        st = read_job(&reports, i, &key, &a, &report, &tasks);
+        const struct api_job_status_result *status = report.status;
         bool is_whole = status && !key.has_instances;
         bool is_stopped = is_whole && status->reason_code == API_JOB_REASON_STOPPED;
         bool has_runs = is_whole && (status->n_runs || status->cron_schedule.p);
@@ -384,18 +407,20 @@ static enum status run(void)
             if (client.json)
                 add_job(&json, &jobs.v[i], &tasks, status);
             else
-                print_tasks(&jobs.v[i], &tasks, status, &a);
+                print_tasks(&jobs.v[i], &tasks, &report, &a);
         } else if (has_runs && pattern.single) {
             pruned = thrift_clone(&api_job_status_result_desc, status, &client.arena);
         } else if (!st && names_application(&jobs.v[i])) {
             arena_release(&a);
             buf_release(&json);
+            job_reports_release(&reports);
             return app_show_status(&(struct job_key){ .cluster = jobs.v[i].cluster->name, .job = jobs.v[i].key });
         } else if (!st && (file_argument() || (pattern.single && !client.json))) {
             warn_if_job_is_unknown(jobs.v[i].cluster, &key.job);
         }
         arena_release(&a);
     }
+    job_reports_release(&reports);
     buf_addc(&json, ']');
     if (!st && !found && !file_argument())
         st = pruned ? only_runs_found(jobs.v[0].cluster, pruned) : nothing_found();

@@ -230,7 +230,7 @@ static enum status fetch(struct cluster *c, const struct api_application *app,
 static const struct api_application *find_application(struct cluster *c, const struct api_job_usage_history_result *h)
 {
     if (!args.job->name.p || (h->n_jobs && h->jobs[0].has_ram_limit_mb)) return NULL;
-    struct api_get_application_args key = { args.job };
+    struct api_get_application_args key = { .application = args.job };
     const struct api_application *app = diagnosis_try(c, API_METHOD_GET_APPLICATION, &key, &client.arena).application;
     return app && !is_selected(app, args.job) ? app : NULL;
 }

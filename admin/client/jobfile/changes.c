@@ -30,7 +30,7 @@ static bool has_instance(const struct api_config_group *g, int32_t id)
 /* A cron job's template. NULL: there is none. */
 static enum status find_template(struct cluster *c, const struct api_job_key *key, struct api_job_configuration **ret)
 {
-    struct api_get_jobs_args args = { key->role };
+    struct api_get_jobs_args args = { .owner_role = key->role, .job = (struct api_job_key *)key };
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
     const struct api_get_jobs_result *all = st ? NULL : r->result->get_jobs_result;

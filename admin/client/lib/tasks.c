@@ -33,6 +33,11 @@ static int by_instance(const void *a, const void *b)
     return (s < t) - (s > t);
 }
 
+void tasks_sort(struct tasks *l)
+{
+    if (l->n) qsort(l->v, l->n, sizeof(*l->v), by_instance);
+}
+
 /* Keeps the tasks that are whole and wanted. */
 static void select_tasks(struct tasks *l, bool only_active)
 {
@@ -64,7 +69,7 @@ enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only
         ret->n = r->result->schedule_status_result->n_tasks;
     }
     select_tasks(ret, only_active);
-    if (ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), by_instance);
+    tasks_sort(ret);
     return STATUS_OK;
 }
 
@@ -161,7 +166,8 @@ static void add_job(struct job_list *l, struct cluster *c, const struct api_job_
 
 static enum status add_jobs(struct job_list *l, struct cluster *c, const struct job_pattern *p)
 {
-    struct api_get_jobs_args args = { strpbrk(p->role, "*?[") ? (struct str){ 0 } : str_c(p->role) };
+    struct api_get_jobs_args args = { .owner_role = strpbrk(p->role, "*?[") ? (struct str){ 0 } : str_c(p->role) };
+    THRIFT_SET(&args, without_configs, true);
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;

@@ -10,6 +10,7 @@ struct tasks {
     uint32_t n;
 };
 
+void tasks_sort(struct tasks *l);
 /* Whether the state is one of a task that has not ended. */
 bool status_is_active(enum api_schedule_status s);
 /* The tasks of a job; of the instances in the key, if it has some. Without their configs' executor data, unless

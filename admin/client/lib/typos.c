@@ -41,7 +41,8 @@ void warn_if_job_is_unknown(struct cluster *c, const struct api_job_key *job)
     if (diagnosis_try(c, API_METHOD_GET_JOB_HISTORY, &(struct api_get_job_history_args){ &key }, a).job_history_result)
         return;
     const struct api_get_jobs_result *all =
-        diagnosis_try(c, API_METHOD_GET_JOBS, &(struct api_get_jobs_args){ job->role }, a).get_jobs_result;
+        diagnosis_try(c, API_METHOD_GET_JOBS, &(struct api_get_jobs_args){ .owner_role = job->role }, a)
+            .get_jobs_result;
     if (!all) return;
 
     const struct api_job_key *meant = NULL;

@@ -1,5 +1,6 @@
 #include "admin/client/operator/check_rollback.h"
 
+#include "admin/client/job/job_reports.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
@@ -30,16 +31,19 @@ bool rollback_is_asked(void)
     return chosen != NULL;
 }
 
-/* The result is empty once a call has failed. */
+/* The result is empty once a call has failed. Only getConfigSummary gets varying arguments, so any other method is
+ * called once. */
 static struct api_result ask(struct check *c, enum api_method method, const void *args)
 {
+    static const struct api_result *known[API_METHODS];
     struct api_response *r = NULL;
     if (has_failed_call) return (struct api_result){ 0 };
+    if (known[method] && method != API_METHOD_GET_CONFIG_SUMMARY) return *known[method];
     has_failed_call = rpc_ask(c->cluster, method, args, RPC_REPEAT, &client.arena, &r) != STATUS_OK;
     if (has_failed_call)
         check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler's state could not be read.");
     else if (r->result)
-        return *r->result;
+        return *(known[method] = r->result);
     return (struct api_result){ 0 };
 }
 
@@ -217,14 +221,34 @@ static void find_in_instances(struct check *c, struct api_job_key *job)
         find_in_config(c, r->summary->groups[i].config);
 }
 
+/* Whether all active tasks have the config that the job's summary shows. The report may be NULL. */
+static bool runs_one_config(const struct api_job_report *report)
+{
+    const struct api_job_status_result *s = report ? report->status : NULL;
+    if (!s || s->cron_schedule.p || s->reason_code == API_JOB_REASON_STOPPED) return false;
+    for (uint32_t i = 0; i < s->n_instances; i++)
+        if (!s->instances[i].version || s->instances[i].version != s->instances->version) return false;
+    return true;
+}
+
 static void find_in_jobs(struct check *c)
 {
     const struct api_job_summary_result *all =
         ask(c, API_METHOD_GET_JOB_SUMMARY, &(struct api_get_job_summary_args){ 0 }).job_summary_result;
-    for (uint32_t i = 0; all && i < all->n_summaries; i++) {
+    if (!all) return;
+
+    struct job_reports reports = { .jobs.v = ARENA_ARRAY(&client.arena, struct found_job, all->n_summaries) };
+    for (const struct api_job_summary *s = all->summaries; s < all->summaries + all->n_summaries; s++)
+        if (s->job && s->job->key && s->stats)
+            reports.jobs.v[reports.jobs.n++] = (struct found_job){ .cluster = c->cluster, .key = *s->job->key };
+
+    for (uint32_t i = 0, at = 0; i < all->n_summaries; i++) {
         const struct api_job_summary *s = &all->summaries[i];
         if (!s->job || !s->job->key || !s->stats) continue;
-        if (s->stats->active_task_count || s->stats->pending_task_count) find_in_instances(c, s->job->key);
+        bool is_uniform = runs_one_config(job_reports_at(&reports, at++));
+        bool has_tasks = s->stats->active_task_count || s->stats->pending_task_count;
+        if (has_tasks && is_uniform) find_in_config(c, s->job->task_config);
+        if (has_tasks && !is_uniform) find_in_instances(c, s->job->key);
 
         bool is_stopped = s->has_reason_code && s->reason_code == API_JOB_REASON_STOPPED;
         if (is_stopped)
@@ -234,6 +258,7 @@ static void find_in_jobs(struct check *c)
         else if (s->job->cron_schedule.n)
             find_in_config(c, s->job->task_config);
     }
+    job_reports_release(&reports);
 }
 
 /* Whether a setting of the config has the host: as HOST:PORT, after the @ of a URL, or as its whole value. */

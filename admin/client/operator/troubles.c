@@ -37,7 +37,7 @@ static void fetch_failed_releases(struct report *o)
         if (!str_eq(p->kind, STR("release_failed"))) continue;
         n++;
 
-        struct api_get_application_args args = { p->job };
+        struct api_get_application_args args = { .application = p->job };
         struct api_result found = diagnosis_try(o->cluster, API_METHOD_GET_APPLICATION, &args, &client.arena);
         if (found.application) o->failed[o->n_failed++] = (struct failed_release){ p, found.application };
     }

@@ -109,10 +109,11 @@ export const hasRecovered = (app: ApplicationDetails, status: Status) =>
     !servicesDown(app, status).length &&
     app.jobs.every((job) => job.state !== "FAILING");
 
-/** Of a role, or of all roles. */
-export function useApplications(role = ""): Application[] {
+/** Of a role, or of all roles. With `job`, only the one that has it. */
+export function useApplications(role = "", job?: JobKey): Application[] {
     const filter = role ? { role } : {};
-    const read = useRead(() => call("listApplications", filter), [role], 3000);
+    const args = job ? { job: jobKey(job) } : filter;
+    const read = useRead(() => call("listApplications", args), [role, job && jobName(job)], 3000);
     useEvents({ ...filter, kinds: ["job", "update"] }, read.reload);
     usePoll(read.reload);
     return (read.data as { applications: Application[] } | null)?.applications ?? [];

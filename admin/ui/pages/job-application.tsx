@@ -4,9 +4,7 @@ import type { JobKey } from "../lib/deploy";
 import { Name, Panel } from "../parts/basics.jsx";
 
 export function ApplicationPanel({ job }: { job: JobKey }) {
-    const app = useApplications(job.role).find(
-        ({ key, jobNames }) => key.environment === job.environment && jobNames.includes(job.name),
-    );
+    const [app] = useApplications(job.role, job);
     if (!app) return null;
     return (
         <Panel title="Application">

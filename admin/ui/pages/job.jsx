@@ -5,7 +5,7 @@ import { sidecarNames } from "../lib/sidecars";
 import { count, duration, expand, moment, number } from "../lib/format.js";
 import { periodOf } from "../lib/history";
 import { applyEvents, countStates, fromTask, instancesOf } from "../lib/instances.js";
-import { jobKey, jobName, sameJob, updateUrl } from "../lib/jobs.js";
+import { jobKey, jobName, updateUrl } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, usePoll, useRead } from "../lib/live.js";
 import { deployObstacle, whileUpdating } from "../lib/obstacles";
 import { ENDED, family, word } from "../lib/states.js";
@@ -38,8 +38,8 @@ async function readTasks(job) {
 }
 
 async function readSummary(job) {
-    const { summaries } = await call("getJobSummary", { role: job.role });
-    return summaries.find((s) => sameJob(s.job.key, job)) ?? null;
+    const { summaries } = await call("getJobSummary", { job: jobKey(job) });
+    return summaries[0] ?? null;
 }
 
 /** Everything that the page shows, kept current by events. */

@@ -1820,6 +1820,27 @@ struct JobStatusResult {
   105: optional string outcomeReason
 }
 
+enum ReportedTasks {
+  NONE = 0,
+  /** The active ones and the three that ended last, without configs. */
+  LATEST = 1,
+  /** As getTasksWithoutConfigs returns them. */
+  ALL = 2
+}
+
+struct JobReport {
+  /** Unset if the job is unknown or has more than 1,000 tasks. Ask for it with getJobStatus. */
+  1: optional JobStatusResult status
+  2: optional list<ScheduledTask> tasks
+  /** Terminal tasks that `tasks` lacks. */
+  3: optional i32 omittedTasks
+}
+
+struct JobReports {
+  /** In the order of the call; at least one. */
+  1: list<JobReport> reports
+}
+
 /** The jobs of an application, to be deployed as one release. Give either `file`, or `application` and `jobs`. */
 struct ReleaseRequest {
   /** The text of a job file with `application`. */
@@ -2757,6 +2778,7 @@ union Result {
   91: EdgeState edgeState
   130: AddressState addressState
   44: JobStatusResult jobStatusResult
+  47: JobReports jobReports
   45: JobHistoryResult jobHistoryResult
   80: TaskHistoryResult taskHistoryResult
   81: JobSettingsResult jobSettingsResult
@@ -2850,8 +2872,8 @@ struct Response {
 service ReadOnlyScheduler {
   /** Jobs and cron jobs of each role, counted. */
   Response getRoleSummary()
-  /** The jobs of a role, or all, with the number of tasks by state. */
-  Response getJobSummary(1: string role)
+  /** The jobs of a role, or all, with the number of tasks by state. `job` selects just that one. */
+  Response getJobSummary(1: string role, 100: JobKey job)
   /** The tasks that match a query, with their configs and events. */
   Response getTasksStatus(1: TaskQuery query)
   /** As getTasksStatus, without the executors' data. */
@@ -2860,8 +2882,8 @@ service ReadOnlyScheduler {
   Response getPendingReason(1: TaskQuery query)
   /** The configs of a job's active tasks and which instances have which. */
   Response getConfigSummary(1: JobKey job)
-  /** The jobs of a role, or all. */
-  Response getJobs(1: string ownerRole)
+  /** The jobs of a role, or all. `job` selects just that one, and `withoutConfigs` omits each taskConfig. */
+  Response getJobs(1: string ownerRole, 100: JobKey job, 101: bool withoutConfigs)
   /** The quota of a role, and what it uses. */
   Response getQuota(1: string ownerRole)
   /** Checks a job and returns its task config with all defaults filled in; nothing is started. */
@@ -2902,12 +2924,14 @@ service ReadOnlyScheduler {
   Response getTaskHistory(1: JobKey job)
   /** The state of a job and its cause, its instances (all, or the given ones), and its last and next runs. */
   Response getJobStatus(1: JobKey job, 2: set<i32> instances, 3: JobWait wait)
+  /** getJobStatus of several jobs, and optionally their tasks. A long result covers only the first jobs; ask again for the others. */
+  Response getJobReports(1: list<JobKey> jobs, 2: ReportedTasks tasks)
   /** The last versions of a job, with their changes. */
   Response getJobHistory(1: JobKey job)
-  /** The applications of a role, or of all roles. */
-  Response listApplications(1: string role)
-  /** An application with its jobs and its last releases. */
-  Response getApplication(1: JobKey application)
+  /** The applications of a role, or of all roles. `job` selects just the one that has this job. */
+  Response listApplications(1: string role, 2: JobKey job)
+  /** An application with its jobs and its last releases. With withChanges, each release is as getRelease has it. */
+  Response getApplication(1: JobKey application, 2: bool withChanges)
   /** A release with its progress; by default the newest. It can include either its changes or its file. */
   Response getRelease(1: JobKey application, 2: i32 number, 3: bool withChanges, 4: bool withFile)
   /** The release that startRelease would make, or the same rejection. In /api/v1 the body may be the job file itself. */

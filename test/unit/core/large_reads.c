@@ -158,7 +158,8 @@ static void jobs_leave_the_loop_above_the_limit(void **state)
         rig_init_follower(&r, NULL);
         replay_pending_jobs(&r, LIMIT_READ_ROWS + extra);
         rig_lead(&r);
-        const struct api_response *response = begin_call(&r, "getJobs", &(struct api_get_jobs_args){ STR("role") }, &u);
+        const struct api_response *response =
+            begin_call(&r, "getJobs", &(struct api_get_jobs_args){ .owner_role = STR("role") }, &u);
         assert_int_equal(u.answer.work.fill != NULL, extra);
         size_t charged = sched_update_bytes(&u);
 

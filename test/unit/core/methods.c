@@ -10,7 +10,7 @@
 static void every_method_has_its_row(void **state)
 {
     (void)state;
-    assert_int_equal(API_METHODS, 116);
+    assert_int_equal(API_METHODS, 118);
     assert_int_equal(api_n_methods, API_METHODS);
     for (int i = 0; i < API_METHODS; i++) {
         assert_ptr_equal(method_table[i].idl, &api_methods[i]);

@@ -24,7 +24,7 @@ static struct str encoded(const struct tdesc *d, const void *obj, struct arena *
 static void test_descriptors_are_sound(void **state)
 {
     (void)state;
-    assert_int_equal(api_n_methods, 116);
+    assert_int_equal(api_n_methods, 118);
     for (uint32_t i = 0; i < api_n_structs; i++) {
         const struct tdesc *d = api_structs[i];
         for (uint32_t k = 0; k < d->n_fields; k++) {

@@ -46,7 +46,7 @@ static bool adopt(struct api_job_configuration *job, const struct api_task_confi
 
 static enum status adopt_template(struct cluster *c, struct api_job_configuration *job)
 {
-    struct api_get_jobs_args args = { job->key->role };
+    struct api_get_jobs_args args = { .owner_role = job->key->role, .job = job->key };
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
     const struct api_get_jobs_result *all = st ? NULL : r->result->get_jobs_result;
