@@ -59,7 +59,17 @@ interface RowProps {
     onDelete: (secret: Secret) => void;
 }
 
-const scopeOf = ({ role, environment }: Secret) => ({ role, environment });
+/** Asks about a secret's environment only if its role does not decide, so that most users need one call for all rows. */
+function IfAllowedOn({ secret, method, children }: { secret: Secret; method: string; children: ReactNode }) {
+    const { role, environment } = secret;
+    const { login } = useLogin({ role });
+    const isDecided = !login?.user || login.methods.includes(method);
+    return (
+        <IfAllowed method={method} scope={isDecided ? { role } : { role, environment }}>
+            {children}
+        </IfAllowed>
+    );
+}
 
 const Row = ({ secret, onReplace, onDelete }: RowProps) => (
     <tr>
@@ -81,7 +91,7 @@ const Row = ({ secret, onReplace, onDelete }: RowProps) => (
         </td>
         <td>{secret.user !== "UNSECURE" && <Name text={secret.user} href={undefined} />}</td>
         <td className="buttons full">
-            <IfAllowed method="setSecret" scope={scopeOf(secret)}>
+            <IfAllowedOn method="setSecret" secret={secret}>
                 <button
                     className="btn s"
                     aria-label={`Replace ${secretName(secret)}`}
@@ -90,12 +100,12 @@ const Row = ({ secret, onReplace, onDelete }: RowProps) => (
                 >
                     Replace…
                 </button>
-            </IfAllowed>
-            <IfAllowed method="deleteSecret" scope={scopeOf(secret)}>
+            </IfAllowedOn>
+            <IfAllowedOn method="deleteSecret" secret={secret}>
                 <button className="btn s" aria-label={`Delete ${secretName(secret)}`} onClick={() => onDelete(secret)}>
                     Delete…
                 </button>
-            </IfAllowed>
+            </IfAllowedOn>
         </td>
     </tr>
 );
