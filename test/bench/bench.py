@@ -36,6 +36,7 @@ import group_submit  # noqa: E402
 import group_transfer  # noqa: E402
 import group_usage  # noqa: E402
 import group_waits  # noqa: E402
+import group_wide  # noqa: E402
 import group_work  # noqa: E402
 from table import print_table  # noqa: E402
 
@@ -49,21 +50,24 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
           "offsite": group_offsite.run, "server": group_server.run, "usage": group_usage.run,
-          "output": group_output.run, "transfer": group_transfer.run, "waits": group_waits.run, "work": group_work.run}
+          "output": group_output.run, "transfer": group_transfer.run, "waits": group_waits.run, "work": group_work.run,
+          "wide": group_wide.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"configs", "spread", "launch", "start", "release", "next", "many", "update", "waits"}
 GROUP_S = 3600 if {"AURORA_JMH", "MESOS_BIN"} & set(os.environ) else 720  # no group takes longer, whatever hangs
+# `work` may get little CPU time, and limits its virtual time instead. `wide` first makes 6,000 releases.
+OWN_LIMIT_S = {"work": 0, "wide": 2400}
 
 
 def on_alarm(*_):
-    raise TimeoutError(f"not done within {GROUP_S} s")
+    raise TimeoutError("the group has not ended within its time limit")
 
 
 def run_group(name, build, rounds):
     """Whether it came to its end. What it had started is stopped, and what it had measured stays in the table."""
     print(f"{name}:", flush=True)
     began = time.monotonic()
-    signal.alarm(0 if name == "work" else GROUP_S)  # that one may get little CPU time, and limits its virtual time
+    signal.alarm(OWN_LIMIT_S.get(name, GROUP_S))
     try:
         (GROUPS | PARTS)[name](build, rounds)
         return True

@@ -12,8 +12,12 @@ def in_background(function: Callable[..., None], *arguments: object) -> None:
 
 
 class SlowLine:
+    """`bytes` counts both directions. `round_trips` counts each time that a server replies to what a client has sent."""
+
     def __init__(self, target_port: int, round_trip_s: float) -> None:
         self.target_port, self.delay_s = target_port, round_trip_s / 2
+        self.bytes = self.round_trips = 0
+        self.counting = threading.Lock()
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         in_background(self.accept)
@@ -29,17 +33,27 @@ class SlowLine:
 
     def relay(self, client: socket.socket) -> None:
         with client, socket.create_connection(("127.0.0.1", self.target_port)) as server:
-            back = threading.Thread(target=self.carry, args=(server, client), daemon=True)
+            speaker = server
+
+            def count(source: socket.socket, n: int) -> None:
+                nonlocal speaker
+                with self.counting:
+                    self.bytes += n
+                    self.round_trips += speaker is client and source is server
+                    speaker = source
+
+            back = threading.Thread(target=self.carry, args=(server, client, count), daemon=True)
             back.start()
-            self.carry(client, server)
+            self.carry(client, server, count)
             back.join()
 
-    def carry(self, source: socket.socket, target: socket.socket) -> None:
+    def carry(self, source: socket.socket, target: socket.socket, count: Callable[[socket.socket, int], None]) -> None:
         on_the_way: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
 
         def receive() -> None:
             with contextlib.suppress(OSError):
                 while data := source.recv(1 << 20):
+                    count(source, len(data))
                     on_the_way.put((time.monotonic() + self.delay_s, data))
             on_the_way.put((0, b""))
 
