@@ -34,10 +34,10 @@ def page_names() -> list[str]:
 
 def measure_state(c: history.HistoryCluster, size: int) -> None:
     memory = settled_rss_kib(c) / 1024
-    c.call("performBackup")
-    files = [path.stat().st_size / MB for path in Path(c.dir, "backups").iterdir()]
+    name = c.call("performBackup")["backupId"]
+    plain, compressed = (Path(c.dir, "backups", name + suffix).stat().st_size / MB for suffix in ("", ".zst"))
     row(f"{size} applications: memory; the newest state file; {KEPT_BACKUPS} state files",
-        f"{memory:.0f} MB; {max(files):.1f} MB; {sum(files) + (KEPT_BACKUPS - 1) * min(files):.0f} MB",
+        f"{memory:.0f} MB; {plain:.1f} MB; {plain + KEPT_BACKUPS * compressed:.0f} MB",
         aim="30 applications: <= 45 MB; <= 100 MB")
 
 

@@ -58,7 +58,7 @@ PLANS = {
     "aurora job add": ["--dry-run WEB/0 1"],
     "aurora job kill": ["--dry-run WEB/0"],
     "aurora job killall": ["--dry-run WEB"],
-    "aurora app revert": ["--dry-run APP"],
+    "aurora app revert": ["--dry-run --to 5 APP"],
     "aurora app abort": ["--dry-run APP"],
     "aurora app destroy": ["--dry-run APP"],
     "aurora update start": ["--dry-run web.json"],
