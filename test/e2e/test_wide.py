@@ -66,7 +66,8 @@ class Wide(unittest.TestCase):
 
         latest = self.c.call("getJobReports", jobs=jobs, tasks="LATEST")["reports"][1]
         newest = sorted(tasks, key=lambda task: task["taskEvents"][-1]["timestamp"])[-4:]
-        self.assertEqual((by_id(latest["tasks"]).keys(), latest["omittedTasks"]), (by_id(newest).keys(), len(tasks) - 4))
+        self.assertEqual(by_id(latest["tasks"]).keys(), by_id(newest).keys())
+        self.assertEqual(latest["omittedTasks"], len(tasks) - 4)
         self.assertEqual(list(self.c.call("getJobReports", jobs=jobs)["reports"][1]), ["status"])
         self.assertEqual(self.c.rpc("getJobReports", jobs=[{"role": "www"}])["responseCode"], "INVALID_REQUEST")
 
@@ -77,7 +78,8 @@ class Wide(unittest.TestCase):
 
         self.assertEqual(job_of("aurora job status ROLE --json"), job_of("aurora job status WEB --json"))
         ended = [len(job["inactive"]) for job in json.loads(self.run_line("aurora job status ROLE --json").output)]
-        shown = re.findall(r"^Inactive tasks \((\d+)\): the newest", self.run_line("aurora job status ROLE").output, re.M)
+        text = self.run_line("aurora job status ROLE").output
+        shown = re.findall(r"^Inactive tasks \((\d+)\): the newest", text, re.M)
         self.assertEqual(([int(n) for n in shown], len(ended)), (ended, APPLICATIONS * len(history.SERVICES)))
         self.assertEqual(len(json.loads(self.run_line("aurora job list --long --json").output)), JOBS)
         self.assertEqual(len(json.loads(self.run_line("aurora cron list --json").output)), APPLICATIONS)

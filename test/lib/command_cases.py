@@ -89,7 +89,8 @@ LOCAL = named("aurora", """job open, job inspect, job import, volume verify, log
 # They wait for events, or need what this cluster lacks: real tasks, volumes, copies, a staged backup or replicas.
 NEED_MORE = named("aurora", """events, update wait, app logs, task logs, task exec, task top, task files, task download,
     task ssh, task run, task scp, volume move, volume delete, volume backups""") | named(
-    "aurora_admin", "scheduler_download_backup, scheduler_print_recovery_tasks, scheduler_commit_recovery, replica list")
+    "aurora_admin", """scheduler_download_backup, scheduler_print_recovery_tasks, scheduler_commit_recovery,
+    replica list""")
 
 
 def subcommands(build: str, program: str, *words: str) -> dict[str, str]:

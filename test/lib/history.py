@@ -27,7 +27,7 @@ def build_id(release: int) -> str:
 
 
 def variables(application: int) -> dict[str, Any]:
-    """The jobs of an application share them. BUILD is bound for each release. No other application has the same values."""
+    """The jobs of an application share them, and no other has the same values. Each release binds BUILD."""
     def noise(text: str) -> str:
         return hashlib.sha256(f"{application} {text}".encode()).hexdigest()[:32]
 

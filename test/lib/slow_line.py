@@ -12,7 +12,7 @@ def in_background(function: Callable[..., None], *arguments: object) -> None:
 
 
 class SlowLine:
-    """`bytes` counts both directions. `round_trips` counts each time that a server replies to what a client has sent."""
+    """`bytes` counts both directions. `round_trips` counts the replies of the server to the client."""
 
     def __init__(self, target_port: int, round_trip_s: float) -> None:
         self.target_port, self.delay_s = target_port, round_trip_s / 2

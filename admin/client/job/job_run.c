@@ -68,8 +68,9 @@ static int32_t present_size(const struct set_job *j, const struct api_job_status
 static void keep_size_of(struct set_job *j, const struct api_job_status_result *status)
 {
     int32_t size = present_size(j, status);
-    if (size) j->request.description->instance_count = size;
-    if (size && status->reason_code == API_JOB_REASON_STOPPED) THRIFT_SET(&j->request, stays_at_zero, true);
+    if (!status || !size) return;
+    j->request.description->instance_count = size;
+    if (status->reason_code == API_JOB_REASON_STOPPED) THRIFT_SET(&j->request, stays_at_zero, true);
 }
 
 static enum status keep_size(struct set_job *j)
