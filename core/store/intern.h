@@ -1,6 +1,6 @@
 /* Interned values: host names, agent ids and scheduler names, which are few and occur in every task, and task configs,
- * which the instances, versions, updates and releases of a job share. Equal values have equal pointers. Each value is reference-counted and freed with
- * its last reference. Not thread-safe.
+ * which the instances, versions, updates and releases of a job share. Equal values have equal pointers. Each value is
+ * reference-counted and freed with its last reference. Not thread-safe.
  *
  * An interned host name is also the head of the index of the host's tasks. */
 #ifndef AURORA_CORE_STORE_INTERN_H

@@ -76,7 +76,7 @@ void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t k
 /* Like those two, without the records of Mesos. */
 void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out);
-/* Appends the data to an array, as one piece for each part of the period. Returns the offset after what it has taken. */
+/* Appends the data to an array, as one piece for each part of the period. Returns the offset after the last. */
 int64_t sandbox_write_parts(const struct output_period *p, struct str data, int64_t offset,
                             const struct sandbox_query *q, struct buf *out);
 /* Ends the response that has these pieces. */

@@ -16,7 +16,7 @@ struct merge_input {
     bool is_read;
 };
 
-/* Passes the next lines of the file to output_lines_add(), with `to`. It is not called again after *ret_more is false. */
+/* Passes the next lines of the file to output_lines_add(), with `to`. No call follows once *ret_more is false. */
 typedef enum status merge_read_cb(struct output *file, struct output_lines *to, void *arg, bool *ret_more);
 
 enum status merge_by_time(struct merge_input *inputs, uint32_t n, merge_read_cb *read, output_line_cb print);

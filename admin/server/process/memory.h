@@ -18,8 +18,8 @@ void memory_setup(void);
 /* Returns false if the kernel does not provide the figures. */
 bool memory_read(struct memory *ret);
 /* Returns unused heap memory to the system, which malloc does not do by itself after a burst. Does nothing unless the
- * heap has grown since the last time, or a pause has passed that grows with its cost. The work is done in the pool, but other allocations
- * wait for it, so call this in quiet moments. */
+ * heap has grown since the last time, or a pause has passed that grows with its cost. The work is done in the pool,
+ * but other allocations wait for it, so call this in quiet moments. */
 void memory_trim(uv_loop_t *loop, int64_t now_ms);
 
 #endif
