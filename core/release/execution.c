@@ -32,18 +32,11 @@ static struct execution *execution_of(struct operation *op)
     return (struct execution *)op;
 }
 
-struct execution *execution_next(const struct sched *s, const struct execution *x)
-{
-    struct operation *op = x ? x->op.next : s->operations->active;
-    while (op && !op->record.application) op = op->next;
-    return op ? execution_of(op) : NULL;
-}
-
 struct execution *execution_find(const struct sched *s, const struct api_job_key *application)
 {
-    struct execution *x = execution_next(s, NULL);
-    while (x && !job_key_eq(x->op.record.application, application)) x = execution_next(s, x);
-    return x;
+    for (struct operation *op = s->operations->active; op; op = op->next)
+        if (op->record.application && job_key_eq(op->record.application, application)) return execution_of(op);
+    return NULL;
 }
 
 const struct api_release_request *execution_request(struct sched *s, const struct execution *x)

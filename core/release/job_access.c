@@ -71,7 +71,7 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
     return "was stopped before it had started";
 }
 
-const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task)
+static const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task)
 {
     return launch_command(launch_plan_make(task, &s->step.scratch))->health_check;
 }

@@ -260,15 +260,6 @@ void release_save(struct sched *s, struct api_stored_release *r)
                      &(struct api_feature_record){ .kind = API_RECORD_KIND_RELEASE, .key = key, .release = r });
 }
 
-void request_save(struct sched *s, const struct api_job_key *application, int32_t number,
-                  const struct api_release_request *request)
-{
-    step_save_record(&s->step,
-                     &(struct api_feature_record){ .kind = API_RECORD_KIND_RELEASE_REQUEST,
-                                                   .key = release_key(s, application, number),
-                                                   .release_request = (struct api_release_request *)request });
-}
-
 void release_drop_queued(struct sched *s, struct api_stored_application *app, int32_t replaced_by)
 {
     const struct api_stored_release *stored = release_find(s, app->key, app->queued);
@@ -317,7 +308,10 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
     /* Store the new records before trimming the history: those of a revert point into its target, which may be removed
      * below. */
     release_save(s, draft);
-    request_save(s, app->key, number, request);
+    step_save_record(&s->step,
+                     &(struct api_feature_record){ .kind = API_RECORD_KIND_RELEASE_REQUEST,
+                                                   .key = release_key(s, app->key, number),
+                                                   .release_request = (struct api_release_request *)request });
 
     release_drop_queued(s, app, number);
     append_to_history(s, app, number);

@@ -55,8 +55,6 @@ void release_enqueue(struct sched *s, struct api_stored_release *draft, const st
 /* Ends the queued release, if any. The caller saves the application. */
 void release_drop_queued(struct sched *s, struct api_stored_application *app, int32_t replaced_by);
 void release_save(struct sched *s, struct api_stored_release *r);
-void request_save(struct sched *s, const struct api_job_key *application, int32_t number,
-                  const struct api_release_request *request);
 
 /* Makes the job a member of the application, and of no other. `started_by` is the release that starts the job, or 0 if
  * it was running. */
@@ -170,8 +168,6 @@ struct execution {
 
 /* NULL: the application has no active release. */
 struct execution *execution_find(const struct sched *s, const struct api_job_key *application);
-/* Walks through the active releases. NULL is the start and the end. */
-struct execution *execution_next(const struct sched *s, const struct execution *x);
 uint32_t executions_count(const struct sched *s);
 const struct api_release_request *execution_request(struct sched *s, const struct execution *x);
 /* Begins the queued release, unless one is active. */
@@ -259,12 +255,6 @@ struct service_verdict service_verdict_of(struct sched *s, struct execution *x, 
 /* The job's failures up to now do not count. */
 void service_excuse(struct sched *s, struct execution *x, const struct api_release_job *j);
 
-/* Whether the service was down before the release, whose update of it has failed. */
-static inline bool job_has_failed_to_recover(const struct api_release_job *j)
-{
-    return j->was_down && j->state == API_RELEASE_JOB_STATE_KEPT && j->update_id.p;
-}
-
 /* ---------------- order.c ---------------- */
 
 enum order_scope {
@@ -324,7 +314,6 @@ const char *job_remark_on_stopped_run(struct sched *s, const struct api_release_
 /* Takes over the update that a deployment has returned, if any, and chooses how long it watches its tasks. */
 void job_adopt_update(struct sched *s, struct execution *x, struct api_release_job *j,
                       const struct api_response *applied);
-const struct api_health_check *task_health_check(struct sched *s, const struct api_task_config *task);
 /* Why the job cannot be deployed yet; NULL: it can. */
 const char *job_why_busy(struct sched *s, const struct api_job_key *key);
 /* The update that the release has started for the job; NULL: there is none, or it has been pruned. */

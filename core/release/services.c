@@ -165,7 +165,8 @@ static void judge_service(struct sched *s, struct execution *x, struct api_relea
     if (v.outcome == API_SERVICE_OUTCOME_FAILS) note_failure(s, x, j, v.why);
 
     /* The service was only interrupted, since it works without the version that has failed. */
-    if (v.outcome == API_SERVICE_OUTCOME_WORKS && job_has_failed_to_recover(j) && !execution_is_turned_back(x))
+    bool has_failed_to_recover = j->was_down && j->state == API_RELEASE_JOB_STATE_KEPT && j->update_id.p;
+    if (v.outcome == API_SERVICE_OUTCOME_WORKS && has_failed_to_recover && !execution_is_turned_back(x))
         (void)forward_fail(s, x, j, "Its update has failed, and its earlier version works.", (struct str){ 0 });
 
     if (v.outcome != API_SERVICE_OUTCOME_UNDECIDED || x->round.is_undecided) return;
