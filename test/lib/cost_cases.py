@@ -146,7 +146,8 @@ class Requests:
         args = {field: self.usual(node) for field, node in fields_of(METHODS[method]).items()}
         if method == "explain":
             args = {"description": args["description"]}
-        if method in ("getJobs", "getJobSummary", "listApplications") and not (dimension and dimension.path[0] == "job"):
+        grows_job = dimension and dimension.path[0] == "job"
+        if method in ("getJobs", "getJobSummary", "listApplications") and not grows_job:
             del args["job"]  # it would spare them most of their work
         if method == "getJobReports":
             args["tasks"] = "ALL"
