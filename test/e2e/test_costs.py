@@ -119,7 +119,7 @@ class CostsTest(unittest.TestCase):
                 elif method in ("backupVolume", "listVolumeBackups", "deleteVolumeBackups", "restoreVolume"):
                     self.assertIn("has no -offsite_file", str(response))
                 elif method == "restoreSecret":
-                    self.assertIn("No destruction has deleted", str(response))
+                    self.assertIn("has not been replaced or deleted", str(response))
                 elif method.endswith("Token"):  # the same without logins; test/unit/core/tokens.c bounds their steps
                     self.assertRegex(str(response), "has no logins|is no token")
                 else:
