@@ -67,10 +67,10 @@ struct field {
     bool required;        /* within its group */
     bool always_written;  /* exported even if it has the default */
     bool in_place;        /* no task can see it, so a change restarts none: jobspec_changes_in_place() */
+    bool excludes_java;   /* Java Aurora would ignore its .metadata, and so run the job wrongly */
     void (*finish)(struct draft *d, const struct node *group); /* checks a group after its fields were read */
     /* Replaces .initial in the file of a job with routes. It is stored, and so exported. */
     const char *with_routes;
-    bool excludes_java; /* Java Aurora would ignore its .metadata, and so run the job wrongly */
     /* Whether the job uses this field in a way that calls for COMMAND_EXECUTOR_V2; usually field_is_set. Only the
      * draft's task and command are set. See jobspec_newer_field(). */
     bool (*needs_0_3)(const struct draft *d, const struct field *f);
