@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 import command_cases as cases
-import history
+import past
 from browser import Browser
 from cluster import wait_until
 from group_job import settled_rss_kib
@@ -21,7 +21,7 @@ QUIET_S = 1.5  # without a request, after which a page has loaded
 JOB = f"/scheduler/{cases.WORDS['WEB']}"
 PAGES = {"cluster": "/scheduler", "application": f"/applications/{cases.WORDS['APP']}",
          "agents": "/scheduler?view=agents", "jobs": "/scheduler?view=jobs", "find": "/scheduler?view=find&q=web",
-         "submit": "/scheduler?view=submit", "role": f"/scheduler/{history.ROLE}", "secrets": "/scheduler?view=secrets",
+         "submit": "/scheduler?view=submit", "role": f"/scheduler/{past.ROLE}", "secrets": "/scheduler?view=secrets",
          "job": JOB, "instance": f"{JOB}/0", "update": JOB + "/update/{update}", "updates": "/updates",
          "statistics": "/graphview"}
 
@@ -32,7 +32,7 @@ def page_names() -> list[str]:
     return re.findall(r"^    (\w+):", table.partition("};")[0], re.M)
 
 
-def measure_state(c: history.HistoryCluster, size: int) -> None:
+def measure_state(c: past.HistoryCluster, size: int) -> None:
     memory = settled_rss_kib(c) / 1024
     name = c.call("performBackup")["backupId"]
     plain, compressed = (Path(c.dir, "backups", name + suffix).stat().st_size / MB for suffix in ("", ".zst"))
@@ -41,7 +41,7 @@ def measure_state(c: history.HistoryCluster, size: int) -> None:
         aim="30 applications: <= 45 MB; <= 100 MB")
 
 
-def measure_command(c: history.HistoryCluster, line: SlowLine, text: str, rounds: int, what: str, aim: str) -> None:
+def measure_command(c: past.HistoryCluster, line: SlowLine, text: str, rounds: int, what: str, aim: str) -> None:
     costs = [cases.run_line(c, line, text) for _ in range(rounds)]
     row(f"{what}: `{text.partition(' =')[0]}`",
         f"{costs[0].round_trips} round trips; {costs[0].bytes / 1024:,.0f} KB; "
@@ -49,7 +49,7 @@ def measure_command(c: history.HistoryCluster, line: SlowLine, text: str, rounds
         f"of the client {median([cost.client_ms for cost in costs]):.0f} ms", aim=aim)
 
 
-def measure_commands(c: history.HistoryCluster, line: SlowLine, size: int, rounds: int) -> None:
+def measure_commands(c: past.HistoryCluster, line: SlowLine, size: int, rounds: int) -> None:
     cases.write_files(c.dir, RELEASES + size)
     what = f"{size} applications"
     for text in cases.lines(cases.READS):
@@ -72,8 +72,8 @@ def load_page(browser: Browser, line: SlowLine, path: str) -> None:
     assert "There is no such page" not in browser.text(), path
 
 
-def measure_pages(c: history.HistoryCluster, line: SlowLine, size: int) -> None:
-    job = {**history.application_key(0), "name": "web"}
+def measure_pages(c: past.HistoryCluster, line: SlowLine, size: int) -> None:
+    job = {**past.application_key(0), "name": "web"}
     update = c.call("getJobUpdateSummaries", jobUpdateQuery={"jobKey": job})["updateSummaries"][0]["key"]["id"]
     with contextlib.closing(Browser(f"http://127.0.0.1:{line.port}")) as browser:
         load_page(browser, line, PAGES["submit"])  # the browser then has the scripts
@@ -88,8 +88,8 @@ def measure_pages(c: history.HistoryCluster, line: SlowLine, size: int) -> None:
 
 def release_cpu_ms(build: str, jobs: int, rounds: int) -> float:
     """The leader's, for `job run` of a file whose services all change, after 20 such releases."""
-    file = history.job_file(0) | {"jobs": [history.service(0, f"job{n}") for n in range(jobs)]}
-    with history.HistoryCluster(build) as c, contextlib.closing(SlowLine(c.scheduler.http_port, ROUND_TRIP_S)) as line:
+    file = past.job_file(0) | {"jobs": [past.service(0, f"job{n}") for n in range(jobs)]}
+    with past.HistoryCluster(build) as c, contextlib.closing(SlowLine(c.scheduler.http_port, ROUND_TRIP_S)) as line:
         c.add_applications(range(1), 0)
         for release in range(RELEASES):
             c.release([file], release)
@@ -108,7 +108,7 @@ def measure_release(build: str, rounds: int) -> None:
 
 def run(build: str, rounds: int) -> None:
     assert not (missing := cases.unlisted(build)), f"command_cases.py lacks {missing}"
-    with history.HistoryCluster(build) as c, contextlib.closing(SlowLine(c.scheduler.http_port, ROUND_TRIP_S)) as line:
+    with past.HistoryCluster(build) as c, contextlib.closing(SlowLine(c.scheduler.http_port, ROUND_TRIP_S)) as line:
         for before, size in zip([0, *SIZES], SIZES, strict=False):
             c.add_applications(range(before, size), RELEASES)
             measure_state(c, size)

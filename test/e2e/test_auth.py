@@ -116,7 +116,7 @@ class AuthTest(unittest.TestCase):
         client = service.Client(TBinaryProtocol(wire))
         for refused in (client.snapshot(), client.killTasks(ttypes.JobKey("www", "prod", "x"), None, None)):
             self.assertEqual(refused.responseCode, ttypes.ResponseCode.AUTH_FAILED)
-        self.assertEqual(client.getJobs("www").responseCode, ttypes.ResponseCode.OK)
+        self.assertEqual(client.getJobs("www", None, None).responseCode, ttypes.ResponseCode.OK)
 
     def test_pages_that_change_something(self):
         for path in PAGES:

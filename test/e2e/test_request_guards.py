@@ -112,7 +112,8 @@ class RequestGuardsTest(unittest.TestCase):
                                ("/apibeta/killTasks", json.dumps({"job": KEY, "instances": [0] * n}))):
                 self.assertIn(f"instances: must have at most 100000 elements (got {n})", self.post(path, body))
         for content_type in thrift_api.PROTOCOLS:
-            response = thrift_api.client(service, self.cluster.scheduler.http_port, content_type)[0].getJobs("x" * 4097)
+            client = thrift_api.client(service, self.cluster.scheduler.http_port, content_type)[0]
+            response = client.getJobs("x" * 4097, None, None)
             self.assertEqual(response.responseCode, ttypes.ResponseCode.INVALID_REQUEST)
             self.assertEqual(response.details[0].message, "ownerRole: must have at most 4096 bytes (got 4097)")
 

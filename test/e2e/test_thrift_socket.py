@@ -68,7 +68,7 @@ class ThriftSocketTest(unittest.TestCase):
             client, job = self.client(transport), self.job(f"large-{transport.__name__}", "x" * 1500000)
             job.taskConfig.executorConfig.name = "AuroraExecutor"  # a command cannot be so large
             self.assertEqual(client.createJob(job).responseCode, self.ttypes.ResponseCode.OK)
-            r = client.getJobSummary("www")
+            r = client.getJobSummary("www", None)
             self.assertEqual(r.responseCode, self.ttypes.ResponseCode.OK)
             tasks = client.getTasksStatus(self.ttypes.TaskQuery(jobKeys={job.key})).result.scheduleStatusResult.tasks
             self.assertEqual([len(x.assignedTask.task.executorConfig.data) for x in tasks], [1500000] * 2)

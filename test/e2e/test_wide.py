@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import Any
 
 import command_cases as cases
-import history
+import past
 from slow_line import SlowLine
 
 TIER = "ci"
 
 APPLICATIONS, RELEASES, JOBS = 3, 6, 15
-WEB = {**history.application_key(0), "name": "web"}
+WEB = {**past.application_key(0), "name": "web"}
 # They poll the leader's survey of the agents, and then read one list for each subject.
 MOST_ROUND_TRIPS = {"aurora_admin check": 9, "aurora_admin check --rollback-to 0.10.0": 7,
                     "aurora_admin check --rollback-to java =1": 12}
@@ -28,12 +28,12 @@ def without_ages(status: dict[str, Any]) -> dict[str, Any]:
 
 
 class Wide(unittest.TestCase):
-    c: history.HistoryCluster
+    c: past.HistoryCluster
     line: SlowLine
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.c = cls.enterClassContext(history.HistoryCluster())
+        cls.c = cls.enterClassContext(past.HistoryCluster())
         cls.c.add_applications(range(APPLICATIONS), RELEASES)
         cls.line = cls.enterClassContext(contextlib.closing(SlowLine(cls.c.scheduler.http_port, 0)))
         cases.write_files(cls.c.dir, RELEASES)
@@ -80,23 +80,23 @@ class Wide(unittest.TestCase):
         ended = [len(job["inactive"]) for job in json.loads(self.run_line("aurora job status ROLE --json").output)]
         text = self.run_line("aurora job status ROLE").output
         shown = re.findall(r"^Inactive tasks \((\d+)\): the newest", text, re.M)
-        self.assertEqual(([int(n) for n in shown], len(ended)), (ended, APPLICATIONS * len(history.SERVICES)))
+        self.assertEqual(([int(n) for n in shown], len(ended)), (ended, APPLICATIONS * len(past.SERVICES)))
         self.assertEqual(len(json.loads(self.run_line("aurora job list --long --json").output)), JOBS)
         self.assertEqual(len(json.loads(self.run_line("aurora cron list --json").output)), APPLICATIONS)
 
     def test_one_job_can_be_read_without_its_role(self) -> None:
-        summaries = self.c.call("getJobSummary", role=history.ROLE)["summaries"]
+        summaries = self.c.call("getJobSummary", role=past.ROLE)["summaries"]
         self.assertEqual(self.c.call("getJobSummary", job=WEB)["summaries"],
                          [summary for summary in summaries if summary["job"]["key"] == WEB])
         self.assertEqual(self.c.call("getJobs", job={**WEB, "name": "unknown"})["configs"], [])
         applications = self.c.call("listApplications", job=WEB)["applications"]
-        self.assertEqual([application["key"] for application in applications], [history.application_key(0)])
+        self.assertEqual([application["key"] for application in applications], [past.application_key(0)])
         self.assertEqual(self.c.call("listApplications", job={**WEB, "name": "unknown"})["applications"], [])
         configs = self.c.call("getJobs", withoutConfigs=True)["configs"]
         self.assertEqual(["taskConfig" in config for config in configs], [False] * JOBS)
 
     def test_an_application_has_the_changes_of_its_releases(self) -> None:
-        key = history.application_key(0)
+        key = past.application_key(0)
         releases = [self.c.call("getRelease", application=key, number=number, withChanges=True)["release"]
                     for number in range(RELEASES, 0, -1)]
         self.assertEqual(self.c.call("getApplication", application=key, withChanges=True)["releases"], releases)
@@ -111,7 +111,7 @@ class Wide(unittest.TestCase):
         plain.unlink()
         self.assertEqual(self.c.call("listBackups")["backups"], [name])
         self.c.call("stageRecovery", backupId=name)
-        self.assertEqual(len(self.c.call("queryRecovery", query={})["tasks"]), len(self.c.tasks(role=history.ROLE)))
+        self.assertEqual(len(self.c.call("queryRecovery", query={})["tasks"]), len(self.c.tasks(role=past.ROLE)))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What `make bench ONLY=wide` runs of each subcommand, on a cluster of history.py. test_wide.py checks that every
+"""What `make bench ONLY=wide` runs of each subcommand, on a cluster of past.py. test_wide.py checks that every
 subcommand of the clients is in one of these tables, and that each plan is measured."""
 import json
 import re
@@ -7,12 +7,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-import history
+import past
 from command_line import client_env, run_aurora
 from slow_line import SlowLine
 
-ENVIRONMENT = f"{history.ROLE}/{history.environment(0)}"
-WORDS = {"ROLE": history.ROLE, "ENV": ENVIRONMENT, "APP": f"{ENVIRONMENT}/shop", "WEB": f"{ENVIRONMENT}/web",
+ENVIRONMENT = f"{past.ROLE}/{past.environment(0)}"
+WORDS = {"ROLE": past.ROLE, "ENV": ENVIRONMENT, "APP": f"{ENVIRONMENT}/shop", "WEB": f"{ENVIRONMENT}/web",
          "WEB/0": f"{ENVIRONMENT}/web/0", "CRON": f"{ENVIRONMENT}/report", "SECRET": f"{ENVIRONMENT}/db"}
 
 # The arguments of each run. A run that must exit with another status than 0 ends with "=STATUS".
@@ -115,14 +115,14 @@ def lines(table: dict[str, list[str]]) -> list[str]:
 
 
 def write_file(directory: str, name: str, content: object, release: int) -> None:
-    text = json.dumps(content).replace("{{build}}", history.build_id(release))
+    text = json.dumps(content).replace("{{build}}", past.build_id(release))
     Path(directory, f"{name}.json").write_text(text, encoding="utf-8")
 
 
 def write_files(directory: str, release: int) -> None:
     """The job files that the runs name: that release of the first application, two of its jobs, and a new job."""
-    shop = history.job_file(0)
-    files = {"shop": shop, "web": shop["jobs"][0], "report": shop["jobs"][-1], "new": history.service(0, "new")}
+    shop = past.job_file(0)
+    files = {"shop": shop, "web": shop["jobs"][0], "report": shop["jobs"][-1], "new": past.service(0, "new")}
     for name, content in files.items():
         write_file(directory, name, content, release)
 
@@ -146,7 +146,7 @@ class Cost:
     output: str
 
 
-def run_line(c: history.HistoryCluster, line: SlowLine, text: str) -> Cost:
+def run_line(c: past.HistoryCluster, line: SlowLine, text: str) -> Cost:
     """Runs one of lines() through the line."""
     command, _, status = text.partition(" =")
     program, *words = (WORDS.get(word, word) for word in command.split())
