@@ -95,6 +95,16 @@ def begin_step(here: Machine, subcommand: str, *arguments: str) -> Step:
     return file_step(here, record_path(subcommand), " ".join(arguments).encode())
 
 
+def begun_at_first_restart(here: Machine, subcommand: str, steps: Iterator[Step]) -> Iterator[Step]:
+    """The state begins with the first step that a changed file calls for. A run that restarts nothing has none."""
+    for step in steps:
+        if step.reads and not step.is_done():
+            yield from (begin_step(here, subcommand), step)
+            break
+        yield step
+    yield from steps
+
+
 def end_steps(servers: list[Machine], subcommand: str) -> Iterator[Step]:
     """Another server may have begun the procedure. The first one comes last, so that an interrupted run continues."""
     return (removal_step(machine, record_path(subcommand)) for machine in reversed(servers))

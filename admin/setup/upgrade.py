@@ -169,7 +169,6 @@ def agent_steps(cluster: Cluster, name: str, machine: Machine) -> Iterator[Step]
 def cluster_steps(cluster: Cluster, edges: list[Machine], agents: dict[str, Machine]) -> Iterator[Step]:
     """Each part comes before those that depend on it. Mesos also wants its masters upgraded before its agents."""
     servers, connected = cluster.servers(), cluster.agents()
-    yield states.begin_step(cluster.here, "upgrade")
     yield from first_steps(servers, [*edges, *agents.values()])
     yield from mesos_zookeeper.repair_steps(cluster, servers, [ZOOKEEPER_PROGRAM])
     yield from scheduler_steps(servers)
@@ -228,7 +227,8 @@ def run(options: argparse.Namespace) -> None:
         edges = cluster.edge_machines(cluster.servers(), options.without)
         check_cluster(cluster, cluster.servers(), edges, list(agents.values()))
         checks.require({here: [closed.choice_problems(here, options)]})
-        perform(chain(choice_steps(servers, options), cluster_steps(cluster, edges, agents)), options.dry_run)
+        steps = states.begun_at_first_restart(here, "upgrade", cluster_steps(cluster, edges, agents))
+        perform(chain(choice_steps(servers, options), steps), options.dry_run)
         hidden_data.warn(agents.values())
         if cluster.has_lost_agents(cluster.servers()):
             say("\nWarning: agents that Mesos has lost are left out. If one returns, run this again.")
