@@ -19,6 +19,7 @@ sys.path.append(f"{ROOT}/admin")
 from setup import main, mesos_checks, mesos_init, mesos_rotation, mesos_zookeeper, states
 from setup.groups import Role
 from setup.machine import Machine
+from setup.steps import Step
 
 TIER = "ci"
 
@@ -123,6 +124,17 @@ class StatesTest(unittest.TestCase):
         for state in states.TABLE:
             if state.lost_server == states.REPLACE_IT:
                 self.assertLessEqual({"replace-server", "init"}, set(state.helpers), state.way_out)
+
+    def test_an_upgrade_is_recorded_just_before_its_first_restart(self):
+        def texts(*are_current):
+            steps = [Step(self.here, "check", list)]
+            steps += [Step(self.here, f"start {i}", list, mock.Mock(return_value=is_current), reads=["program"])
+                      for i, is_current in enumerate(are_current)]
+            return [step.text for step in states.begun_at_first_restart(self.here, "upgrade", iter(steps))]
+
+        self.assertEqual(texts(True, True), ["check", "start 0", "start 1"])
+        self.assertEqual(texts(True, False, False),
+                         ["check", "start 0", f"write {states.record_path('upgrade')}", "start 1", "start 2"])
 
     def test_the_bundles_show_a_rotation_that_another_server_has_begun(self):
         self.enterContext(mock.patch("setup.server.is_server", return_value=False))
