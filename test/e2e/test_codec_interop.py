@@ -218,7 +218,7 @@ class CodecInterop(unittest.TestCase):
                     self.assertEqual(response.responseCode, api.ResponseCode.OK)
                     back = self.tool.convert("json", "tbinary", name, response.details[0].message.encode())
                     self.assertEqual(decode("tbinary", cls, back), args, name)
-        self.assertEqual(tested, 116)  # Aurora's 45, and our own
+        self.assertEqual(tested, 118)  # Aurora's 45, and our own
 
     def test_unknown_method(self):
         for form, protocol in PROTOCOLS.items():

@@ -25,7 +25,8 @@ class VolumeContainersTest(test_volumes.VolumeCase):
         starts = []
         for kind, (directory, fields) in kinds.items():
             command = f"echo {kind} >> {directory}/starts && exec sleep 999"
-            self.run_client("job run KEY", test_volumes.database(1, command=command, stop="1s", **fields))
+            drops_mount = "" if "data" in fields else " --start-empty"
+            self.run_client(f"job run KEY{drops_mount}", test_volumes.database(1, command=command, stop="1s", **fields))
             starts.append(kind)
             self.wait_on_disk({self.volumes()[0]["id"]: starts})
             self.assertEqual(self.run_client("task download KEY data/starts -").split(), starts)
