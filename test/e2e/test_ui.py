@@ -288,6 +288,18 @@ class UserActions(Case):
         browser.wait("It is done", 60)
         self.assertEqual([], [e for e in browser.errors() if "planJob" not in e or "status of 400" not in e])
 
+    @in_ci
+    def test_a_long_draft_comes_back(self):
+        """A browser stops navigating if each key changes its history."""
+        text = json.dumps({"job": "ads/devel/draft", "command": "echo " + "x" * 220})
+        browser.open("/scheduler?view=submit", "Nothing has been changed yet")
+        browser.type("textarea", text)
+        browser.driver.execute_script("document.querySelector('a[href=\"/updates\"]').click()")
+        wait_until(lambda: browser.driver.current_url.endswith("/updates"), what="the link is followed")
+        browser.driver.back()
+        browser.wait("Run 1 instance")
+        self.assertEqual(browser.driver.execute_script("return document.querySelector('textarea').value"), text)
+
     def test_submit_keeps_another_deploy(self):
         job = {"job": "ads/devel/shared", "command": "echo v1", "cron": NOT_DUE}
         scene.scheduler.rpc("applyJob", **job)
