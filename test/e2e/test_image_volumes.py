@@ -166,10 +166,15 @@ class AgentTest(TransferCase):
 
         # Only a path without files may be left out.
         run(mounts={"a": "/a", "b": "/b", "c": "/c", "unused": "/d"})
-        fewer = service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mounts": {"a": "/a", "b": "/b", "c": "/c"}})
-        self.wait(lambda: "--start-empty" not in self.aurora("job plan @db", fewer, status=None), "the report")
-        del fewer["data"]["mounts"]["c"]
-        self.assertIn("without its files at /c", self.aurora("job run @db", fewer, status=10))
+        without_d, without_c = (service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mounts": mounts})
+                                for mounts in ({"a": "/a", "b": "/b", "c": "/c"}, {"a": "/a", "b": "/b"}))
+
+        def refusals():
+            return ["--start-empty" in self.aurora("job plan @db", job, status=None) for job in (without_c, without_d)]
+
+        # The agent's first report may be from before any file was written.
+        self.wait(lambda: refusals() == [True, False], "a report of the files")
+        self.assertIn("without its files at /c", self.aurora("job run @db", without_c, status=10))
 
         self.aurora("job run @other", service(IDLE, docker={"image": BUSYBOX}, data={"size": 50, "mount": "/b"}))
         self.load("@other/0", archive.read_bytes())
