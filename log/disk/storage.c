@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -68,6 +69,49 @@ static int key_decode(const MDB_val *k, uint64_t *ret)
 static MDB_val val(const void *p, size_t n)
 {
     return (MDB_val){ .mv_size = n, .mv_data = (void *)p };
+}
+
+/* ---- the mapping ---- */
+
+static void note_mapped(struct mapped_range *r, const MDB_val *v)
+{
+    uintptr_t data = (uintptr_t)v->mv_data;
+    if (!r->to || data < r->from) r->from = data;
+    if (data + v->mv_size > r->to) r->to = data + v->mv_size;
+}
+
+/* What has been read counts as memory of this process as long as it is mapped, and can be more than the state itself.
+ * The system's cache keeps it. */
+static void unmap(struct mapped_range r)
+{
+    uintptr_t from = r.from - r.from % (uintptr_t)sysconf(_SC_PAGESIZE);
+    if (r.to) (void)madvise((void *)from, r.to - from, MADV_DONTNEED);
+}
+
+/* The kernel also maps the neighbors of a page that is read, up to a huge page. */
+static struct mapped_range with_neighbors(const struct storage *s, struct mapped_range r)
+{
+    enum { HUGE_PAGE_BYTES = 2 << 20 };
+    if (!r.to) return r;
+    return (struct mapped_range){ r.from - MIN(r.from - s->seen.from, HUGE_PAGE_BYTES),
+                                  r.to + MIN(s->seen.to - r.to, HUGE_PAGE_BYTES) };
+}
+
+static bool ignore_record(uint64_t position, const struct action *a, void *arg)
+{
+    (void)position;
+    (void)a;
+    (void)arg;
+    return false;
+}
+
+/* Frees a generation that LMDB now has. Its commits have read pages all over the file, up to its newest record. */
+static void release_moved(struct storage *s, struct recent *r)
+{
+    uint64_t newest = r->n ? r->v[r->n - 1]->position : 0;
+    recent_release(r);
+    (void)storage_scan(s, newest, newest, ignore_record, NULL);
+    unmap(s->seen);
 }
 
 /* ---- commits ---- */
@@ -181,7 +225,7 @@ static int end_move(struct storage *s, bool wait)
         pthread_join(s->mover, NULL);
         s->moving = false;
         if (!s->move_rc) {
-            recent_release(&s->old);
+            release_moved(s, &s->old);
             s->done++;
         }
     }
@@ -248,7 +292,7 @@ int storage_checkpoint(struct storage *s, const struct storage_batch *more)
     uint64_t done = journal_generation(s->journal) + (more != NULL);
     s->move_rc = move_generation(s, &s->young, done);
     if (s->move_rc) return end_move(s, false);
-    recent_release(&s->young);
+    release_moved(s, &s->young);
     s->has_young = false;
     s->done = done;
     journal_next(s->journal, done + 1);
@@ -268,7 +312,7 @@ struct walk {
     bool (*fn)(uint64_t position, const struct action *a, void *arg);
     void *arg;
     bool stopped;
-    uintptr_t mapped, mapped_end; /* the addresses between which LMDB's values were; 0: there were none */
+    struct mapped_range seen;
 };
 
 static void give(struct walk *w, uint64_t position, const struct action *a)
@@ -306,21 +350,6 @@ static bool is_recent(const struct walk *w, uint64_t position)
     return a && a->position == position;
 }
 
-static void note_mapped(struct walk *w, const MDB_val *v)
-{
-    uintptr_t data = (uintptr_t)v->mv_data;
-    if (!w->mapped_end || data < w->mapped) w->mapped = data;
-    if (data + v->mv_size > w->mapped_end) w->mapped_end = data + v->mv_size;
-}
-
-/* What has been read counts as memory of this process as long as it is mapped: after a start, that was more than the
- * state itself. The system's cache keeps it. */
-static void unmap_what_was_read(const struct walk *w)
-{
-    uintptr_t from = w->mapped - w->mapped % (uintptr_t)sysconf(_SC_PAGESIZE);
-    if (w->mapped_end) (void)madvise((void *)from, w->mapped_end - from, MADV_DONTNEED);
-}
-
 static int walk(struct walk *w, MDB_cursor *c, uint64_t from)
 {
     MDB_val k = val(&from, sizeof(from)), v;
@@ -332,7 +361,8 @@ static int walk(struct walk *w, MDB_cursor *c, uint64_t from)
         give_recent(w, position);
         if (ordered && is_recent(w, position)) continue; /* LMDB's is older */
         give(w, position, ordered && !record_decode(position, v.mv_data, v.mv_size, &a) ? &a : NULL);
-        note_mapped(w, &v);
+        note_mapped(&w->seen, &v);
+        note_mapped(&w->s->seen, &v);
         if (ordered) floor = position + 1;
     }
     give_recent(w, UINT64_MAX);
@@ -363,7 +393,7 @@ int storage_scan(struct storage *s, uint64_t from, uint64_t to,
     int err = mapping_try(begin_and_walk, &w) ? w.err : storage_failed(s, "cannot read", UNREADABLE);
     if (w.cursor) mdb_cursor_close(w.cursor);
     if (w.txn) mdb_txn_abort(w.txn);
-    unmap_what_was_read(&w);
+    unmap(with_neighbors(s, w.seen));
     return err;
 }
 

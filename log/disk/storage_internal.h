@@ -18,12 +18,18 @@ enum { PATH_BYTES = 4096, MODE_DIR = 0750, MODE_FILE = 0640 };
 /* Among LMDB's codes: mapping_try() has failed. */
 enum { UNREADABLE = MDB_KEYEXIST - 1 };
 
+/* The addresses between which values of LMDB have been seen in its mapping. Zeroed: none. */
+struct mapped_range {
+    uintptr_t from, to;
+};
+
 struct storage {
     char path[PATH_BYTES];
     int lock;
     int witness; /* descriptor of log/disk/witness.h; -1: not open */
     MDB_env *env;
     MDB_dbi meta, records;
+    struct mapped_range seen; /* since `env` was opened */
     uint64_t map_bytes;
     struct journal *journal;
     uint64_t done;      /* the journal's last generation that LMDB has; later ones are in memory, too */

@@ -358,12 +358,18 @@ static int load_files(struct storage *s, struct buf *err_text)
     return err ? journal_unreadable(s, err_text) : 0;
 }
 
+static void close_env(struct storage *s)
+{
+    if (s->env) mdb_env_close(s->env);
+    s->env = NULL;
+    s->seen = (struct mapped_range){ 0 };
+}
+
 static void unload_files(struct storage *s)
 {
     journal_close(s->journal);
-    if (s->env) mdb_env_close(s->env);
     s->journal = NULL;
-    s->env = NULL;
+    close_env(s);
     recent_release(&s->young);
     recent_release(&s->old);
     s->has_young = false;
@@ -430,8 +436,7 @@ int storage_begin_writing(struct storage *s)
     int err = s->replaces ? replace_files(s) : 0;
     if (err) return err;
 
-    mdb_env_close(s->env);
-    s->env = NULL;
+    close_env(s);
     struct reopening r = { .s = s };
     int rc = mapping_try(reopen_for_writing, &r) ? r.rc : UNREADABLE;
     if (rc) return storage_failed(s, "cannot open for writing", rc);
