@@ -18,7 +18,11 @@ static void set_slot(struct str ring_key, int32_t number)
 
 static struct str ring_key(const struct api_job_key *key, int32_t number, struct arena *a)
 {
-    struct str text = arena_strf(a, "%s/00", job_key_text(key, a).p);
+    struct str job = job_key_text(key, a);
+    char *bytes = arena_alloc(a, job.n + sizeof("/00"));
+    if (job.n) memcpy(bytes, job.p, job.n);
+    bytes[job.n] = '/';
+    struct str text = { bytes, job.n + (uint32_t)strlen("/00") };
     set_slot(text, number);
     return text;
 }
