@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/store/config_references.h"
+#include "core/thrift/command_task.h"
 #include "log/entry/large.h"
 #include "log/entry/snapshot.h"
 
@@ -459,7 +460,7 @@ static void count_tasks(struct pending *p, const struct api_save_tasks *op)
     p->n_tasks += op->n_tasks;
     for (uint32_t i = 0; i < op->n_tasks; i++) {
         const struct api_assigned_task *t = op->tasks[i].assigned_task;
-        if (t && t->config_of.p && t->task->executor_config) p->omitted_bytes += t->task->executor_config->data.n;
+        if (t && t->config_of.p) p->omitted_bytes += executor_data_bytes(t->task->executor_config);
     }
 }
 

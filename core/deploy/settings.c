@@ -17,7 +17,7 @@ static void add_config(struct listing *l, const struct api_task_config *task)
     *entry = (struct api_job_diff){ .has_instances = true, .has_fields = true };
     if (!task) return;
 
-    l->bytes += task->executor_config ? task->executor_config->data.n : 0;
+    l->bytes += executor_data_bytes(task->executor_config);
     if (l->bytes > jobspec_diff_budget(task)) return;
 
     struct api_job_configuration job = job_of_tasks(task, 1);

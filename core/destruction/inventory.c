@@ -79,13 +79,15 @@ static bool may_spell(struct str text, struct str name)
 /* Whether the config may have a name of `own` that `others` lacks. That takes a fraction of the time of reading it. */
 static bool may_add_name(const struct api_task_config *task, const struct map *own, const struct map *others)
 {
-    for (const struct map_link *name = own->first; name; name = name->next) {
+    struct arena a = { 0 };
+    bool may = false;
+    for (const struct map_link *name = own->first; name && !may; name = name->next) {
         if (map_find(others, name->key)) continue;
-        if (task->executor_config && may_spell(task->executor_config->data, name->key)) return true;
-        for (uint32_t i = 0; i < task->n_metadata; i++)
-            if (may_spell(task->metadata[i].value, name->key)) return true;
+        may = may_spell(executor_data(task->executor_config, &a), name->key);
+        for (uint32_t i = 0; i < task->n_metadata && !may; i++) may = may_spell(task->metadata[i].value, name->key);
+        arena_release(&a);
     }
-    return false;
+    return may;
 }
 
 /* ---------------- who is in the environment ---------------- */
@@ -145,7 +147,7 @@ static void note_versions_of_neighbor(struct inventory *k, const struct job *j)
     for (uint32_t i = 0; i < all.n; i++) {
         const struct api_task_config *task = all.v[i]->job->task_config;
         __builtin_prefetch(task->metadata);
-        if (task->executor_config) __builtin_prefetch(task->executor_config->data.p);
+        if (task->executor_config) __builtin_prefetch(task->executor_config->data.str.p);
     }
 
     for (uint32_t i = 0; i < all.n; i++) {

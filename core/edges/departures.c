@@ -75,6 +75,7 @@ static bool has_word(struct str text, struct str word)
 }
 
 struct caller_search {
+    struct arena *arena;
     const struct job *callee;
     struct str long_name; /* NAME.ENV, with which its name begins in other environments */
     uint32_t n_jobs;
@@ -88,15 +89,15 @@ static bool search_job(const struct job *j, void *arg)
     struct caller_search *search = arg;
     const struct task *t = j != search->callee && j->n_tasks > j->n_terminal ? store_job_previous(j, NULL) : NULL;
     const struct api_executor_config *executor = t ? t->config->api->executor_config : NULL;
-    struct str text = executor ? executor->data : STR("");
 
     /* Assume a caller if the role is too large to search in one step. */
-    search->n_bytes += text.n;
+    search->n_bytes += executor_data_bytes(executor);
     if (++search->n_jobs > MAX_SEARCHED_JOBS || search->n_bytes > MAX_SEARCHED_BYTES) {
         search->may_have_caller = true;
         return false;
     }
 
+    struct str text = executor_data(executor, search->arena);
     bool is_neighbor = str_eq(j->key.environment, search->callee->key.environment);
     search->may_have_caller = has_word(text, is_neighbor ? search->callee->key.name : search->long_name);
     return !search->may_have_caller;
@@ -107,6 +108,7 @@ static bool may_be_called_by_name(struct sched *s, const struct job *j)
 {
     struct caller_search search = {
         .callee = j,
+        .arena = &s->step.scratch,
         .long_name = arena_strf(&s->step.scratch, "%.*s.%.*s", STR_ARG(j->key.name), STR_ARG(j->key.environment)),
     };
     store_each_job(s->store, j->key.role, search_job, &search);

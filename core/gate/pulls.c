@@ -81,7 +81,7 @@ static struct config *probe_config(struct sched *s, const struct pull_request *r
     bool has_login = add_login_files(&command, job, a);
     struct buf json = { 0 };
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
-    struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data = str_c(buf_cstr(&json)) };
+    struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data = long_str(str_c(buf_cstr(&json))) };
 
     /* The Mesos containerizer takes the name in two parts. */
     struct str name = request->name;

@@ -69,7 +69,7 @@ static bool check_command(struct validation *v, const struct api_task_config *t)
     struct launch_policy policy = launch_policy_of(v->config);
     struct api_command_task task;
     struct buf why = { 0 };
-    struct str port, data = t->executor_config->data;
+    struct str port, data = executor_data(t->executor_config, v->arena);
     if (command_task_read(data, v->arena, &task, &why) == 0 && task.health_check &&
         command_task_port(task.health_check, &port) && !port_ok(t, port))
         buf_addf(&why, "healthCheck: the task has no port '%.*s'; set \"health.port\" to one of \"ports\"",

@@ -118,7 +118,7 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
     if (executor && !executor_runs_command(executor)) return true;
 
     struct api_command_task command = { 0 };
-    struct str data = executor ? executor->data : STR("");
+    struct str data = executor_data(executor, report->arena);
     if (data.n && !command_task_is_json(data) && starts_like_json_object(data, report->arena))
         return report_error(report, NULL,
                             "Invalid data for executor 'CommandExecutor': an object must be valid JSON with the field "

@@ -39,10 +39,11 @@ static bool same_executor(const struct api_executor_config *x, const struct api_
 {
     if (!x || !y) return x == y;
     if (!str_eq(x->name, y->name)) return false;
-    if (str_eq(x->data, y->data)) return true;
+    if (long_str_cmp(x->data, y->data) == 0) return true;
 
     struct arena a = { 0 };
-    const struct node *left = executor_data_tree(x->data, &a), *right = left ? executor_data_tree(y->data, &a) : NULL;
+    const struct node *left = executor_data_tree(executor_data(x, &a), &a);
+    const struct node *right = left ? executor_data_tree(executor_data(y, &a), &a) : NULL;
     bool same = right && same_json_value(left, right, &a);
     arena_release(&a);
     return same;
@@ -50,7 +51,7 @@ static bool same_executor(const struct api_executor_config *x, const struct api_
 
 bool jobspec_may_differ_in_form(const struct api_task_config *running, const struct api_task_config *wanted)
 {
-    struct str data = wanted->executor_config ? str_trim(wanted->executor_config->data) : STR("");
+    struct str data = wanted->executor_config ? str_trim(long_str_head(wanted->executor_config->data)) : STR("");
     return (!running->owner && wanted->owner) || (data.n && data.p[0] == '{');
 }
 

@@ -51,7 +51,7 @@ static bool read_command(const struct api_task_config *task, struct api_command_
 {
     *command = (struct api_command_task){ 0 };
     bool has_data = executor_runs_command(task->executor_config) &&
-                    command_task_read(task->executor_config->data, a, command, NULL) == 0;
+                    command_task_read(executor_data(task->executor_config, a), a, command, NULL) == 0;
     if (!command->command.p && !command->n_arguments) command->has_arguments = false; /* ENTRYPOINT_ONLY_DATA */
     return has_data;
 }
@@ -111,14 +111,14 @@ const char *jobspec_name_executor(struct api_task_config *task, struct arena *a)
     /* The given one may be shared with a stored config. */
     task->executor_config = ARENA_NEW(a, struct api_executor_config);
     task->executor_config->name = field ? COMMAND_EXECUTOR_V2 : COMMAND_EXECUTOR;
-    task->executor_config->data = given ? given->data : ENTRYPOINT_ONLY_DATA;
+    task->executor_config->data = given ? given->data : long_str(ENTRYPOINT_ONLY_DATA);
     return field;
 }
 
 static void set_extended_data(struct api_task_config *task, struct str data, struct arena *a)
 {
     task->executor_config = ARENA_NEW(a, struct api_executor_config);
-    *task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR_V2, data };
+    *task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR_V2, long_str(data) };
 }
 
 void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a)
@@ -137,7 +137,7 @@ void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
     if (plan->kind != LAUNCH_IMAGE || !needs_group || jobspec_newer_field(task, a)) return;
 
     /* The name follows from the data, and an empty list of sidecars is enough for that. */
-    struct str object = str_trim(task->executor_config->data);
+    struct str object = str_trim(executor_data(task->executor_config, a));
     set_extended_data(task, arena_strf(a, "%.*s,\"sidecars\":[]}", (int)object.n - 1, object.p), a);
     group_add_overhead(task, launch_command(plan), 1, a);
 }

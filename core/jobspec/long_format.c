@@ -64,7 +64,8 @@ static void read_configuration(struct draft *d, const struct node *n)
         return;
     }
     if (data_is_object)
-        task->executor_config->data = executor_data_from_json(task->executor_config->name, data->source, d->arena);
+        task->executor_config->data =
+            long_str(executor_data_from_json(task->executor_config->name, data->source, d->arena));
     if (d->job->key && task->job && !job_key_eq(d->job->key, task->job))
         report_warning(d->report, node_at(n, STR("taskConfig.job")),
                        "field \"taskConfig.job\" differs from \"key\", and is ignored");
@@ -107,10 +108,11 @@ void long_format_write(struct buf *out, const struct api_job_configuration *job,
 
     /* JSON data is easier to edit as an object, provided that reading it gives the same bytes. */
     const struct api_executor_config *e = task.executor_config;
-    if (e && executor_data_tree(e->data, a) && str_eq(e->data, executor_data_from_json(e->name, e->data, a))) {
+    struct str given = executor_data(e, a);
+    if (e && executor_data_tree(given, a) && str_eq(given, executor_data_from_json(e->name, given, a))) {
         const char *at, *why;
         const struct node *data = executor_field(node_parse(text, a, &at, &why), "data");
-        struct str inlined = data ? replace_part(text, data->source, e->data, a) : text;
+        struct str inlined = data ? replace_part(text, data->source, given, a) : text;
         if (node_parse(inlined, a, &at, &why)) text = inlined; /* it may now be nested too deeply */
     }
     buf_add_str(out, text);

@@ -240,7 +240,7 @@ void short_format_read(struct draft *d, const struct node *object)
     struct str data = encode_command(d);
     if (d->command->command.p || !given_field(object, "docker") || !str_eq(data, ENTRYPOINT_ONLY_DATA)) {
         d->task->executor_config = ARENA_NEW(d->arena, struct api_executor_config);
-        *d->task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR, data };
+        *d->task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR, long_str(data) };
     }
     jobspec_name_executor(d->task, d->arena);
     group_add_overhead(d->task, d->command, 1, d->arena);
@@ -257,7 +257,7 @@ void short_format_write(struct buf *out, const struct api_job_configuration *job
     /* Not command_task_read(), which would add the defaults of a health check. */
     struct api_command_task command = { 0 };
     if (executor_runs_command(task.executor_config)) {
-        struct str data = task.executor_config->data;
+        struct str data = executor_data(task.executor_config, a);
         if (!command_task_is_json(data) || json_read(data.p, data.n, &api_command_task_desc, &command, a, 0, NULL))
             command = (struct api_command_task){ .command = data };
         group_add_overhead(&task, &command, -1, a);

@@ -131,6 +131,7 @@ void field_store(struct draft *d, const struct field *f, struct scalar value)
     const struct ttypedesc *type = &slot.field->type;
     void *at = tfield_at(slot.field, slot.owner);
     if (type->type == TT_STRING) {
+        assert(!type->is_long || !((struct long_str *)at)->parts);
         *(struct str *)at = value.text;
         return;
     }
@@ -172,7 +173,7 @@ bool field_load(const struct draft *d, const struct field *f, struct scalar *ret
 
     *ret = (struct scalar){ 0 };
     if (type->type == TT_STRING)
-        ret->text = *(const struct str *)at;
+        ret->text = tvalue_str(type, at, d->arena);
     else if (type->en)
         ret->text = str_c(tenum_name(type->en, *(const int32_t *)at));
     else if (type->type == TT_BOOL)

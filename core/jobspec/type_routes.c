@@ -58,7 +58,9 @@ bool check_routes(const struct api_task_config *task, struct jobspec_report *r)
 
     struct api_command_task command = { 0 };
     bool runs_command = executor_runs_command(task->executor_config);
-    if (runs_command && command_task_read(task->executor_config->data, r->arena, &command, NULL) != 0) return true;
+    if (runs_command &&
+        command_task_read(executor_data(task->executor_config, r->arena), r->arena, &command, NULL) != 0)
+        return true;
 
     bool gets_requests = false;
     for (uint32_t i = 0; i < routes.n; i++) {

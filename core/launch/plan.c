@@ -85,15 +85,22 @@ static struct api_command_task read_command(struct launch_plan *plan, struct are
     const struct api_executor_config *executor = plan->task->executor_config;
     struct api_command_task command = { 0 };
     if (!executor_runs_command(executor)) return command;
-    if (command_task_read(executor->data, a, &command, NULL) == 0) return command;
 
-    if (task_is_extended(plan->task)) {
+    /* The fields of an object are copied, so the plan need not keep a joined text too. */
+    struct arena scratch = { 0 };
+    struct str data = executor_data(executor, &scratch);
+    bool is_object = command_task_is_json(data);
+    bool is_read = is_object && command_task_read(data, a, &command, NULL) == 0;
+    arena_release(&scratch);
+    if (is_read) return command;
+
+    if (is_object && task_is_extended(plan->task)) {
         plan->is_unreadable = true;
         return (struct api_command_task){ 0 };
     }
 
-    /* The task is from a time when all data was a command. */
-    return (struct api_command_task){ .command = executor->data };
+    /* An invalid object is from a time when all data was a command. */
+    return (struct api_command_task){ .command = executor_data(executor, a) };
 }
 
 static struct launch_process sidecar_process(const struct api_sidecar *sidecar, struct arena *a)

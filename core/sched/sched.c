@@ -227,6 +227,7 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
     assert(ev->mono_ms >= s->mono_ms);
     s->mono_ms = ev->mono_ms;
     s->wall_ms = ev->wall_ms;
+    store_free_idle_plans(s->store);
     step_begin(&s->step, s->store, update);
     s->step.refers_to_configs = s->config.dlog_config_references && !sched_group_is_mixed(s);
     handle(s, ev);

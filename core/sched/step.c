@@ -90,18 +90,12 @@ bool step_has_capacity(const struct step *st)
     return !step_full(st) && st->n_changes < LIMIT_STEP_CHANGED_TASKS && st->sla_looks < LIMIT_STEP_SLA_LOOKS;
 }
 
-/* The part of a config that a reference makes free. The rest still counts, because a change of a task may read its
- * constraints, resources and metadata. */
-static size_t executor_data_bytes(const struct config *config)
-{
-    const struct api_executor_config *executor = config->api->executor_config;
-    return executor ? executor->data.n : 0;
-}
-
+/* A reference makes only the executor's data free, because a change of a task may read its constraints, resources and
+ * metadata. */
 size_t step_task_bytes(const struct step *st, const struct config *config)
 {
     size_t bytes = TASK_BYTES_WITHOUT_CONFIG + config->n_bytes;
-    return st->refers_to_configs ? bytes - executor_data_bytes(config) : bytes;
+    return st->refers_to_configs ? bytes - executor_data_bytes(config->api->executor_config) : bytes;
 }
 
 static size_t change_bytes(const struct task *t, bool has_reference)
@@ -111,7 +105,7 @@ static size_t change_bytes(const struct task *t, bool has_reference)
     /* A launch sends the config to Mesos in any case. */
     if (t->status == API_SCHEDULE_STATUS_ASSIGNED)
         return task_bytes(t) - t->config->n_bytes + config_launch_bytes(t->config);
-    return task_bytes(t) - executor_data_bytes(t->config);
+    return task_bytes(t) - executor_data_bytes(t->config->api->executor_config);
 }
 
 uint32_t step_room(const struct step *st, size_t task_bytes)

@@ -81,7 +81,7 @@ static void add_config(struct secret_search *x, const struct api_task_config *ta
 {
     if (!may_use_secrets(x, task)) return;
     x->work += PLAN_WORK + task->n_metadata;
-    if (task->executor_config) x->work += task->executor_config->data.n / PLAN_BYTES_PER_WORK;
+    x->work += executor_data_bytes(task->executor_config) / PLAN_BYTES_PER_WORK;
 
     struct arena scratch = { 0 };
     struct secret_list named = launch_plan_make(task, &scratch)->secrets;

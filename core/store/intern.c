@@ -1,11 +1,13 @@
 #include "core/store/intern.h"
 
 #include "core/base/buf.h"
+#include "core/base/limits.h"
 #include "core/launch/plan.h"
 #include "core/store/store_impl.h"
 #include "core/thrift/job_options.h"
 
 #include <assert.h>
+#include <utlist.h>
 
 static struct interned *find(const struct intern_pool *pool, struct str s, uint32_t hash)
 {
@@ -163,6 +165,69 @@ void config_drop(struct config_entry *e)
     free_if_unwanted(e);
 }
 
+/* ---- plans ---- */
+
+/* A plan is larger than its config, and most configs are those of ended tasks. Sanitizers must see a late use. */
+#ifdef SANITIZED
+enum { KEPT_IDLE_PLANS = 0 };
+#else
+enum { KEPT_IDLE_PLANS = 64 };
+#endif
+
+static bool plan_is_idle(const struct config_entry *e)
+{
+    return e->plan && e->pub.refs == e->n_ended;
+}
+
+static void list_plan_if_idle(struct config_entry *e)
+{
+    if (!plan_is_idle(e) || e->prev) return;
+    DL_APPEND(e->pool->idle_plans, e);
+    e->pool->n_idle_plans++;
+}
+
+static void unlist_plan(struct config_entry *e)
+{
+    if (!e->prev) return;
+    DL_DELETE(e->pool->idle_plans, e);
+    e->prev = NULL;
+    e->pool->n_idle_plans--;
+}
+
+static void free_plan(struct config_entry *e)
+{
+    arena_release(&e->plan_arena);
+    e->plan = NULL;
+}
+
+const struct launch_plan *config_plan(const struct config *c)
+{
+    struct config_entry *e = config_entry(c);
+    if (e->plan) return e->plan;
+    e->plan = launch_plan_make(c->api, &e->plan_arena);
+    list_plan_if_idle(e);
+    return e->plan;
+}
+
+void store_free_idle_plans(struct store *s)
+{
+    for (int i = 0; i < LIMIT_RELEASED_VERSIONS && s->configs.n_idle_plans > KEPT_IDLE_PLANS; i++) {
+        struct config_entry *e = s->configs.idle_plans;
+        unlist_plan(e);
+        if (plan_is_idle(e)) free_plan(e);
+    }
+}
+
+size_t config_launch_bytes(const struct config *c)
+{
+    const struct launch_plan *plan = config_plan(c);
+    size_t file_bytes = 0;
+    for (uint32_t i = 0; i < plan->n_files; i++) file_bytes += plan->files[i].file->text.n;
+    return file_bytes < c->n_bytes ? c->n_bytes - file_bytes : 0;
+}
+
+/* ---- references ---- */
+
 static void begin_use(struct config_entry *e)
 {
     const struct api_task_config *api = e->pub.api;
@@ -182,7 +247,8 @@ static void end_use(struct config_entry *e)
     fixed_ports_count(&e->pool->fixed_ports, &e->pub, -1);
     arena_release(&e->arena);
     e->pub.ports = NULL;
-    e->plan = NULL;
+    unlist_plan(e);
+    free_plan(e);
 }
 
 struct config *config_intern(struct config_pool *pool, const struct api_task_config *api)
@@ -192,21 +258,6 @@ struct config *config_intern(struct config_pool *pool, const struct api_task_con
     if (!e->pub.refs++) begin_use(e);
     pool->last_api = api;
     return pool->last = &e->pub;
-}
-
-const struct launch_plan *config_plan(const struct config *c)
-{
-    struct config_entry *e = config_entry((struct config *)c);
-    if (!e->plan) e->plan = launch_plan_make(c->api, &e->arena);
-    return e->plan;
-}
-
-size_t config_launch_bytes(const struct config *c)
-{
-    const struct launch_plan *plan = config_plan(c);
-    size_t file_bytes = 0;
-    for (uint32_t i = 0; i < plan->n_files; i++) file_bytes += plan->files[i].file->text.n;
-    return file_bytes < c->n_bytes ? c->n_bytes - file_bytes : 0;
 }
 
 struct config *config_ref(struct config *c)
@@ -220,7 +271,9 @@ void config_unref(struct config *c)
 {
     if (!c) return;
     assert(c->refs > 0);
-    if (--c->refs) return;
+    c->refs--;
+    list_plan_if_idle(config_entry(c));
+    if (c->refs) return;
     end_use(config_entry(c));
     free_if_unwanted(config_entry(c));
 }

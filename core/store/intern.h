@@ -61,15 +61,20 @@ struct config_entry {
     struct table_link by_value; /* by its encoding */
     struct table_link by_api;   /* by the address of pub.api, to find a config that we gave out without encoding it */
     struct config_pool *pool;
-    struct stored_copy *copy;       /* pub.api */
-    uint32_t n_keepers;             /* config_keep() */
-    struct arena arena;             /* what is derived from it while it is in use */
-    const struct launch_plan *plan; /* in the arena; NULL before config_plan() */
+    struct stored_copy *copy; /* pub.api */
+    uint32_t n_keepers;       /* config_keep() */
+    uint32_t n_ended;         /* of the references, those of tasks that have ended */
+    struct arena arena;       /* pub.ports */
+    struct arena plan_arena;
+    const struct launch_plan *plan;   /* NULL before config_plan() */
+    struct config_entry *prev, *next; /* in pool->idle_plans; prev is NULL if it is not there */
 };
 
 struct config_pool {
     struct table by_value, by_api;
-    struct intern_pool texts; /* of stored copies */
+    struct intern_pool texts;        /* of stored copies */
+    struct config_entry *idle_plans; /* with a plan that only ended tasks had use for, the oldest first */
+    uint32_t n_idle_plans;
     uint64_t n_created;
     size_t bytes; /* of the encodings of those in use */
     struct fixed_port_counts fixed_ports;

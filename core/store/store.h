@@ -48,7 +48,8 @@ struct config {
     const struct config_ports *ports; /* core/store/config_ports.h; NULL: none has details */
 };
 
-/* core/launch/plan.h. It is made at the first call, so only the loop's thread may ask for it. */
+/* core/launch/plan.h. It is made at the first call, so only the loop's thread may ask for it. It stays
+ * while the config has a reference other than those of ended tasks, and else until store_free_idle_plans(). */
 const struct launch_plan *config_plan(const struct config *c);
 /* Roughly what a launch sends to Mesos: all but the files, which the agent fetches. It needs the plan. */
 size_t config_launch_bytes(const struct config *c);
@@ -106,6 +107,8 @@ bool store_is_shown(const struct store *s);
 /* An old image may have kept more alive than one event-loop iteration can free. Each call frees a batch of the rest. */
 bool store_has_garbage(const struct store *s);
 void store_collect_garbage(struct store *s);
+/* Between steps: frees plans of configs that only ended tasks have. */
+void store_free_idle_plans(struct store *s);
 
 /* Applies one op, or returns ERR_INVALID and changes nothing. The op is only read; it needs no storage form. */
 int store_apply(struct store *s, const struct api_op *op);

@@ -147,6 +147,7 @@ struct task *task_version_new(struct intern_pool *strings, struct config *config
                         .n_events = api->n_task_events,
                         .ports = ports,
                         .n_ports = a->n_assigned_ports };
+    config_entry(config)->n_ended += status_in(t->status, TASKS_TERMINAL);
     t->id = put(&at, a->task_id);
     t->ancestor_id = put(&at, api->ancestor_id);
     t->slave_id = intern_again(strings, a->slave_id, old ? old->slave_id : (struct str){ 0 });
@@ -176,6 +177,7 @@ void task_unref(const struct task *t)
     struct task *m = (struct task *)t;
     assert(m->refs > 0);
     if (--m->refs) return;
+    config_entry(m->config)->n_ended -= status_in(m->status, TASKS_TERMINAL);
     config_unref(m->config);
     intern_unref(m->slave_id);
     intern_unref(m->slave_host);

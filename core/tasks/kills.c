@@ -100,17 +100,18 @@ int64_t kill_grace_ms(struct sched *s, const struct task *t)
     if (raised_ms) return raised_ms;
 
     const struct api_executor_config *x = t->config->api->executor_config;
-    if (!x || !x->data.n) return 0;
+    if (!executor_data_bytes(x)) return 0;
 
     const struct launch_plan *plan = config_plan(t->config);
     if (plan->kind != LAUNCH_EXECUTOR) return (int64_t)(launch_command(plan)->kill_grace_secs * 1000);
 
     /* The data of another executor may have the form of a command, or that of Thermos. */
-    s->step.bytes += x->data.n; /* bounds what one step parses */
+    struct str data = executor_data(x, &s->step.scratch);
+    s->step.bytes += data.n; /* bounds what one step parses */
     struct api_command_task command;
-    if (!command_task_read(x->data, &s->step.scratch, &command, NULL) && command.has_kill_grace_secs)
+    if (!command_task_read(data, &s->step.scratch, &command, NULL) && command.has_kill_grace_secs)
         return (int64_t)(command.kill_grace_secs * 1000);
-    return thermos_grace_secs(x->data, &s->step.scratch) * 1000;
+    return thermos_grace_secs(data, &s->step.scratch) * 1000;
 }
 
 /* ---------------- sending ---------------- */

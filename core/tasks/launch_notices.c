@@ -34,7 +34,7 @@ static const char *template_problem(const struct sched *s, const struct job *j, 
 {
     const struct api_task_config *task = j->cron ? j->cron->task_config : NULL;
     if (!task || !launch_may_have_problem(task)) return NULL;
-    if (task->executor_config) *looks += task->executor_config->data.n / BYTES_PER_LOOK;
+    *looks += executor_data_bytes(task->executor_config) / BYTES_PER_LOOK;
 
     struct arena scratch = { 0 };
     struct launch_policy policy = launch_policy_of(&s->config);

@@ -235,7 +235,7 @@ int command_task_read(struct str data, struct arena *a, struct api_command_task 
 
 bool command_task_read_extended(const struct api_task_config *t, struct arena *a, struct api_command_task *ret)
 {
-    bool ok = task_is_extended(t) && command_task_read(t->executor_config->data, a, ret, NULL) == 0;
+    bool ok = task_is_extended(t) && command_task_read(executor_data(t->executor_config, a), a, ret, NULL) == 0;
     if (!ok) *ret = (struct api_command_task){ 0 };
     return ok;
 }

@@ -23,6 +23,16 @@ static inline bool executor_runs_command(const struct api_executor_config *x)
 {
     return x && str_eq(executor_configured_name(x->name), COMMAND_EXECUTOR);
 }
+/* Empty if x is NULL. The arena gets the bytes if they have to be joined. */
+static inline struct str executor_data(const struct api_executor_config *x, struct arena *a)
+{
+    return x ? long_str_join(x->data, a) : STR("");
+}
+/* x may be NULL. */
+static inline size_t executor_data_bytes(const struct api_executor_config *x)
+{
+    return x ? x->data.str.n : 0;
+}
 /* Whether the task may have the fields that 0.2.0 lacks. Without decoding anything, so other jobs pay nothing. */
 static inline bool task_is_extended(const struct api_task_config *t)
 {

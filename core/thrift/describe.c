@@ -16,9 +16,12 @@ static void write_value(struct buf *out, const struct ttypedesc *t, const void *
     case TT_DOUBLE:
         java_double(out, *(const double *)v);
         return;
-    case TT_STRING:
-        buf_add_str(out, *(const struct str *)v);
+    case TT_STRING: {
+        struct arena a = { 0 };
+        buf_add_str(out, tvalue_str(t, v, &a));
+        arena_release(&a);
         return;
+    }
     case TT_STRUCT:
         write_struct(out, t->st, v);
         return;

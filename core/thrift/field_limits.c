@@ -94,10 +94,10 @@ static bool check_field(struct request_check *check, const struct tfield *f, con
  * are left to the validation of the job. */
 static bool check_command_task(struct request_check *check, const struct api_executor_config *executor)
 {
-    if (!executor->data.n || !executor_runs_command(executor)) return true;
+    if (!executor_data_bytes(executor) || !executor_runs_command(executor)) return true;
     struct arena scratch = { 0 };
     struct api_command_task task;
-    (void)command_task_read(executor->data, &scratch, &task, NULL);
+    (void)command_task_read(executor_data(executor, &scratch), &scratch, &task, NULL);
     bool ok = request_check_limits(check, &api_command_task_desc, &task);
     if (!ok) prepend_to_path(check, "data");
     arena_release(&scratch);

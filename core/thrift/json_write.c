@@ -46,6 +46,14 @@ static int write_string(struct buf *out, struct str s, bool is_binary, int flags
     return 0;
 }
 
+static int write_long_string(struct buf *out, const struct long_str *s, int flags)
+{
+    struct arena a = { 0 };
+    int err = write_string(out, long_str_join(*s, &a), false, flags);
+    arena_release(&a);
+    return err;
+}
+
 /* v points to the value, also if it is a struct. */
 static int write_value(struct buf *out, const struct ttypedesc *t, const void *v, int flags)
 {
@@ -72,6 +80,7 @@ static int write_value(struct buf *out, const struct ttypedesc *t, const void *v
             buf_adds(out, "null");
         return 0;
     case TT_STRING:
+        if (t->is_long) return write_long_string(out, v, flags);
         return write_string(out, *(const struct str *)v, t->is_binary, flags);
     case TT_STRUCT:
         return write_struct(out, t->st, v, flags);

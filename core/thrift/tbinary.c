@@ -85,6 +85,15 @@ static inline int out_str(struct out *o, struct str s)
     return 0;
 }
 
+static __attribute__((noinline)) int out_long_str(struct out *o, const struct long_str *s)
+{
+    bool needs_only_length = s->str.n > (o->left_out ? LONG_STRING_BYTES : LIMIT_CODEC_STRING_BYTES);
+    if (!s->parts || needs_only_length) return out_str(o, s->str);
+    out_i32(o, (int32_t)s->str.n);
+    for (uint32_t i = 0; i < s->n_parts; i++) memcpy(out_take(o, s->parts[i].n), s->parts[i].p, s->parts[i].n);
+    return 0;
+}
+
 static int out_struct(struct out *o, const struct tdesc *d, const void *obj);
 
 /* A config is most of a task's bytes, and the tasks of a job share one, so it is copied from its last occurrence. */
@@ -125,7 +134,7 @@ static inline __attribute__((always_inline)) int out_value(struct out *o, const 
         put_be64(out_take(o, 8), bits);
         return 0;
     case TT_STRING:
-        return out_str(o, *(const struct str *)v);
+        return t->is_long ? out_long_str(o, v) : out_str(o, *(const struct str *)v);
     case TT_STRUCT:
         return t->st == &api_task_config_desc ? out_config(o, v) : out_struct(o, t->st, v);
     case TT_STOP:

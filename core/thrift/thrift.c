@@ -127,6 +127,7 @@ static int compare_values(const struct ttypedesc *t, const void *x, const void *
     case TT_DOUBLE:
         return compare_doubles(x, y);
     case TT_STRING:
+        if (t->is_long) return long_str_cmp(*(const struct long_str *)x, *(const struct long_str *)y);
         return str_cmp(*(const struct str *)x, *(const struct str *)y);
     case TT_STRUCT:
         return thrift_compare(t->st, x, y);
@@ -329,6 +330,15 @@ static void *clone_array(const struct ttypedesc *t, const void *from, uint32_t n
     return to;
 }
 
+static struct long_str clone_long_text(struct long_str text, struct arena *a, struct tsharing *s)
+{
+    if (s && s->share_text && !text.parts) text = long_str_cut(text.str, s->text_bytes, a);
+    if (!text.parts) return long_str(clone_text(text.str, a, s));
+    text.parts = clone_array(&(struct ttypedesc){ .type = TT_STRING }, text.parts, text.n_parts, a, s);
+    text.str.p = text.parts[0].p;
+    return text;
+}
+
 /* Turns a shallow copy into a deep one. */
 static void clone_insides(const struct tdesc *d, void *obj, struct arena *a, struct tsharing *s)
 {
@@ -337,6 +347,9 @@ static void clone_insides(const struct tdesc *d, void *obj, struct arena *a, str
         if (!tfield_is_set(f, obj)) continue;
         if (f->type.type == TT_STRUCT) {
             *tfield_array(f, obj) = (void *)clone_struct(f->type.st, *tfield_array(f, obj), a, s);
+        } else if (f->type.is_long) {
+            struct long_str *text = tfield_at(f, obj);
+            *text = clone_long_text(*text, a, s);
         } else if (f->type.type == TT_STRING) {
             struct str *text = tfield_at(f, obj);
             *text = clone_text(*text, a, s);

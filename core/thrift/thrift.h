@@ -6,6 +6,7 @@
  * Names are in snake_case. A field x has these members, by its type in the IDL:
  *
  *   string, binary                struct str x;                               unset if x.p == NULL
+ *   string annotated as `long`    struct long_str x;                          unset if x.str.p == NULL
  *   bool, integers, double, enum  bool has_x; T x;                            unset if !has_x; x is then 0
  *   struct, union                 struct api_foo *x;                          unset if NULL
  *   list, set                     bool has_x; uint32_t n_x; T *x;             unset if !has_x
@@ -21,7 +22,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
-#include "core/base/str.h"
+#include "core/base/long_str.h"
 
 enum ttype { /* the numbers of the binary protocol */
              TT_STOP = 0,
@@ -51,6 +52,7 @@ struct tenum {
 struct ttypedesc {
     enum ttype type;
     bool is_binary;               /* TT_STRING of IDL type `binary` */
+    bool is_long;                 /* TT_STRING in a struct long_str */
     const struct tdesc *st;       /* TT_STRUCT */
     const struct tenum *en;       /* TT_I32 that is an enum */
     const struct ttypedesc *elem; /* TT_LIST, TT_SET: element; TT_MAP: value */
@@ -117,7 +119,7 @@ int thrift_compare(const struct tdesc *d, const void *x, const void *y);
 void *thrift_clone(const struct tdesc *d, const void *obj, struct arena *a);
 
 /* The parts that a copy shares with others: inner structs of one type, and long strings. Each function returns the part
- * to use instead of its argument. If it is NULL, the copy points to the original. */
+ * to use instead of its argument. If it is NULL, the copy points to the original. A long_str is cut into parts. */
 struct tsharing {
     const struct tdesc *shared;
     uint32_t text_bytes; /* at least */

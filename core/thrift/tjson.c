@@ -76,6 +76,14 @@ static int write_string(struct buf *out, struct str s, bool is_binary)
     return 0;
 }
 
+static int write_long_string(struct buf *out, const struct long_str *s)
+{
+    struct arena a = { 0 };
+    int err = write_string(out, long_str_join(*s, &a), false);
+    arena_release(&a);
+    return err;
+}
+
 static int write_struct(struct buf *out, const struct tdesc *d, const void *obj);
 
 /* v points to the value, also if it is a struct. */
@@ -101,6 +109,7 @@ static int write_value(struct buf *out, const struct ttypedesc *t, const void *v
         write_double(out, *(const double *)v);
         return 0;
     case TT_STRING:
+        if (t->is_long) return write_long_string(out, v);
         return write_string(out, *(const struct str *)v, t->is_binary);
     case TT_STRUCT:
         return write_struct(out, t->st, v);

@@ -54,6 +54,12 @@ static inline bool tfield_is_set(const struct tfield *f, const void *obj)
     return *tfield_has(f, obj);
 }
 
+/* The bytes of the string that v points to. The arena gets them if they have to be joined. */
+static inline struct str tvalue_str(const struct ttypedesc *t, const void *v, struct arena *a)
+{
+    return t->is_long ? long_str_join(*(const struct long_str *)v, a) : *(const struct str *)v;
+}
+
 static inline bool ttype_is_container(enum ttype t)
 {
     return t == TT_LIST || t == TT_SET || t == TT_MAP;

@@ -210,7 +210,7 @@ static bool listens_everywhere(const struct review *r)
     if (command_task_maps_ports(launch_command(r->plan))) return false;
     if (r->plan->in_docker && options_are_confined(r->config, r->engine)) return false;
 
-    struct str data = r->plan->task->executor_config->data;
+    struct str data = executor_data(r->plan->task->executor_config, r->arena);
     return !memmem(data.p, data.n, "%host%", strlen("%host%")) &&
            !memmem(data.p, data.n, "AURORA_HOST", strlen("AURORA_HOST"));
 }

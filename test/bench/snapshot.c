@@ -206,10 +206,10 @@ static struct api_task_config *config_of(struct arena *a, unsigned job)
     struct api_job_key *key = ARENA_NEW(a, struct api_job_key);
     *key = (struct api_job_key){ arena_strf(a, "role%u", job % 50), STR("prod"), arena_strf(a, "job%u", job) };
     struct api_executor_config *executor = ARENA_NEW(a, struct api_executor_config);
-    *executor = (struct api_executor_config){ .name = STR("AuroraExecutor"), .data = STR("") };
+    *executor = (struct api_executor_config){ .name = STR("AuroraExecutor"), .data.str = STR("") };
     struct buf b = { 0 };
     for (int i = 0; i < 8; i++) buf_adds(&b, data);
-    executor->data = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
+    executor->data.str = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
     struct api_task_config *c = ARENA_NEW(a, struct api_task_config);
     *c =

@@ -21,9 +21,9 @@ static void read_job(struct str text)
 
     const struct api_executor_config *executor = job.description->task_config->executor_config;
     if (!str_eq(executor->name, STR(THERMOS_EXECUTOR))) return;
-    root = node_parse(executor->data, &client.arena, &at, &why);
+    root = node_parse(executor->data.str, &client.arena, &at, &why);
     assert(root);
-    thermos_data_equivalent(text, executor->data);
+    thermos_data_equivalent(text, executor->data.str);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)

@@ -36,7 +36,7 @@ struct tool {
 
 static const struct str task_id = STR("tool-task"), unknown_id = STR("tool-unknown");
 static struct api_job_key job = { STR("tool"), STR("test"), STR("sleep") };
-static struct api_executor_config command = { STR(EXECUTOR_COMMAND), STR("echo started; sleep 1000") };
+static struct api_executor_config command = { STR(EXECUTOR_COMMAND), .data.str = STR("echo started; sleep 1000") };
 static struct api_task_config task_config = { .job = &job, .executor_config = &command };
 static struct config_entry config = { .pub = { .api = &task_config, .refs = 1 } };
 static struct task task = { .refs = 1, .config = &config.pub, .id = STR("tool-task") };

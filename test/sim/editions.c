@@ -63,7 +63,7 @@ static bool shows(const struct world *w, const struct model_process *p, enum fla
 static void on_launch(void *observer, struct model_process *p, const struct task *t)
 {
     struct world *w = observer;
-    int edition = (int)strtol(strchr(t->config->api->executor_config->data.p, '@') + 1, NULL, 10);
+    int edition = (int)strtol(strchr(t->config->api->executor_config->data.str.p, '@') + 1, NULL, 10);
     w->editions[p - w->m->processes] = edition;
     if (p->job == SMOKE && w->flaws[edition] == FAILS_SMOKE_TEST) p->behavior = FAILS_AT_ONCE;
 

@@ -366,7 +366,7 @@ static void on_launch(void *run, struct model_process *p, const struct task *t)
     r->has_late_job |= str_eq(name, STR("late"));
     if (str_has_prefix(name, "batch")) note_batch(r, p, (int)strtol(name.p + strlen("batch"), NULL, 10));
     for (int job = 0; job < SERVICES; job++)
-        if (str_has_prefix(name, kinds[job].name)) note_instance(r, p, job, t->config->api->executor_config->data);
+        if (str_has_prefix(name, kinds[job].name)) note_instance(r, p, job, t->config->api->executor_config->data.str);
 }
 
 /* In `fields`, ' stands for ". */

@@ -46,7 +46,7 @@ static bool guards(const struct edition *e, int host, int path)
 static void on_launch(void *observer, struct model_process *p, const struct task *t)
 {
     struct world *w = observer;
-    int edition = (int)strtol(strchr(t->config->api->executor_config->data.p, '@') + 1, NULL, 10);
+    int edition = (int)strtol(strchr(t->config->api->executor_config->data.str.p, '@') + 1, NULL, 10);
     w->edition_of[p - w->m->processes] = edition;
     if (p->job == SMOKE && w->editions[edition].fails) p->behavior = FAILS_AT_ONCE;
 }

@@ -76,7 +76,7 @@ struct run {
 
 static int version_of_config(const struct api_task_config *task)
 {
-    return (int)strtol(strchr(task->executor_config->data.p, '@') + 1, NULL, 10);
+    return (int)strtol(strchr(task->executor_config->data.str.p, '@') + 1, NULL, 10);
 }
 
 static int version_of(const struct run *r, const struct model_process *p)

@@ -54,7 +54,7 @@ static const struct api_task_config *without_private_data(const struct api_task_
     c->n_mesos_fetcher_uris = 0;
     if (c->executor_config) {
         c->executor_config = shallow_copy(c->executor_config, sizeof(*c->executor_config), a);
-        c->executor_config->data = (struct str){ 0 };
+        c->executor_config->data = (struct long_str){ 0 };
     }
     if (c->container && c->container->docker) {
         c->container = shallow_copy(c->container, sizeof(*c->container), a);

@@ -80,7 +80,7 @@ static const struct option export_options[] = {
 static enum status check_not_filtered(struct cluster *c, const struct api_job_configuration *job)
 {
     const struct api_executor_config *executor = job->task_config->executor_config;
-    if (!executor || executor->data.p) return STATUS_OK;
+    if (!executor || executor->data.str.p) return STATUS_OK;
     struct api_export_job_args args = { .job = job->key };
     struct api_response *r;
     return rpc_ask(c, API_METHOD_EXPORT_JOB, &args, RPC_REPEAT, &client.arena, &r);

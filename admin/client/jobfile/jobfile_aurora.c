@@ -229,9 +229,9 @@ static struct api_executor_config *executor(struct source *s, const struct node 
     const struct node *data = node_member(given, "data");
     e->name = read_string(s, node_member(given, "name"));
     if (str_eq(e->name, STR(THERMOS_EXECUTOR)))
-        e->data = thermos_data(n);
+        e->data = long_str(thermos_data(n));
     else if (s->is_strict || !config_value_of(data)->is_default)
-        e->data = data->string;
+        e->data = long_str(data->string);
     return e;
 }
 

@@ -48,8 +48,8 @@ static void check_command(const char *file, const struct job *job)
     struct buf why = { 0 };
     struct str port;
     int64_t number;
-    if (command_task_read(task->executor_config->data, &client.arena, &command, &why) == 0 && command.health_check &&
-        command_task_port(command.health_check, &port) && !text_parse_i64(port, &number) &&
+    if (command_task_read(executor_data(task->executor_config, &client.arena), &client.arena, &command, &why) == 0 &&
+        command.health_check && command_task_port(command.health_check, &port) && !text_parse_i64(port, &number) &&
         !task_config_has_port(task, port))
         buf_addf(&why, "the health check uses the port \"%.*s\", which the job does not have", STR_ARG(port));
     if (why.len) warn_at(file, job, "health.port taskConfig.executorConfig.data.healthCheck", buf_cstr(&why));

@@ -264,7 +264,7 @@ static void find_in_jobs(struct check *c)
 /* Whether a setting of the config has the host: as HOST:PORT, after the @ of a URL, or as its whole value. */
 static bool mentions(const struct api_task_config *task, const char *host, int32_t port)
 {
-    struct str text = task->executor_config ? arena_str(&client.arena, task->executor_config->data) : STR("");
+    struct str text = executor_data(task->executor_config, &client.arena);
     const char *port_text = arena_strf(&client.arena, ":%d", port).p;
     for (const char *at = text.p; at && (at = strstr(at, host)); at++) {
         const char *rest = at + strlen(host);

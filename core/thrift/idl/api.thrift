@@ -213,7 +213,7 @@ struct MesosFetcherURI {
 
 struct ExecutorConfig {
   1: string name
-  2: string data
+  2: string data (long = "true")
 }
 
 struct Volume {

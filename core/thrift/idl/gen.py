@@ -37,6 +37,7 @@ class Type:
         self.kind = node.get("type")
         self.target = node.get("type-id")
         self.elem = self.key = None
+        self.is_long = node.find(f"{NS}annotation[@key='long']") is not None
         if self.kind == "id":
             self.kind = "enum" if self.target in idl.enums else "struct"
             assert self.kind == "enum" or self.target in idl.structs, f"unknown type {self.target}"
@@ -63,6 +64,8 @@ class Type:
         parts = [f".type = {self.wire()}"]
         if self.kind == "binary":
             parts.append(".is_binary = true")
+        if self.is_long:
+            parts.append(".is_long = true")
         if self.kind == "struct":
             parts.append(f".st = &api_{snake(self.target)}_desc")
         if self.kind == "enum":
@@ -89,7 +92,7 @@ class Field:
         if t.kind == "struct":
             return [f"struct api_{snake(t.target)} *{n};"]
         if t.kind in ("string", "binary"):
-            return [f"struct str {n};"]
+            return [f"struct {'long_str' if t.is_long else 'str'} {n};"]
         if t.kind == "map":
             return [f"bool has_{n};", f"uint32_t n_{n};", f"{t.key.c_type()} *{n}_keys;", f"{t.elem.c_type()} *{n};"]
         if t.kind in CONTAINERS:

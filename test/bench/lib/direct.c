@@ -109,8 +109,8 @@ void direct_create(struct direct *d, const struct direct_job *j)
                                     .has_constraints = true,
                                     .n_constraints = j->constraint != NULL,
                                     .constraints = &constraint,
-                                    .executor_config =
-                                        &(struct api_executor_config){ .name = STR("shell"), .data = STR("true") } };
+                                    .executor_config = &(struct api_executor_config){ .name = STR("shell"),
+                                                                                      .data.str = STR("true") } };
     struct api_job_configuration job = { .key = &key,
                                          .owner = task.owner,
                                          .task_config = &task,

@@ -110,7 +110,7 @@ static void set_container(struct arena *a, struct api_task_config *c)
     struct api_mesos_fetcher_uri uris[] = { { STR("pathA"), true, true, true, true, STR("test_1") },
                                             { STR("pathB"), true, true, true, true, STR("test_2") } };
     struct api_container container = { .docker = KEEP(a, docker) };
-    struct api_executor_config executor = { .name = STR("AuroraExecutor"), .data = STR("config") };
+    struct api_executor_config executor = { .name = STR("AuroraExecutor"), .data.str = STR("config") };
     c->container = KEEP(a, container);
     c->executor_config = KEEP(a, executor);
     c->has_mesos_fetcher_uris = true;
@@ -259,7 +259,7 @@ const struct api_job_update_details *jmh_update(struct arena *a, const struct jm
     const char *uuid = arena_strf(a, "%08x-52cf-4f0d-9f1b-1c6b0a3b9f10", number).p;
     struct api_task_config *config =
         jmh_config(a, &(struct jmh_job){ .role = "role", .environment = "env", .name = uuid, .is_production = true });
-    config->executor_config->data = (struct str){ memset(arena_alloc(a, DATA_BYTES), 'a', DATA_BYTES), DATA_BYTES };
+    config->executor_config->data.str = (struct str){ memset(arena_alloc(a, DATA_BYTES), 'a', DATA_BYTES), DATA_BYTES };
 
     struct api_job_update_details d = { .n_update_events = shape->events ? shape->events : 1,
                                         .n_instance_events = shape->instance_events ? shape->instance_events : 5000 };

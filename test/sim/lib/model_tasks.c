@@ -164,7 +164,7 @@ static void describe(struct model *m, struct model_process *p, const struct task
     p->has_check = command->health_check != NULL;
     p->has_dependency = task_option(config, OPTION_HEALTH_UNLIMITED).p != NULL;
     if (command->has_kill_grace_secs) p->grace_ms = (int64_t)(command->kill_grace_secs * SECOND);
-    if (str_eq(config->executor_config->data, STR("false"))) p->behavior = FAILS_AT_ONCE;
+    if (str_eq(config->executor_config->data.str, STR("false"))) p->behavior = FAILS_AT_ONCE;
 }
 
 void model_launch(struct model *m, int agent, struct str offer_id, const struct launch_task *launched)

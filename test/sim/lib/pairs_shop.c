@@ -38,8 +38,8 @@ static void on_launch(void *observer, struct model_process *p, const struct task
     struct model *m = shop->m;
     struct shop_process *own = shop_process(shop, p);
     *own = (struct shop_process){ .is_neighbor = !str_eq(task_job(t)->environment, STR("prod")),
-                                  .version =
-                                      (int)strtol(strchr(t->config->api->executor_config->data.p, '@') + 1, NULL, 10),
+                                  .version = (int)strtol(strchr(t->config->api->executor_config->data.str.p, '@') + 1,
+                                                         NULL, 10),
                                   .code = shop->code,
                                   .secret = shop->secret,
                                   .due_ms = m->rig.now_ms + model_draw(m, 2 * SECOND, 12 * SECOND) };

@@ -368,7 +368,7 @@ static void judge_launch(struct stops *x, const struct model_process *p, const s
 void stops_on_launch(struct stops *x, const struct model_process *p, const struct task *t)
 {
     struct judged_job *own = job_named(x, t->config->api->job->name);
-    struct str command = t->config->api->executor_config->data;
+    struct str command = t->config->api->executor_config->data.str;
     int version = (int)strtol((const char *)memchr(command.p, '@', command.n) + 1, NULL, 10);
     *stops_seen(x, p) = (struct seen_process){ .job = own, .version = version };
     if (own->is_production) x->production_cpus_launched += p->cpus;

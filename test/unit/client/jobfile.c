@@ -46,7 +46,7 @@ static void test_short(void **state)
     assert_int_equal(t->constraints[1].constraint->value->n_values, 2);
     assert_string_equal(t->job->name.p, "web");
     assert_string_equal(t->owner->user.p, "www");
-    assert_string_equal(t->executor_config->data.p,
+    assert_string_equal(t->executor_config->data.str.p,
                         "{\"command\":\"run\",\"environment\":{\"A\":\"1\"},\"healthCheck\":{\"intervalSecs\":0.5,"
                         "\"timeoutSecs\":5,\"http\":{\"port\":\"http\",\"path\":\"/ok\"}},\"killGraceSecs\":60}");
     assert_int_equal(jobs.v[0].settings->update_group_size, 3);
@@ -64,7 +64,7 @@ static void test_long(void **state)
         "{\"key\": {\"role\": \"r\", \"environment\": \"e\", \"name\": \"n\"}, \"instanceCount\": 2, \"taskConfig\":"
         " {\"executorConfig\": {\"name\": \"AuroraExecutor\", \"data\": {\"a\":[1,{}],\n\"b\":\"\\u00e9 \\\"\"}}}}");
     assert_string_equal(t->job->name.p, "n");
-    assert_string_equal(t->executor_config->data.p, "{\"a\": [1, {}], \"b\": \"\\u00e9 \\\"\"}");
+    assert_string_equal(t->executor_config->data.str.p, "{\"a\": [1, {}], \"b\": \"\\u00e9 \\\"\"}");
 }
 
 static void test_several(void **state)
@@ -76,7 +76,7 @@ static void test_several(void **state)
         write_file("[{\"job\": \"a/b/c\", \"command\": \"1\"}, {\"job\": \"west/a/b/d\", \"command\": \"2\"}]");
     assert_true(parse_job_key("west/a/b/d", &key, NULL));
     assert_int_equal(jobfile_find(path, &key, &job), STATUS_OK);
-    assert_string_equal(job.description->task_config->executor_config->data.p, "2");
+    assert_string_equal(job.description->task_config->executor_config->data.str.p, "2");
     assert_true(parse_job_key("east/a/b/c", &key, NULL));
     assert_int_equal(jobfile_find(path, &key, &job), STATUS_OK);
     assert_true(parse_job_key("east/a/b/d", &key, NULL));

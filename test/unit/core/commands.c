@@ -194,8 +194,8 @@ static void task_queries(void **state)
     assert_string_equal(answer(r, "getTasksStatus", "{}"), "ERROR: ");
     const struct api_response *resp = rig_call_json(r, "getTasksStatus", "{\"query\":{\"role\":\"role\"}}");
     assert_int_equal(resp->result->schedule_status_result->n_tasks, 5);
-    assert_true(
-        str_eq(resp->result->schedule_status_result->tasks[0].assigned_task->task->executor_config->data, STR("true")));
+    assert_true(str_eq(resp->result->schedule_status_result->tasks[0].assigned_task->task->executor_config->data.str,
+                       STR("true")));
     resp = rig_call_json(r, "getTasksStatus", "{\"query\":{\"offset\":3,\"limit\":10}}");
     assert_int_equal(resp->result->schedule_status_result->n_tasks, 2);
     resp = rig_call_json(r, "getTasksStatus", "{\"query\":{\"offset\":-1,\"limit\":1}}");
@@ -205,8 +205,8 @@ static void task_queries(void **state)
     resp = rig_call_json(r, "getTasksWithoutConfigs", "{\"query\":{}}");
     const struct api_task_config *c = resp->result->schedule_status_result->tasks[4].assigned_task->task;
     assert_true(str_eq(c->executor_config->name, STR("shell")));
-    assert_null(c->executor_config->data.p);
-    assert_non_null(rig_task(r, "t0")->config->api->executor_config->data.p);
+    assert_null(c->executor_config->data.str.p);
+    assert_non_null(rig_task(r, "t0")->config->api->executor_config->data.str.p);
 }
 
 static void pending_reasons(void **state)
@@ -340,7 +340,8 @@ static void large_answers(void **state)
         assert_int_equal(count_tasks(r, "getTasksStatus", queries[i]), 2 * HALF + 1);
         assert_int_equal(r->update.n_pins, 0);
         assert_int_equal(count_tasks(r, "getTasksWithoutConfigs", queries[i]), 2 * HALF + 1);
-        assert_null(r->reply->result->schedule_status_result->tasks[0].assigned_task->task->executor_config->data.p);
+        assert_null(
+            r->reply->result->schedule_status_result->tasks[0].assigned_task->task->executor_config->data.str.p);
     }
     assert_int_equal(count_tasks(r, "getTasksStatus", "{\"query\":{\"offset\":4000,\"limit\":2000}}"), 1001);
 }

@@ -22,7 +22,7 @@ static const struct api_response *begin_with(struct rig *r, struct api_job_key *
     static char data[2 * LIMIT_STEP_BYTES];
     memset(data, 'x', sizeof(data));
     r->config_bytes = data_bytes;
-    struct api_executor_config executor = { .name = { "AuroraExecutor", 14 }, .data = { data, data_bytes } };
+    struct api_executor_config executor = { .name = { "AuroraExecutor", 14 }, .data.str = { data, data_bytes } };
     struct api_identity owner = { .user = { "user", 4 } };
     struct api_task_config task = { .job = key,
                                     .owner = &owner,

@@ -67,7 +67,7 @@ static void a_partition_follows_the_new_policy(void **state)
 static void an_executor_sees_every_field(void **state)
 {
     (void)state;
-    struct api_executor_config executor = { STR("CommandExecutor"), STR("true") };
+    struct api_executor_config executor = { STR("CommandExecutor"), .data.str = STR("true") };
     struct api_task_config before = { .executor_config = &executor }, after = before;
     after.contact_email = STR("a@example.com");
     assert_true(jobspec_changes_in_place(&before, &after));

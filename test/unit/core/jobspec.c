@@ -192,7 +192,8 @@ static void test_a_lone_writer_of_storage_gets_no_extra_instance(void **state)
 
 static bool same_data(const char *left, const char *right)
 {
-    struct api_executor_config x = { STR("e"), requote(left) }, y = { STR("e"), requote(right) };
+    struct api_executor_config x = { STR("e"), .data.str = requote(left) },
+                               y = { STR("e"), .data.str = requote(right) };
     return jobspec_task_equivalent(&(struct api_task_config){ .executor_config = &x },
                                    &(struct api_task_config){ .executor_config = &y });
 }

@@ -85,7 +85,7 @@ static void test_fields_are_stored_under_the_second_name_and_exported(void **sta
     for (size_t i = 0; i < COUNT(cases); i++) {
         const struct api_executor_config *executor = task_of(cases[i][0])->executor_config;
         assert_string_equal(executor->name.p, "CommandExecutorV2");
-        if (cases[i][1]) assert_string_equal(executor->data.p, requote(cases[i][1]).p);
+        if (cases[i][1]) assert_string_equal(executor->data.str.p, requote(cases[i][1]).p);
         assert_int_equal(report.n_warnings, 0);
         if (jobspec_best_format(spec.job) != JOBSPEC_SHORT) fail_msg("not exported: %s", cases[i][0]);
 

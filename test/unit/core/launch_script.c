@@ -34,7 +34,7 @@ static struct started start_in_docker(const char *shell, const char *command, st
         .n_metadata = n_options,
         .job = &(struct api_job_key){ .role = STR("www") },
         .container = &(struct api_container){ .docker = &(struct api_docker_container){ .image = STR("debian") } },
-        .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, str_c(command) }
+        .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, .data.str = str_c(command) }
     };
     const struct launch_plan *plan = launch_plan_make(&task, &a);
     struct str script =

@@ -21,7 +21,8 @@ static struct str script_in_docker(struct arena *a)
     struct api_task_config task = {
         .job = &(struct api_job_key){ .role = STR("www") },
         .container = &(struct api_container){ .docker = &(struct api_docker_container){ .image = STR("debian") } },
-        .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, STR("if :; then exec sleep 20; fi") }
+        .executor_config =
+            &(struct api_executor_config){ COMMAND_EXECUTOR, .data.str = STR("if :; then exec sleep 20; fi") }
     };
     const struct launch_plan *plan = launch_plan_make(&task, a);
     assert_int_not_equal(plan->processes[0].place, SHELL_IS_PROCESS_1);

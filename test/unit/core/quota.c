@@ -144,7 +144,7 @@ static void jobs_in_the_making_share_the_quota(void **state)
     struct api_resource res[] = { { .has_num_cpus = true, .num_cpus = 1 },
                                   { .has_ram_mb = true, .ram_mb = 1 },
                                   { .has_disk_mb = true, .disk_mb = 1 } };
-    struct api_executor_config executor = { STR("shell"), STR("true") };
+    struct api_executor_config executor = { STR("shell"), .data.str = STR("true") };
     struct api_task_config task = { .job = &one, .tier = STR("preferred"), .executor_config = &executor };
     task.n_resources = 3;
     task.resources = res;

@@ -49,7 +49,7 @@ static void *valid_job(struct arena *a)
     struct api_job_configuration *job = ARENA_NEW(a, struct api_job_configuration);
     struct api_task_config *task = ARENA_NEW(a, struct api_task_config);
     struct api_executor_config *executor = ARENA_NEW(a, struct api_executor_config);
-    *executor = (struct api_executor_config){ .name = STR("shell"), .data = STR("true") };
+    *executor = (struct api_executor_config){ .name = STR("shell"), .data.str = STR("true") };
     *task = (struct api_task_config){ .job = some_key(a), .executor_config = executor, .has_is_service = true };
     task->is_service = below(2);
     task->has_resources = true;

@@ -50,7 +50,7 @@ static void end_tasks(struct small_cluster *cluster)
     struct task_list l = tasks_in(ST(RUNNING));
     for (uint32_t i = 0; i < l.n; i++) {
         const struct task *t = l.v[i];
-        char mark = t->config->api->executor_config->data.p[0];
+        char mark = t->config->api->executor_config->data.str.p[0];
         int64_t age_ms = cluster->rig.now_ms - task_last_event_ms(t);
         bool fails =
             mark == '!' || str_eq(task_job(t)->name, str_c(with.broken)) || (mark == '~' && age_ms >= 10 * SECOND);
@@ -172,11 +172,11 @@ static const char *running(void)
     struct task_list l = tasks_in(TASKS_ACTIVE);
     const char **words = ARENA_ARRAY(&m->texts, const char *, l.n + 1), *text = "";
     for (uint32_t i = 0; i < l.n; i++)
-        words[i] = TEXT("%s=%s", task_job(l.v[i])->name.p, l.v[i]->config->api->executor_config->data.p + 1);
+        words[i] = TEXT("%s=%s", task_job(l.v[i])->name.p, l.v[i]->config->api->executor_config->data.str.p + 1);
 
     struct api_job_key key = { STR("role"), STR("prod"), STR("nightly") };
     const struct api_job_configuration *cron = store_cron_job(sched_store(m->rig.s), &key);
-    if (cron) words[l.n++] = TEXT("nightly=%s", cron->task_config->executor_config->data.p + 1);
+    if (cron) words[l.n++] = TEXT("nightly=%s", cron->task_config->executor_config->data.str.p + 1);
     qsort(words, l.n, sizeof(*words), compare_texts);
     for (uint32_t i = 0; i < l.n; i++) text = TEXT("%s%s%s", text, i ? " " : "", words[i]);
     return text;

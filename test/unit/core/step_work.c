@@ -26,8 +26,8 @@ static void replay_task(struct rig *r, int job, int instance, enum api_schedule_
                                       .has_resources = true,
                                       .n_resources = 3,
                                       .resources = resources,
-                                      .executor_config =
-                                          &(struct api_executor_config){ .name = STR("shell"), .data = STR("true") } };
+                                      .executor_config = &(struct api_executor_config){ .name = STR("shell"),
+                                                                                        .data.str = STR("true") } };
     struct api_task_event event = {
         .has_timestamp = true, .timestamp = r->now_ms, .has_status = true, .status = status
     };

@@ -184,7 +184,7 @@ static void equal_large_configs_are_one(void **state)
     for (int i = 0; i < 3; i++) {
         char *data = xcalloc(1, BYTES);
         data[BYTES - 1] = i == 2 ? 'b' : 'a';
-        executors[i] = (struct api_executor_config){ .data = { data, BYTES } };
+        executors[i] = (struct api_executor_config){ .data.str = { data, BYTES } };
         configs[i] = (struct api_task_config){ .executor_config = &executors[i] };
         interned[i] = store_intern_config(s, &configs[i]);
         free(data);

@@ -95,8 +95,109 @@ static void test_other_configs_share_their_data(void **state)
     put_version(s, 1, config(1));
     put_version(s, 2, config(2));
     assert_int_equal(config_of_version(s, 2)->priority, 2);
-    assert_ptr_equal(config_of_version(s, 1)->executor_config->data.p,
-                     config_of_version(s, 2)->executor_config->data.p);
+    assert_ptr_equal(config_of_version(s, 1)->executor_config->data.str.p,
+                     config_of_version(s, 2)->executor_config->data.str.p);
+}
+
+/* The data of a command with a variable and a file. The file's text has quotes and backslashes, also at its end. */
+static struct str data_with_file(int build)
+{
+    return arena_strf(&texts,
+                      "{\"command\":\"run\",\"environment\":{\"BUILD\":\"%d\"},"
+                      "\"files\":[{\"path\":\"f\",\"text\":\"\\\"%01000d\\\\\"}]}",
+                      build, 0);
+}
+
+static const struct api_task_config *config_with_file(int build)
+{
+    struct api_executor_config executor = { COMMAND_EXECUTOR_V2, long_str(data_with_file(build)) };
+    struct api_task_config task = { .job = (struct api_job_key *)&job, .executor_config = &executor };
+    struct api_task_config *copy = thrift_clone(&api_task_config_desc, &task, &texts);
+    thrift_normalize(&api_task_config_desc, copy, &texts);
+    return copy;
+}
+
+static const char *as_json(const struct api_task_config *task)
+{
+    struct buf json = { 0 };
+    assert_int_equal(json_write(&json, &api_task_config_desc, task, JSON_PLAIN), 0);
+    const char *text = arena_str(&texts, str_c(buf_cstr(&json))).p;
+    buf_release(&json);
+    return text;
+}
+
+static void assert_same_encoding(int (*write)(struct buf *, const struct tdesc *, const void *), const void *x,
+                                 const void *y)
+{
+    struct buf of_x = { 0 }, of_y = { 0 };
+    assert_int_equal(write(&of_x, &api_task_config_desc, x), 0);
+    assert_int_equal(write(&of_y, &api_task_config_desc, y), 0);
+    assert_int_equal(of_x.len, of_y.len);
+    assert_memory_equal(of_x.data, of_y.data, of_x.len);
+    buf_release(&of_x);
+    buf_release(&of_y);
+}
+
+static void test_a_file_is_held_once_when_a_variable_changes(void **state)
+{
+    struct store *s = *state;
+    for (int build = 1; build <= 3; build++) put_version(s, build, as_json(config_with_file(build)));
+    assert_int_equal(s->configs.by_value.n, 3);
+    assert_int_equal(s->configs.texts.table.n, 1);
+    assert_ptr_equal(config_of_version(s, 1)->executor_config->data.parts[1].p,
+                     config_of_version(s, 3)->executor_config->data.parts[1].p);
+}
+
+static void test_data_in_parts_reads_like_any_other(void **state)
+{
+    struct store *s = *state;
+    const struct tdesc *d = &api_task_config_desc;
+    const struct api_task_config *given = config_with_file(1);
+    put_task_with(s, as_json(given));
+    const struct config *stored = store_task(s, STR("t0"))->config;
+    assert_int_equal(stored->api->executor_config->data.n_parts, 3);
+
+    const struct api_task_config *forms[] = { stored->api, thrift_clone(d, stored->api, &texts) };
+    for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++) {
+        assert_string_equal(executor_data(forms[i]->executor_config, &texts).p, data_with_file(1).p);
+        assert_string_equal(as_json(forms[i]), as_json(given));
+        assert_string_equal(thrift_describe(d, forms[i], &texts).p, thrift_describe(d, given, &texts).p);
+        assert_same_encoding(tbinary_write, forms[i], given);
+        assert_same_encoding(tjson_write, forms[i], given);
+        assert_int_equal(tbinary_size(d, forms[i]), tbinary_size(d, given));
+        assert_int_equal(thrift_compare(d, forms[i], given), 0);
+        assert_true(thrift_compare(d, forms[i], config_with_file(2)) < 0);
+    }
+    assert_string_equal(config_plan(stored)->files[0].file->text.p, arena_strf(&texts, "\"%01000d\\", 0).p);
+}
+
+static void put_numbered_task(struct store *s, int number, const char *status)
+{
+    apply_json(s, arena_strf(&texts,
+                             "{\"saveTasks\":{\"tasks\":[{\"status\":\"%s\","
+                             "\"assignedTask\":{\"taskId\":\"t%d\",\"task\":%s}}]}}",
+                             status, number, config(number))
+                      .p);
+}
+
+static void test_ended_tasks_keep_few_plans(void **state)
+{
+    enum { TASKS = 200 };
+    struct store *s = *state;
+    const struct config *configs[TASKS];
+    for (int i = 0; i < TASKS; i++) {
+        put_numbered_task(s, i, "RUNNING");
+        configs[i] = store_task(s, arena_strf(&texts, "t%d", i))->config;
+        (void)config_plan(configs[i]);
+        if (i > 0) put_numbered_task(s, i, "KILLED");
+        store_free_idle_plans(s);
+    }
+
+    int n_plans = 0;
+    for (int i = 0; i < TASKS; i++) n_plans += config_entry(configs[i])->plan != NULL;
+    assert_in_range(n_plans, 1, TASKS / 3);
+    assert_non_null(config_entry(configs[0])->plan);
+    assert_ptr_equal(config_plan(configs[1])->task, configs[1]->api);
 }
 
 static void test_only_a_config_in_use_counts(void **state)
@@ -143,9 +244,14 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_one_config_serves_all),           TEST(test_other_configs_share_their_data),
-        TEST(test_only_a_config_in_use_counts),     TEST(test_an_image_keeps_what_has_been_replaced),
+        TEST(test_one_config_serves_all),
+        TEST(test_other_configs_share_their_data),
+        TEST(test_only_a_config_in_use_counts),
+        TEST(test_an_image_keeps_what_has_been_replaced),
         TEST(test_a_rejected_record_keeps_nothing),
+        TEST(test_a_file_is_held_once_when_a_variable_changes),
+        TEST(test_data_in_parts_reads_like_any_other),
+        TEST(test_ended_tasks_keep_few_plans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -339,7 +339,7 @@ static void test_size_without_writing(void **state)
     static const char text[100000];
     static const uint32_t lengths[] = { 0, 4096, 4097, sizeof(text) };
     for (size_t i = 0; i < sizeof(lengths) / sizeof(*lengths); i++) {
-        struct api_executor_config executor = { .data = { text, lengths[i] } };
+        struct api_executor_config executor = { .data.str = { text, lengths[i] } };
         struct api_task_config config = { .executor_config = &executor };
         struct api_assigned_task assigned = { .task = &config };
         struct api_scheduled_task tasks[] = { { .assigned_task = &assigned }, { .assigned_task = &assigned } };

@@ -81,7 +81,7 @@ static void serve(int seconds)
         int requests = 0, all_errors = 0;
         for (const struct task *t = NULL; (t = store_job_previous(job(), t));) {
             if (!task_is_available(m->rig.s, t)) continue;
-            int version = t->config->api->executor_config->data.p[0] - '0';
+            int version = t->config->api->executor_config->data.str.p[0] - '0';
             load.owed[version] += load.requests * load.percent[version];
             int errors = load.owed[version] / 100;
             load.owed[version] %= 100;

@@ -212,7 +212,7 @@ static void an_update_that_is_too_large_changes_nothing(void **state)
                                   { .has_disk_mb = true, .disk_mb = 1 } };
     char *data = xmalloc(n);
     memset(data, 'x', n);
-    struct api_executor_config executor = { .name = STR("shell"), .data = { data, (uint32_t)n } };
+    struct api_executor_config executor = { .name = STR("shell"), .data.str = { data, (uint32_t)n } };
     struct api_identity owner = { .user = STR("user") };
     struct api_task_config config = { .job = &key,
                                       .owner = &owner,
@@ -238,7 +238,7 @@ static void an_update_that_is_too_large_changes_nothing(void **state)
     const char *answer = rig_answer(r, rig_call(r, "startJobUpdate", &args));
     assert_non_null(strstr(answer, "INVALID_REQUEST: The update is too large to be stored: its 2 configurations"));
     assert_null(last_update(r));
-    executor.data.n -= 1000;
+    executor.data.str.n -= 1000;
     assert_string_equal(rig_answer(r, rig_call(r, "startJobUpdate", &args)), "OK");
     free(data);
 }

@@ -80,7 +80,7 @@ static struct api_scheduled_task *task(struct arena *a, int job, int instance, s
     struct api_job_key *key = ARENA_NEW(a, struct api_job_key);
     *key = (struct api_job_key){ STR("role"), STR("prod"), arena_strf(a, "job%d", job) };
     struct api_executor_config *executor = ARENA_NEW(a, struct api_executor_config);
-    *executor = (struct api_executor_config){ .name = STR("AuroraExecutor"), .data = data };
+    *executor = (struct api_executor_config){ .name = STR("AuroraExecutor"), .data.str = data };
     struct api_task_config *config = ARENA_NEW(a, struct api_task_config);
     *config = (struct api_task_config){ .job = key, .executor_config = executor };
     struct api_assigned_task *assigned = ARENA_NEW(a, struct api_assigned_task);

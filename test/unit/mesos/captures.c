@@ -434,7 +434,7 @@ static struct config *config_of(struct replay *r, const Mesos__TaskInfo *t)
     tc->job = &job;
     tc->executor_config = ARENA_NEW(&r->a, struct api_executor_config);
     tc->executor_config->name = t->executor ? STR("custom") : STR("CommandExecutor");
-    tc->executor_config->data = str_c(t->command ? t->command->value : "");
+    tc->executor_config->data.str = str_c(t->command ? t->command->value : "");
     struct config_entry *c = ARENA_NEW(&r->a, struct config_entry);
     c->pub = (struct config){ .api = tc, .refs = 1 };
     c->plan = launch_plan_make(tc, &r->a);

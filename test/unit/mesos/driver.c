@@ -284,7 +284,7 @@ static void rescind(struct test_master *m, const char *id)
 }
 
 static struct api_job_key job = { STR("r"), STR("e"), STR("n") };
-static struct api_executor_config executor = { STR("CommandExecutor"), STR("true") };
+static struct api_executor_config executor = { STR("CommandExecutor"), .data.str = STR("true") };
 static struct api_task_config task_config = { .job = &job, .executor_config = &executor };
 static struct config_entry config = { .pub = { .api = &task_config, .refs = 1 } };
 static const struct carve cpu_carve = { .index = 1, .kind = RES_CPUS, .amount = 100 };
@@ -342,7 +342,7 @@ static void test_a_task_that_cannot_be_built_is_lost(void **state)
     test_master_connect(m);
     test_master_offer(m, "O1", "S1");
     test_master_expect(m, "offers O1@S1\n");
-    struct api_executor_config unknown = { STR("unknown"), STR("") };
+    struct api_executor_config unknown = { STR("unknown"), .data.str = STR("") };
     struct api_task_config odd = { .job = &job, .executor_config = &unknown };
     static struct config_entry odd_config; /* keeps the memory of its plan */
     odd_config.pub = (struct config){ .api = &odd, .refs = 1 };

@@ -24,7 +24,7 @@ static const struct carve carves[] = {
 static Mesos__Offer__Operation__LaunchGroup *launch(bool as_executor_user, struct arena *a)
 {
     struct api_job_key key = { .role = STR("www"), .environment = STR("prod"), .name = STR("web") };
-    struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data = str_c(job) };
+    struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data.str = str_c(job) };
     struct api_task_config api = { .job = &key,
                                    .executor_config = &executor,
                                    .n_metadata = 1,

@@ -48,7 +48,7 @@ static const struct assigned_port ports[] = { { STR("http"), 31005 }, { STR("adm
 static void set_up_task(struct fixture *f)
 {
     f->job = (struct api_job_key){ .role = STR("www"), .environment = STR("prod"), .name = STR("hello") };
-    f->executor = (struct api_executor_config){ .name = STR("mine"), .data = STR("{}") };
+    f->executor = (struct api_executor_config){ .name = STR("mine"), .data.str = STR("{}") };
     f->config.job = &f->job;
     f->config.executor_config = &f->executor;
     f->interned.pub.api = &f->config;
@@ -204,7 +204,7 @@ static void test_executor_data_is_the_assigned_task(void **state)
     assert_int_equal(at.n_assigned_ports, 2);
     assert_string_equal(at.assigned_ports_keys[0].p, "admin"); /* sorted */
     assert_int_equal(at.assigned_ports[1], 31005);
-    assert_string_equal(at.task->executor_config->data.p, "{}");
+    assert_string_equal(at.task->executor_config->data.str.p, "{}");
     assert_true(at.task->has_priority); /* the stored form contains defaults */
 }
 
@@ -221,7 +221,8 @@ static void test_command_task(void **state)
 {
     struct fixture *f = *state;
     struct api_mesos_fetcher_uri uri = { .value = STR("http://y/z"), .output_file = STR("out") };
-    f->executor = (struct api_executor_config){ .name = STR("CommandExecutor"), .data = STR("echo hello; sleep 1") };
+    f->executor =
+        (struct api_executor_config){ .name = STR("CommandExecutor"), .data.str = STR("echo hello; sleep 1") };
     f->config.mesos_fetcher_uris = &uri;
     f->config.n_mesos_fetcher_uris = 1;
     f->lt.n_executor_resources = 0;
@@ -242,7 +243,7 @@ static void test_mesos_unpacks_no_renamed_archive_for_docker(void **state)
     struct fixture *f = *state;
     struct api_mesos_fetcher_uri uri = { .output_file = STR("b.gz"), .extract = true, .cache = true };
     struct api_container container = { .docker = &(struct api_docker_container){ .image = STR("debian") } };
-    f->executor = (struct api_executor_config){ .name = STR("CommandExecutor"), .data = STR("true") };
+    f->executor = (struct api_executor_config){ .name = STR("CommandExecutor"), .data.str = STR("true") };
     f->config.container = &container;
     f->config.mesos_fetcher_uris = &uri;
     f->config.n_mesos_fetcher_uris = 1;
@@ -292,8 +293,9 @@ static void test_options_of_a_command(void **state)
     struct fixture *f = *state;
     f->executor = (struct api_executor_config){
         STR("CommandExecutor"),
-        STR("{\"command\":\"run\",\"environment\":{\"A\":\"1\"},\"killGraceSecs\":1.5,\"healthCheck\":{"
-            "\"http\":{\"port\":\"admin\",\"path\":\"/ok\"},\"intervalSecs\":7,\"maxConsecutiveFailures\":0}}"),
+        .data.str =
+            STR("{\"command\":\"run\",\"environment\":{\"A\":\"1\"},\"killGraceSecs\":1.5,\"healthCheck\":{"
+                "\"http\":{\"port\":\"admin\",\"path\":\"/ok\"},\"intervalSecs\":7,\"maxConsecutiveFailures\":0}}"),
     };
     build(f);
     assert_script(f->info->command->value, "run");
@@ -311,9 +313,10 @@ static void test_options_of_a_command(void **state)
 static void test_a_check_runs_like_the_command(void **state)
 {
     struct fixture *f = *state;
-    f->executor =
-        (struct api_executor_config){ STR("CommandExecutor"),
-                                      STR("{\"command\":\"run\",\"healthCheck\":{\"command\":\"test -e ready\"}}") };
+    f->executor = (struct api_executor_config){
+        STR("CommandExecutor"),
+        .data.str = STR("{\"command\":\"run\",\"healthCheck\":{\"command\":\"test -e ready\"}}")
+    };
     build(f);
     const Mesos__CommandInfo *check = f->info->health_check->command;
     assert_script(check->value, "test -e ready");
@@ -418,7 +421,7 @@ static void test_the_executor_of_a_locked_agent_gets_no_variable(void **state)
 {
     struct fixture *f = *state;
     f->executor.name = STR("CommandExecutor");
-    f->executor.data = STR("{\"command\":\"true\",\"environment\":{\"LD_PRELOAD\":\"a b\"}}");
+    f->executor.data.str = STR("{\"command\":\"true\",\"environment\":{\"LD_PRELOAD\":\"a b\"}}");
     f->offer->attributes[f->offer->n_attributes++] = &(Mesos__Attribute){ .name = "aurora_locked" };
     build(f);
 
@@ -443,10 +446,10 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
     f->lt.secrets = (struct secret_list){ &token, .n = 1 };
     for (int i = 0; i < 4; i++) {
         f->config.container = &containers[i % 2];
-        f->executor.data = arena_strf(&f->a,
-                                      "{\"command\":\"printenv 'A'\",\"healthCheck\":{\"command\":\"id\"},"
-                                      "\"environment\":{\"A\":\"it's $(id) `id` \\\\ \\n;\",\"%s\":\"x\"}}",
-                                      i < 2 ? "LD_LIBRARY_PATH" : "-a'.b");
+        f->executor.data.str = arena_strf(&f->a,
+                                          "{\"command\":\"printenv 'A'\",\"healthCheck\":{\"command\":\"id\"},"
+                                          "\"environment\":{\"A\":\"it's $(id) `id` \\\\ \\n;\",\"%s\":\"x\"}}",
+                                          i < 2 ? "LD_LIBRARY_PATH" : "-a'.b");
         build(f);
         const Mesos__CommandInfo *command = f->info->command;
         for (size_t k = 0; k < command->environment->n_variables; k++) {

@@ -33,7 +33,7 @@ static const struct launch_plan *plan_of(const struct row *row, struct arena *a)
                                        .name = str_c(or_usual(row->name, "app")) };
     task->executor_config = ARENA_NEW(a, struct api_executor_config);
     task->executor_config->name = str_c(or_usual(row->executor, "CommandExecutorV2"));
-    task->executor_config->data = str_c(or_usual(row->data, "{\"command\": \"x\"}"));
+    task->executor_config->data.str = str_c(or_usual(row->data, "{\"command\": \"x\"}"));
     if (row->in_docker) {
         task->container = ARENA_NEW(a, struct api_container);
         struct api_docker_container *docker = task->container->docker = ARENA_NEW(a, struct api_docker_container);

@@ -3,6 +3,7 @@
 #include "admin/client/jobfile/aurora/config.h"
 #include "admin/client/jobfile/aurora/registry.h"
 #include "admin/client/lib/rpc.h"
+#include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 
 static bool tier_is(const struct api_tier_config *tier, const char *setting)
@@ -35,8 +36,9 @@ static bool adopt(struct api_job_configuration *job, const struct api_task_confi
     struct api_executor_config *ours = job->task_config->executor_config;
     const struct api_executor_config *theirs = deployed ? deployed->executor_config : NULL;
     if (!theirs || !str_eq(ours->name, theirs->name)) return false;
-    if (!str_eq(ours->data, theirs->data) &&
-        !(str_eq(ours->name, STR(THERMOS_EXECUTOR)) && thermos_data_equivalent(ours->data, theirs->data)))
+    struct str our_data = executor_data(ours, &client.arena), their_data = executor_data(theirs, &client.arena);
+    if (!str_eq(our_data, their_data) &&
+        !(str_eq(ours->name, STR(THERMOS_EXECUTOR)) && thermos_data_equivalent(our_data, their_data)))
         return false;
 
     ours->data = theirs->data;
