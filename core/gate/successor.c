@@ -2,6 +2,7 @@
 #include "core/gate/gate_impl.h"
 
 #include "core/placement/queue/secrets.h"
+#include "core/store/intern.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/launch_notices.h"
 
@@ -10,7 +11,7 @@ enum { FRESH_MS = 50 }; /* the stops of a batch share one read */
 /* The last read of a config's secrets. */
 struct secrets_check {
     struct map_link by_config; /* first member */
-    struct config *config;     /* a counted reference */
+    struct config *config;     /* kept, and not in use, so that its plan can go */
     struct secret_request request;
     uint64_t number;        /* of the last read, from gate.n_reads; 0: there was none */
     uint64_t stamp;         /* of the stored secrets at that read */
@@ -25,7 +26,7 @@ static void forget_check(struct sched *s, struct sched_timer *t)
     sched_timer_cancel(s, t);
     secrets_cancel(s, &x->request);
     map_remove(&s->gate->secrets, &x->by_config);
-    config_unref(x->config);
+    config_drop(config_entry(x->config));
     buf_release(&x->error);
     free(x);
 }
@@ -50,7 +51,7 @@ static struct secrets_check *check_of(struct sched *s, struct config *config)
     struct secrets_check *x = (struct secrets_check *)map_find(&s->gate->secrets, key);
     if (!x) {
         x = xcalloc(1, sizeof(*x));
-        x->config = config_ref(config);
+        x->config = &config_keep(config_entry(config)->pool, config->api)->pub;
         x->request = (struct secret_request){ .task = config->api, .done = on_read };
         map_add(&s->gate->secrets, &x->by_config, (struct str){ (const char *)&x->config, key.n });
     }

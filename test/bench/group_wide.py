@@ -16,7 +16,6 @@ from tree import ROOT
 
 SIZES = [int(n) for n in os.environ.get("WIDE_APPLICATIONS", "30,300").split(",")]
 RELEASES, ROUND_TRIP_S, KEPT_BACKUPS, MB = 20, 0.05, 48, 1 << 20
-REST_S = 140  # the scheduler keeps what it has checked for a release for two minutes
 QUIET_S = 1.5  # without a request, after which a page has loaded
 
 JOB = f"/scheduler/{cases.WORDS['WEB']}"
@@ -34,13 +33,11 @@ def page_names() -> list[str]:
 
 
 def measure_state(c: past.HistoryCluster, size: int) -> None:
-    at_once = settled_rss_kib(c) / 1024
-    time.sleep(REST_S)
-    at_rest = settled_rss_kib(c) / 1024
+    memory = settled_rss_kib(c) / 1024
     name = c.call("performBackup")["backupId"]
     plain, compressed = (Path(c.dir, "backups", name + suffix).stat().st_size / MB for suffix in ("", ".zst"))
-    row(f"{size} applications: memory after the releases, and at rest; the newest state file; {KEPT_BACKUPS} state files",
-        f"{at_once:.0f} and {at_rest:.0f} MB; {plain:.1f} MB; {plain + KEPT_BACKUPS * compressed:.0f} MB",
+    row(f"{size} applications: memory; the newest state file; {KEPT_BACKUPS} state files",
+        f"{memory:.0f} MB; {plain:.1f} MB; {plain + KEPT_BACKUPS * compressed:.0f} MB",
         aim="30 applications: <= 45 MB; <= 100 MB")
 
 
