@@ -169,9 +169,9 @@ void config_drop(struct config_entry *e)
 
 /* A plan is larger than its config, and most configs are those of ended tasks. Sanitizers must see a late use. */
 #ifdef SANITIZED
-enum { KEPT_IDLE_PLANS = 0 };
+enum { IDLE_PLAN_BYTES = 0 };
 #else
-enum { KEPT_IDLE_PLANS = 64 };
+enum { IDLE_PLAN_BYTES = 256 << 10 };
 #endif
 
 static bool plan_is_idle(const struct config_entry *e)
@@ -183,7 +183,7 @@ static void list_plan_if_idle(struct config_entry *e)
 {
     if (!plan_is_idle(e) || e->prev) return;
     DL_APPEND(e->pool->idle_plans, e);
-    e->pool->n_idle_plans++;
+    e->pool->idle_plan_bytes += e->plan_arena.used;
 }
 
 static void unlist_plan(struct config_entry *e)
@@ -191,7 +191,7 @@ static void unlist_plan(struct config_entry *e)
     if (!e->prev) return;
     DL_DELETE(e->pool->idle_plans, e);
     e->prev = NULL;
-    e->pool->n_idle_plans--;
+    e->pool->idle_plan_bytes -= e->plan_arena.used;
 }
 
 static void free_plan(struct config_entry *e)
@@ -211,7 +211,7 @@ const struct launch_plan *config_plan(const struct config *c)
 
 void store_free_idle_plans(struct store *s)
 {
-    for (int i = 0; i < LIMIT_RELEASED_VERSIONS && s->configs.n_idle_plans > KEPT_IDLE_PLANS; i++) {
+    for (int i = 0; i < LIMIT_RELEASED_VERSIONS && s->configs.idle_plan_bytes > IDLE_PLAN_BYTES; i++) {
         struct config_entry *e = s->configs.idle_plans;
         unlist_plan(e);
         if (plan_is_idle(e)) free_plan(e);

@@ -74,7 +74,7 @@ struct config_pool {
     struct table by_value, by_api;
     struct intern_pool texts;        /* of stored copies */
     struct config_entry *idle_plans; /* with a plan that only ended tasks had use for, the oldest first */
-    uint32_t n_idle_plans;
+    size_t idle_plan_bytes;
     uint64_t n_created;
     size_t bytes; /* of the encodings of those in use */
     struct fixed_port_counts fixed_ports;

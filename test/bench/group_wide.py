@@ -1,4 +1,5 @@
 """Every reading subcommand, plan and page, with 30 and with 300 applications of 20 releases, over a slow line."""
+import base64
 import contextlib
 import os
 import re
@@ -39,6 +40,21 @@ def measure_state(c: past.HistoryCluster, size: int) -> None:
     row(f"{size} applications: memory; the newest state file; {KEPT_BACKUPS} state files",
         f"{memory:.0f} MB; {plain:.1f} MB; {plain + KEPT_BACKUPS * compressed:.0f} MB",
         aim="30 applications: <= 45 MB; <= 100 MB")
+
+
+def measure_unchanged_file(build: str) -> None:
+    file, text = past.job_file(0), base64.encodebytes(os.urandom(74000)).decode()
+    for job in file["jobs"]:
+        job["files"] = {"ca.pem": {"text": text}}
+    with past.HistoryCluster(build) as c:
+        c.add_applications(range(1), 0)
+        used = []
+        for release in range(RELEASES):
+            c.release([file], release)
+            if release in (RELEASES // 2 - 1, RELEASES - 1):
+                used.append(settled_rss_kib(c) / 1024)
+    row(f"five jobs with an unchanged file of 100 KB: memory after {RELEASES // 2} and {RELEASES} releases",
+        f"{used[0]:.0f} and {used[1]:.0f} MB")
 
 
 def measure_command(c: past.HistoryCluster, line: SlowLine, text: str, rounds: int, what: str, aim: str) -> None:
@@ -115,3 +131,4 @@ def run(build: str, rounds: int) -> None:
             measure_commands(c, line, size, rounds)
             measure_pages(c, line, size)
     measure_release(build, rounds)
+    measure_unchanged_file(build)

@@ -182,7 +182,7 @@ static void put_numbered_task(struct store *s, int number, const char *status)
 
 static void test_ended_tasks_keep_few_plans(void **state)
 {
-    enum { TASKS = 200 };
+    enum { TASKS = 2000 };
     struct store *s = *state;
     const struct config *configs[TASKS];
     for (int i = 0; i < TASKS; i++) {
@@ -195,7 +195,7 @@ static void test_ended_tasks_keep_few_plans(void **state)
 
     int n_plans = 0;
     for (int i = 0; i < TASKS; i++) n_plans += config_entry(configs[i])->plan != NULL;
-    assert_in_range(n_plans, 1, TASKS / 3);
+    assert_in_range(n_plans, 1, TASKS / 2);
     assert_non_null(config_entry(configs[0])->plan);
     assert_ptr_equal(config_plan(configs[1])->task, configs[1]->api);
 }
