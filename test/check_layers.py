@@ -17,7 +17,8 @@ MODULES = {
     "mesos": dict(may={"core", "net", "mesos"},
                   libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive", "curl", "isa-l"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},
-                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi", "zstd"}),
+                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi", "zstd",
+                        "isa-l"}),
 }
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.

@@ -4,14 +4,17 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 
+#include <isa-l/igzip_lib.h>
 #include <stdlib.h>
-#include <zlib.h>
 
 enum {
     YOUNG_PARTS = 4,
-    GZIP_STATE_BYTES = 256 << 10,
     GZIP_STEP_BYTES = 32 << 10,
-    GZIP_WINDOW_BITS = 15 + 16, /* 16 selects gzip's framing */
+};
+
+struct gzip_state {
+    struct isal_zstream z;
+    uint8_t tables[ISAL_DEF_LVL1_SMALL];
 };
 
 enum stream_state { STREAM_QUEUED, STREAM_IN_POOL, STREAM_PAUSED };
@@ -30,33 +33,39 @@ struct body_stream {
     uint32_t n_parts; /* of this pass */
     int result;       /* of the last produce() */
     struct buf part;
-    z_stream gzip;
+    struct gzip_state *gzip; /* NULL before the first part */
 };
 
 size_t body_stream_bytes(void)
 {
-    return 2 * (size_t)LIMIT_RESPONSE_PART_BYTES + GZIP_STATE_BYTES;
+    return 2 * (size_t)LIMIT_RESPONSE_PART_BYTES + sizeof(struct gzip_state);
 }
 
 /* ---------------- in the pool ---------------- */
 
 static void compress_part(struct body_stream *s)
 {
-    z_stream *z = &s->gzip;
-    if (!s->n_parts) {
-        (void)deflateEnd(z);
-        if (deflateInit2(z, 1, Z_DEFLATED, GZIP_WINDOW_BITS, 8, Z_DEFAULT_STRATEGY) != Z_OK) abort();
+    if (!s->gzip) {
+        s->gzip = xcalloc(1, sizeof(*s->gzip));
+        isal_deflate_init(&s->gzip->z);
+        s->gzip->z.level = 1;
+        s->gzip->z.level_buf = s->gzip->tables;
+        s->gzip->z.level_buf_size = sizeof(s->gzip->tables);
+        s->gzip->z.gzip_flag = IGZIP_GZIP;
     }
+
+    struct isal_zstream *z = &s->gzip->z;
+    z->end_of_stream = !s->result;
 
     struct buf out = { 0 };
     z->next_in = s->part.data;
-    z->avail_in = (uInt)s->part.len;
+    z->avail_in = (uint32_t)s->part.len;
     do {
         z->next_out = buf_reserve(&out, GZIP_STEP_BYTES);
         z->avail_out = GZIP_STEP_BYTES;
-        (void)deflate(z, s->result ? Z_NO_FLUSH : Z_FINISH);
+        if (isal_deflate(z) != COMP_OK) abort();
         buf_commit(&out, GZIP_STEP_BYTES - z->avail_out);
-    } while (!z->avail_out);
+    } while (z->avail_in || (z->end_of_stream && z->internal_state.state != ZSTATE_END));
     buf_release(&s->part);
     s->part = out;
 }
@@ -86,7 +95,7 @@ static void close_stream(struct body_stream *s)
 {
     struct exchange *x = s->x;
     turns_remove(queue_of(s), &s->turn);
-    (void)deflateEnd(&s->gzip);
+    free(s->gzip);
     buf_release(&s->part);
     uv_close((uv_handle_t *)&s->deadline, free_stream);
 
@@ -218,9 +227,11 @@ void body_stream_send(struct body_streams *streams, struct exchange *x, struct b
     s->streams = streams;
     s->x = x;
     s->source = source;
-    s->is_measuring = http_needs_length(x->request);
     x->stream = s;
     x->compressed = x->accepts_gzip && x->answer.status == 200;
+
+    /* The end of gzip shows that the body is complete, and a second pass may compress it to another length. */
+    s->is_measuring = http_needs_length(x->request) && !x->compressed;
 
     uv_timer_init(x->loop, &s->deadline);
     s->deadline.data = s;

@@ -2,7 +2,7 @@
  * when the client has read the last one. Clients are served round-robin.
  *
  * A body that fits into one part is sent like any other. A client that needs the length first (http_needs_length())
- * costs a second pass. If a body cannot be completed, the connection is closed before its end. */
+ * costs a second pass, unless it takes gzip. If a body cannot be completed, the connection is closed before its end. */
 #ifndef AURORA_ADMIN_API_RPC_BODY_STREAM_H
 #define AURORA_ADMIN_API_RPC_BODY_STREAM_H
 
