@@ -29,6 +29,9 @@ void secret_search_init(struct secret_search *x, const struct store *store, stru
     struct arena *a = &x->read.arena;
     size_t bytes = wanted.n * sizeof(void *);
     x->wanted = (struct stored_secrets){ memcpy(arena_alloc_unset(a, bytes), wanted.v, bytes), wanted.n };
+    x->environment = wanted.v[0]->environment;
+    for (uint32_t i = 1; i < wanted.n; i++)
+        if (!str_eq(wanted.v[i]->environment, x->environment)) x->environment = (struct str){ 0 };
     x->store = store;
     x->secrets = ARENA_ARRAY(a, struct api_secret_summary, wanted.n);
     x->read.image = image_open(store, IMAGE_TASKS | IMAGE_CRON_JOBS | IMAGE_JOB_RECORDS | IMAGE_UPDATES);
@@ -62,6 +65,7 @@ static void add_job(struct secret_search *x, struct api_secret_summary *secret, 
 static bool may_use_secrets(const struct secret_search *x, const struct api_task_config *task)
 {
     if (!task || !task->job || !task->job->environment.p || !task->job->name.p) return false;
+    if (x->environment.p && !str_eq(x->environment, task->job->environment)) return false;
     struct str first = x->secrets[0].role, last = x->secrets[x->n_secrets - 1].role;
     return str_cmp(first, task->job->role) <= 0 && str_cmp(task->job->role, last) <= 0;
 }

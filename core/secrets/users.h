@@ -24,6 +24,7 @@ struct secret_search {
 
     const struct store *store;
     struct stored_secrets wanted; /* the image keeps them */
+    struct str environment;       /* that all of them belong to; unset: there is none */
     uint32_t stage, at;           /* the part of the image, and the place in it */
     size_t work;                  /* of this batch */
     const struct config *seen[SEEN_CONFIGS];
