@@ -53,6 +53,7 @@ uint32_t version_before_scaling(const struct job_versions *all, uint32_t at)
 
 int32_t version_shown(const struct sched *s, const struct api_job_record *r)
 {
+    if (r->release == r->newest_release) return r->release;
     struct job_versions all = store_job_versions(s->store, r->key);
     for (uint32_t i = 0; i < all.n && all.v[i]->info->number > r->release; i++)
         if (all.v[version_before_scaling(&all, i)]->info->number == r->release) return all.v[i]->info->number;
