@@ -4,6 +4,7 @@ On mesos-local the tasks run in Podman. With $TEST_MESOS_BIN they run on the gui
 """
 import base64
 import contextlib
+import datetime
 import hashlib
 import http.client
 import http.server
@@ -15,6 +16,7 @@ import socket
 import subprocess
 import tarfile
 import threading
+import time
 import unittest
 from pathlib import Path
 
@@ -25,6 +27,7 @@ from engines import BUSYBOX, Engine
 from real_mesos import has_container_exec
 from secured import require_logins
 from tiers import extended, in_ci
+from transfers import start_meters
 
 TIER = "full"
 
@@ -247,6 +250,24 @@ class Containers(OnCluster):
         address = self.type(f"aurora job endpoints {job}").split()[0]
         self.assertEqual(get(address, "/front-door"), (200, "Welcome\n"))
         self.update_behind_nginx(job)
+
+    def test_output_is_filtered_by_its_arrival(self):
+        start_meters(self, self.c)
+        for kind in KINDS:
+            with self.subTest(kind):
+                job, name = f"www-data/prod/timed-{kind}", f"timed-{kind}"
+                self.apply(name, **in_container(kind, SHELL),
+                           command="trap 'echo late; exit' TERM; echo early; sleep 999 & wait")
+                self.wait_output(self.wait_task(name, "RUNNING"), "early")
+                time.sleep(2)  # each note spans a while
+                between = datetime.datetime.now(datetime.UTC).isoformat()
+                time.sleep(2)
+                self.type(f"aurora job killall {job}")
+
+                def periods(job=job, at=between):
+                    return [self.type(f"aurora task logs {option} {at} {job}") for option in ("--until", "--since")]
+
+                wait_until(lambda p=periods: p() == ["early\n", "late\n"], DEADLINE_S, 0.5, "the end is noted")
 
     def test_arguments_and_udp_without_a_shell(self):
         for kind in KINDS:
