@@ -26,8 +26,8 @@
 #define LIMIT_ROLE_SECRETS 1000
 #define LIMIT_STORED_SECRETS 10000
 #define LIMIT_SECRET_JOBS 100
-/* Replaced or deleted values of one secret. */
-#define LIMIT_KEPT_VALUES 20
+/* Replaced or deleted values of one secret; enough for a new one every hour. The state's size limits their total. */
+#define LIMIT_KEPT_VALUES 1000
 /* Keys in -secrets_key_file, and the secrets that one call encrypts again. */
 #define LIMIT_SECRET_KEYS 16
 #define LIMIT_REENCRYPTED_SECRETS 50

@@ -91,6 +91,16 @@ static bool has_room_for(struct command *c, struct str role, uint32_t n_new)
     return true;
 }
 
+static bool may_get_value(struct command *c, struct str role, struct str environment, struct str name)
+{
+    struct api_stored_secret secret = { .role = role, .name = name, .environment = environment };
+    if (!deleted_secret_is_full(c->s, &secret)) return true;
+    return REJECT(c,
+                  "The secret %s has %d earlier values, which is the limit. Each is kept for 30 days. Wait for the "
+                  "oldest to expire, or use another name.",
+                  secret_text(c, role, environment, name), LIMIT_KEPT_VALUES);
+}
+
 static bool environment_ok(struct command *c, struct str environment)
 {
     const struct sched_config *config = &c->s->config;
@@ -178,6 +188,8 @@ void cmd_set_secret(struct command *c)
     assert(in->n_encrypted == 1);
     const struct api_stored_secret *old = store_secret(c->s->store, args->role, args->environment, args->name);
     if (!old && !has_room_for(c, args->role, 1)) return;
+    if ((!old || replaces_other_value(c, old, 0)) && !may_get_value(c, args->role, args->environment, args->name))
+        return;
     if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
     const char *text = secret_text(c, args->role, args->environment, args->name);
     if (!args->environment.p) warn_of_hiding_environments(c, args->role, args->name);
@@ -276,7 +288,9 @@ static bool copy_ok(struct command *c, const struct api_copy_secrets_args *args)
     uint32_t n_new = 0;
     size_t bytes = 0;
     for (uint32_t i = 0; i < all.n; i++) {
-        n_new += !store_secret(c->s->store, args->role, args->environment, all.v[i]->name);
+        bool is_new = !store_secret(c->s->store, args->role, args->environment, all.v[i]->name);
+        if ((is_new || args->replace) && !may_get_value(c, args->role, args->environment, all.v[i]->name)) return false;
+        n_new += is_new;
         bytes += all.v[i]->ciphertext.n;
     }
     return has_room_for(c, args->role, n_new) && long_command_fits(c, bytes);

@@ -4,8 +4,6 @@
 #include "core/store/feature_records.h"
 #include "core/store/secret_records.h"
 
-#include <assert.h>
-
 #define KIND API_RECORD_KIND_DELETED_SECRET
 #define KEPT_MS (INT64_C(30) * 24 * 3600 * 1000)
 
@@ -41,84 +39,89 @@ static bool can_be_restored(const struct sched *s, const struct api_feature_reco
     return r && r->sealed && r->sealed->ciphertext.p && r->sealed->key_id.p && r->expires_ms > s->wall_ms;
 }
 
-/* The kept values of one secret, the highest rank first. */
+static bool is_same_secret(const struct api_stored_secret *a, const struct api_stored_secret *b)
+{
+    return str_eq(a->name, b->name) && str_eq(a->environment, b->environment) && str_eq(a->role, b->role);
+}
+
+/* The kept values of one secret. */
 struct kept_values {
-    const struct api_feature_record *v[LIMIT_KEPT_VALUES];
+    const struct api_feature_record *first, *last; /* those with the highest and the lowest rank; NULL: none */
     uint32_t n;
-    struct str free_key; /* unset: all are in use */
 };
 
-/* Their keys are that of the secret, and that key with #1, #2 and so on. */
-static struct kept_values find_values(const struct sched *s, const struct api_stored_secret *secret, struct arena *a)
+static struct kept_values find_values(const struct sched *s, const struct api_stored_secret *secret)
 {
     struct kept_values all = { 0 };
-    struct str first = stored_secret_key(secret, a);
-    for (int slot = 0; slot < LIMIT_KEPT_VALUES; slot++) {
-        struct str key = slot ? arena_strf(a, "%.*s#%d", STR_ARG(first), slot) : first;
-        const struct api_feature_record *r = store_record(s->store, KIND, key);
-        if (!can_be_restored(s, r)) {
-            if (!all.free_key.p) all.free_key = key;
-            continue;
-        }
-
-        uint32_t at = all.n++;
-        for (; at && all.v[at - 1]->rank < r->rank; at--) all.v[at] = all.v[at - 1];
-        all.v[at] = r;
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));) {
+        if (!can_be_restored(s, r) || !is_same_secret(r->sealed, secret)) continue;
+        if (!all.first || r->rank > all.first->rank) all.first = r;
+        if (!all.last || r->rank < all.last->rank) all.last = r;
+        all.n++;
     }
     return all;
 }
 
-/* In a full table, an environment first loses a value of its own, so that previews cannot push out production's. */
-static void make_room(struct sched *s, const struct api_stored_secret *secret)
+/* The keys are that of the secret, and that key with #1, #2 and so on. */
+static struct str find_free_key(const struct sched *s, const struct api_stored_secret *secret, struct arena *a)
 {
-    const struct api_feature_record *oldest = store_next_record(s->store, KIND, NULL), *r = oldest;
-    assert(oldest);
-    for (; r; r = store_next_record(s->store, KIND, r))
-        if (!r->sealed ||
-            (str_eq(r->sealed->role, secret->role) && str_eq(r->sealed->environment, secret->environment)))
-            break;
-    remove_record(s, r ? r : oldest);
+    struct str first = stored_secret_key(secret, a), key = first;
+    for (int slot = 1; can_be_restored(s, store_record(s->store, KIND, key)); slot++)
+        key = arena_strf(a, "%.*s#%d", STR_ARG(first), slot);
+    return key;
+}
+
+bool deleted_secret_is_full(const struct sched *s, const struct api_stored_secret *secret)
+{
+    return store_record_count(s->store, KIND) >= LIMIT_KEPT_VALUES && find_values(s, secret).n >= LIMIT_KEPT_VALUES;
 }
 
 void deleted_secret_keep(struct sched *s, const struct api_stored_secret *secret, enum kept_place place)
 {
     struct arena *a = &s->step.scratch;
-    struct kept_values all = find_values(s, secret, a);
+    struct kept_values all = find_values(s, secret);
     struct api_feature_record r = { .kind = KIND,
-                                    .key = all.free_key,
+                                    .key = find_free_key(s, secret, a),
                                     .sealed = thrift_clone(&api_stored_secret_desc, secret, a) };
     THRIFT_SET(&r, expires_ms, s->wall_ms + KEPT_MS);
-    if (all.n) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.v[0]->rank + 1 : all.v[all.n - 1]->rank - 1);
-
-    /* A script that runs again and again must not push out the first value, so the second one goes. */
-    static_assert(LIMIT_KEPT_VALUES >= 2, "there is a second one");
-    if (!r.key.p)
-        r.key = arena_str(a, all.v[all.n - 2]->key);
-    else if (store_record_count(s->store, KIND) >= LIMIT_STORED_SECRETS)
-        make_room(s, secret);
+    if (all.n) THRIFT_SET(&r, rank, place == RESTORED_FIRST ? all.first->rank + 1 : all.last->rank - 1);
     step_save_record(&s->step, &r);
     watch_expiry(s);
 }
 
 const struct api_feature_record *deleted_secret_find(const struct sched *s, const struct api_stored_secret *secret)
 {
-    struct arena a = { 0 };
-    struct kept_values all = find_values(s, secret, &a);
-    arena_release(&a);
-    return all.n ? all.v[0] : NULL;
+    return find_values(s, secret).first;
+}
+
+/* By secret, and then the highest rank first. */
+static int compare_values(const void *left, const void *right)
+{
+    const struct api_feature_record *a = *(const struct api_feature_record *const *)left;
+    const struct api_feature_record *b = *(const struct api_feature_record *const *)right;
+    int order = str_cmp(a->sealed->role, b->sealed->role);
+    if (!order) order = str_cmp(a->sealed->environment, b->sealed->environment);
+    if (!order) order = str_cmp(a->sealed->name, b->sealed->name);
+    return order ? order : (a->rank < b->rank) - (a->rank > b->rank);
 }
 
 void deleted_secrets_list(const struct sched *s, struct str role, struct str environment,
                           struct api_secrets_result *result, struct arena *a)
 {
+    const struct api_feature_record **values = arena_alloc(a, store_record_count(s->store, KIND) * sizeof(void *));
+    uint32_t n = 0;
     for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));) {
-        const struct api_stored_secret *secret = r->sealed;
-        if (!can_be_restored(s, r) || (role.p && !str_eq(role, secret->role))) continue;
-        if (environment.p && !str_eq(environment, secret->environment)) continue;
-        if (deleted_secret_find(s, secret) != r) continue;
+        if (!can_be_restored(s, r) || (role.p && !str_eq(role, r->sealed->role))) continue;
+        if (!environment.p || str_eq(environment, r->sealed->environment)) values[n++] = r;
+    }
+    if (!n) return;
 
-        if (!result->has_deleted)
-            THRIFT_SET(result, deleted, ARENA_ARRAY(a, struct api_secret_summary, store_record_count(s->store, KIND)));
+    qsort((void *)values, n, sizeof(void *), compare_values);
+    THRIFT_SET(result, deleted, ARENA_ARRAY(a, struct api_secret_summary, n));
+    for (uint32_t i = 0; i < n; i++) {
+        const struct api_stored_secret *secret = values[i]->sealed;
+        if (i && is_same_secret(secret, values[i - 1]->sealed)) continue;
+
         struct api_secret_summary *summary = &result->deleted[result->n_deleted++];
         *summary = (struct api_secret_summary){ .role = arena_str(a, secret->role),
                                                 .name = arena_str(a, secret->name),
@@ -126,7 +129,7 @@ void deleted_secrets_list(const struct sched *s, struct str role, struct str env
                                                 .user = arena_str(a, secret->user),
                                                 .key_id = arena_str(a, secret->key_id) };
         THRIFT_SET(summary, changed_ms, secret->changed_ms);
-        THRIFT_SET(summary, expires_ms, r->expires_ms);
+        THRIFT_SET(summary, expires_ms, values[i]->expires_ms);
     }
 }
 

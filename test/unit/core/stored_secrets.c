@@ -316,13 +316,30 @@ static void restores_go_back_through_all_earlier_values(void **state)
     assert_non_null(strstr(call_on_db(r, "restoreSecret"), "has not been replaced or deleted"));
 }
 
-static void many_new_values_do_not_push_out_the_first(void **state)
+static void no_value_is_pushed_out(void **state)
 {
     struct rig *r = *state;
-    for (int i = 0; i < 2 * LIMIT_KEPT_VALUES; i++) set_secret(r, "role", "db", TEXT("v%d", i));
-    for (int i = 2 * LIMIT_KEPT_VALUES - 2; i >= LIMIT_KEPT_VALUES; i--)
-        assert_string_equal(restore(r), TEXT("v%d", i));
+    enum { MANY = 50 };
+    for (int i = 0; i < MANY; i++) set_secret(r, "role", "db", TEXT("v%d", i));
+    for (int i = MANY - 2; i >= 0; i--) assert_string_equal(restore(r), TEXT("v%d", i));
     assert_string_equal(restore(r), "first");
+}
+
+static void a_secret_with_too_many_values_gets_no_further_one(void **state)
+{
+    struct rig *r = *state;
+    for (int i = 0; i < LIMIT_KEPT_VALUES; i++)
+        assert_string_equal(set_secret(r, "role", "db", TEXT("v%d", i)), REPLACED("role/db"));
+    assert_non_null(strstr(set_secret(r, "role", "db", "more"), "earlier values, which is the limit"));
+    assert_string_equal(set_secret(r, "role", "other", "a"), "OK");
+
+    assert_string_equal(call_on_db(r, "deleteSecret"), "OK");
+    assert_non_null(strstr(set_secret(r, "role", "db", "more"), "earlier values, which is the limit"));
+    assert_int_equal(list(r)->n_deleted, 1);
+    assert_string_equal(restore(r), TEXT("v%d", LIMIT_KEPT_VALUES - 1));
+
+    r->clock_set_ms = INT64_C(31) * 24 * 3600 * 1000;
+    assert_string_equal(set_secret(r, "role", "db", "more"), REPLACED("role/db"));
 }
 
 int main(void)
@@ -336,7 +353,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_waiting_task_gets_the_new_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_booked_task_gets_the_new_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(restores_go_back_through_all_earlier_values, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(many_new_values_do_not_push_out_the_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(no_value_is_pushed_out, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_secret_with_too_many_values_gets_no_further_one, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
