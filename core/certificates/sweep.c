@@ -281,7 +281,7 @@ static void on_result(struct sched *s, const struct certificate_result *result)
         free(*slot);
         *slot = NULL;
         all->alone_until_ms = 0;
-        if (result->outcome == CERTIFICATE_NOT_ASKED) all->is_registered = false;
+        if (result->outcome != CERTIFICATE_OBTAINED) all->is_registered = false;
         return;
     }
 

@@ -5,28 +5,25 @@
 
 enum { DETAIL_BYTES = 220, TIMESTAMP_BYTES = sizeof("2006/01/02 15:04:05") };
 
-/* The first one that matches counts. Whatever the CA answers, the back-off applies, which keeps to its rate limits. */
+/* The first one that matches counts. It changes only the message: the back-off applies after every failure. */
 static const struct cause {
     const char *phrase;
-    enum certificate_outcome outcome;
     const char *words;
 } causes[] = {
-    { "acme: error: 429 ", CERTIFICATE_REJECTED, "The CA's rate limit has been reached." },
+    { "acme: error: 429 ", "The CA's rate limit has been reached." },
     /* Under load, Let's Encrypt sends this type without that status, although no limit has been reached. */
-    { "acme:error:rateLimited", CERTIFICATE_REJECTED, "The CA is busy." },
-    { "Could not create client", CERTIFICATE_NOT_ASKED,
-      "The leading scheduler cannot reach the CA, or does not trust it." },
-    { "Could not complete registration", CERTIFICATE_REJECTED, "The CA has not accepted the account of -acme_email." },
-    { "acme:error:dns", CERTIFICATE_REJECTED,
-      "The CA finds no address for the host. Add a DNS record that points to the edges." },
-    { "acme:error:connection", CERTIFICATE_REJECTED,
+    { "acme:error:rateLimited", "The CA is busy." },
+    { "Could not create client", "The leading scheduler cannot reach the CA, or does not trust it." },
+    { "Could not complete registration", "The CA has not accepted the account of -acme_email." },
+    { "acme:error:dns", "The CA finds no address for the host. Add a DNS record that points to the edges." },
+    { "acme:error:connection",
       "The CA cannot connect to the host. Its DNS records must point to the edges, and port 80 must be open." },
-    { "acme:error:unauthorized", CERTIFICATE_REJECTED,
+    { "acme:error:unauthorized",
       "The CA has reached another server than an edge. Check the host's A and AAAA records." },
-    { "acme:error:caa", CERTIFICATE_REJECTED, "A CAA record in the host's DNS does not allow this CA." },
-    { "acme:error:rejectedIdentifier", CERTIFICATE_REJECTED,
+    { "acme:error:caa", "A CAA record in the host's DNS does not allow this CA." },
+    { "acme:error:rejectedIdentifier",
       "The CA does not issue certificates for this name. Use a secret, or \"certificate: none\"." },
-    { "", CERTIFICATE_REJECTED, "The order has failed." },
+    { "", "The order has failed." },
 };
 
 /* The line of a panic, or else all after the last timestamp. Earlier errors are those that lego has overcome. */
@@ -71,6 +68,6 @@ struct lego_result lego_explain(const char *output, struct arena *a)
     const struct cause *cause = causes;
     while (!memmem(message, n, cause->phrase, strlen(cause->phrase))) cause++;
 
-    return (struct lego_result){ .outcome = cause->outcome,
+    return (struct lego_result){ .outcome = CERTIFICATE_REJECTED,
                                  .error = arena_strf(a, "%s (%s)", cause->words, detail_of(message)) };
 }

@@ -270,8 +270,7 @@ struct StoredCertificate {
   12: optional bool requested
   /** When a probe has last shortened a pause. */
   13: optional i64 hastenedMs
-  /** The last order has met a rate limit of the CA. */
-  14: optional bool rateLimited
+  // Release 0.10.0 has stored a field 14.
 }
 
 /** A receiver of -notify_config has been told that this problem began, and not yet that it ended. */

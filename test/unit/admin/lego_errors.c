@@ -1,4 +1,4 @@
-/* What lego's last words mean for the message and the next order. */
+/* What lego's last words mean for the message. */
 #include "admin/server/certificates/lego.h"
 
 #include <setjmp.h>
@@ -25,6 +25,10 @@ static void the_words_of_a_ca_change_only_the_message(void **state)
     expect_rejection(429, "rateLimited", "too many certificates", "The CA's rate limit");
     expect_rejection(503, "rateLimited", "Service busy; retry later.", "The CA is busy.");
     expect_rejection(403, "unauthorized", "the site says acme: error: 429 ", "The CA has reached another server");
+
+    struct arena a = { 0 };
+    assert_int_equal(lego_explain("Could not create client: get directory", &a).outcome, CERTIFICATE_REJECTED);
+    arena_release(&a);
 }
 
 int main(void)
