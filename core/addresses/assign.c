@@ -385,13 +385,15 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     bool has_left = was_on_agent && (c->deleted || !status_in(t->status, TASKS_SLAVE_ASSIGNED));
     if (has_left || (t->n_ports && (is_listed || host_is_loopback(t->slave_host))))
         feed_note_change(&s->addresses->feed, &job->subject.entry);
-    if (has_left) freed_ports_add(s, t, s->addresses->feed.version);
+    if (has_left || (c->deleted && !job->is_surveyed)) freed_ports_add(s, t, s->addresses->feed.version);
+    if (c->deleted && !sched_group_is_mixed(s)) freed_ports_outlast_task(s, t);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (!s->addresses || ev->type != EV_LEADING) return;
     load_addresses(s);
+    freed_ports_load(s, ++s->addresses->feed.version);
     sched_timer_set(s, &s->addresses->upkeep, TIMER_NEEDS_NOTHING, UPKEEP_MS, upkeep);
     machines_start(s);
 }

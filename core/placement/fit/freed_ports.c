@@ -2,9 +2,12 @@
 
 #include "core/placement/fit/fixed_ports.h"
 #include "core/placement/placement_impl.h"
+#include "core/store/feature_records.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
+
+#define KIND API_RECORD_KIND_FREED_PORT
 
 /* Beyond these numbers, the oldest confirmed port of a host is forgotten. */
 enum { KEPT_PER_HOST = 1024, KEPT_IN_ALL = 200 * 1000 };
@@ -66,10 +69,27 @@ static bool is_known_to_absent_agent(const struct freed_ports *all, const struct
     return all->absent.laggard.len && port->version > all->absent.version && port->begun_ms <= all->absent.informed_ms;
 }
 
-static void add_port(struct freed_ports *all, struct freed_host *host, const struct task *t, uint32_t number)
+static struct freed_host *add_host(struct sched *s, struct str name)
 {
+    struct freed_host *host = find_host(s, name);
+    if (host) return host;
+
+    host = xcalloc(1, sizeof(*host) + name.n);
+    char *at = host->name;
+    map_add(&all_of(s)->hosts, &host->by_name, copy_to(&at, name));
+    return host;
+}
+
+static void add_port(struct sched *s, const struct api_freed_port *freed, uint64_t version)
+{
+    struct freed_ports *all = all_of(s);
+    assert(version >= all->newest);
+    all->newest = version;
+
     /* A new leader reads the history of jobs in any order. */
-    int64_t freed_ms = task_last_event_ms(t), begun_ms = t->n_events ? t->events[0].timestamp_ms : 0;
+    int64_t freed_ms = freed->freed_ms, begun_ms = freed->begun_ms;
+    uint32_t number = (uint32_t)freed->port;
+    struct freed_host *host = add_host(s, freed->host);
     struct freed_port *old = find_port(host, number);
     if (old && old->version > all->absent.version) {
         if (begun_ms < old->begun_ms) old->begun_ms = begun_ms;
@@ -83,7 +103,7 @@ static void add_port(struct freed_ports *all, struct freed_host *host, const str
     if (is_full && oldest && oldest->version <= all->present.version && !is_known_to_absent_agent(all, oldest))
         forget_port(all, host, oldest);
 
-    const struct api_job_key *job = task_job(t);
+    const struct api_job_key *job = freed->job;
     struct freed_port *port = xmalloc(sizeof(*port) + job->role.n + job->environment.n + job->name.n);
     *port = (struct freed_port){ .number = number, .version = all->newest, .freed_ms = freed_ms, .begun_ms = begun_ms };
     char *at = port->bytes;
@@ -96,19 +116,64 @@ static void add_port(struct freed_ports *all, struct freed_host *host, const str
 
 void freed_ports_add(struct sched *s, const struct task *t, uint64_t version)
 {
-    struct freed_ports *all = all_of(s);
-    assert(version >= all->newest);
-    if (!t->n_ports || !t->slave_host.n) return;
-    all->newest = version;
-
-    struct freed_host *host = find_host(s, t->slave_host);
-    if (!host) {
-        host = xcalloc(1, sizeof(*host) + t->slave_host.n);
-        char *at = host->name;
-        map_add(&all->hosts, &host->by_name, copy_to(&at, t->slave_host));
+    struct api_job_key job = *task_job(t);
+    for (uint32_t i = 0; t->slave_host.n && i < t->n_ports; i++) {
+        struct api_freed_port freed = { .job = &job,
+                                        .host = t->slave_host,
+                                        .port = t->ports[i].port,
+                                        .begun_ms = t->n_events ? t->events[0].timestamp_ms : 0,
+                                        .freed_ms = task_last_event_ms(t) };
+        add_port(s, &freed, version);
     }
-    for (uint32_t i = 0; i < t->n_ports; i++) add_port(all, host, t, (uint32_t)t->ports[i].port);
 }
+
+/* ---------------- records ---------------- */
+
+/* NULL: no agent can lead to the port. */
+static struct freed_port *find_unconfirmed(const struct sched *s, struct str host, int32_t number)
+{
+    struct freed_port *port = find_port(find_host(s, host), (uint32_t)number);
+    return port && (port->version > all_of(s)->present.version || is_known_to_absent_agent(all_of(s), port)) ? port
+                                                                                                             : NULL;
+}
+
+void freed_ports_outlast_task(struct sched *s, const struct task *t)
+{
+    for (uint32_t i = 0; i < t->n_ports; i++) {
+        struct freed_port *port = find_unconfirmed(s, t->slave_host, t->ports[i].port);
+        if (!port) continue;
+
+        struct api_freed_port freed = { .job = &port->job, .host = t->slave_host };
+        THRIFT_SET(&freed, port, t->ports[i].port);
+        THRIFT_SET(&freed, begun_ms, port->begun_ms);
+        THRIFT_SET(&freed, freed_ms, port->freed_ms);
+        struct str key = arena_strf(&s->step.scratch, "%.*s:%u", STR_ARG(t->slave_host), port->number);
+        step_save_record(&s->step, &(struct api_feature_record){ .kind = KIND, .key = key, .freed_port = &freed });
+    }
+}
+
+static bool is_valid(const struct api_freed_port *freed)
+{
+    return freed && job_key_valid(freed->job) && freed->host.n;
+}
+
+void freed_ports_load(struct sched *s, uint64_t version)
+{
+    for (const struct api_feature_record *r = NULL; (r = store_next_record(s->store, KIND, r));)
+        if (is_valid(r->freed_port)) add_port(s, r->freed_port, version);
+}
+
+static void remove_confirmed_records(struct sched *s)
+{
+    const struct api_feature_record *r = store_next_record(s->store, KIND, NULL), *next;
+    for (; r && step_has_capacity(&s->step); r = next) {
+        next = store_next_record(s->store, KIND, r);
+        if (!is_valid(r->freed_port) || !find_unconfirmed(s, r->freed_port->host, r->freed_port->port))
+            step_remove_record(&s->step, KIND, arena_str(&s->step.scratch, r->key));
+    }
+}
+
+/* ---------------- confirmations ---------------- */
 
 /* Returns whether that may release a port. */
 static bool take_confirmation(struct confirmation *own, const struct confirmation *given)
@@ -127,6 +192,7 @@ void freed_ports_confirm(struct sched *s, const struct confirmation *present, co
     struct freed_ports *all = all_of(s);
     bool has_advanced = take_confirmation(&all->present, present);
     has_advanced |= take_confirmation(&all->absent, absent);
+    remove_confirmed_records(s);
     for (uint32_t n = has_advanced ? map_count(&all->withholding) : 0; n; n--) {
         struct freed_host *host = container_of(all->withholding.first, struct freed_host, in_withholding);
         map_remove(&all->withholding, &host->in_withholding);

@@ -1,7 +1,9 @@
 /* The host ports that tasks have had. With -job_addresses, an agent with old rules still leads a job's callers to such
  * a port, so no other job gets it until all present agents have confirmed the change. An absent agent may still run its
  * containers, so a port that it may know of also waits for that agent before it goes to another environment. It knows
- * of no task that has begun since, so it cannot use up the ports. core/addresses reports ports and confirmations. */
+ * of no task that has begun since, so it cannot use up the ports. core/addresses reports ports and confirmations.
+ *
+ * A new leader finds these ports in the terminal tasks, and in a record for each whose task has been deleted since. */
 #ifndef AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 #define AURORA_CORE_PLACEMENT_FIT_FREED_PORTS_H
 
@@ -29,6 +31,10 @@ struct freed_ports {
 
 /* The task has terminated, and machines with this version of the addresses no longer lead to it. */
 void freed_ports_add(struct sched *s, const struct task *t, uint64_t version);
+/* For a task that has been added, and is being deleted. */
+void freed_ports_outlast_task(struct sched *s, const struct task *t);
+/* A new leader adds the ports of the records. */
+void freed_ports_load(struct sched *s, uint64_t version);
 void freed_ports_confirm(struct sched *s, const struct confirmation *present, const struct confirmation *absent);
 bool freed_ports_await_confirmation(const struct sched *s);
 void freed_ports_release(struct sched *s);

@@ -437,6 +437,15 @@ struct KeptPort {
   4: i32 port
 }
 
+/** See core/placement/fit/freed_ports.h. */
+struct FreedPort {
+  1: api.JobKey job
+  2: string host
+  3: i32 port
+  4: i64 begunMs
+  5: i64 freedMs
+}
+
 /** See core/addresses/addresses.h. */
 struct StoredAddress {
   1: api.JobKey job
@@ -472,6 +481,7 @@ enum RecordKind {
   JOB_ACCESS = 21,
 
   KEPT_PORT = 22,
+  FREED_PORT = 23,
 
   OFFSITE = 12
 }
@@ -506,6 +516,7 @@ struct FeatureRecord {
 
   // 70 to 74: placement.
   70: optional KeptPort keptPort
+  71: optional FreedPort freedPort
 
   // 30 to 39: routes.
   30: optional RouteHost routeHost

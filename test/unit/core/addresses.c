@@ -5,6 +5,7 @@
 #include "core/launch/wall.h"
 #include "core/sched/group_support.h"
 #include "core/status/problems.h"
+#include "core/store/feature_records.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/pulling.h"
 #include "test/lib/small_cluster.h"
@@ -353,6 +354,27 @@ static void a_port_is_withheld_while_an_agent_may_lead_to_it(void **state)
     catch_up("host-a1", "");
     small_run(m, 5 * SECOND);
     assert_int_equal(small_available(m, "second"), 1);
+}
+
+static void a_forgotten_job_s_port_stays_withheld_after_a_failover(void **state)
+{
+    (void)state;
+    static const char fixed[] = "ports: {sql: {host: 31005, container: 5432}}" ON_A0;
+    start_cluster(RANGE);
+    deploy("first", fixed);
+    catch_up("host-a1", "");
+    forget("first");
+
+    use_range(RANGE);
+    deploy("second", fixed);
+    catch_up("host-a0", "");
+    small_run(m, MINUTE);
+    assert_int_equal(small_available(m, "second"), 0);
+
+    catch_up("host-a1", "");
+    small_run(m, 5 * SECOND);
+    assert_int_equal(small_available(m, "second"), 1);
+    assert_int_equal(store_record_count(m->rig.s->store, API_RECORD_KIND_FREED_PORT), 0);
 }
 
 static void another_environment_waits_for_an_absent_agent(void **state)
@@ -711,6 +733,7 @@ int main(void)
         cmocka_unit_test_teardown(an_instance_has_an_address_with_all_its_ports, tear_down),
         cmocka_unit_test_teardown(instances_leave_addresses_for_jobs, tear_down),
         cmocka_unit_test_teardown(a_port_is_withheld_while_an_agent_may_lead_to_it, tear_down),
+        cmocka_unit_test_teardown(a_forgotten_job_s_port_stays_withheld_after_a_failover, tear_down),
         cmocka_unit_test_teardown(another_environment_waits_for_an_absent_agent, tear_down),
         cmocka_unit_test_teardown(random_ports_wait_for_an_absent_agent, tear_down),
         cmocka_unit_test_teardown(an_absent_agent_withholds_only_the_ports_that_it_knows, tear_down),
