@@ -67,7 +67,8 @@ struct redeployment {
 };
 /* history.c: deploys it as applyJob would. */
 void deployment_of_version(struct command *c, struct redeployment what);
-/* history.c: the earlier job, in `a`, with the present `data.backup` and no more than the present `allow`. */
+/* history.c: the earlier job, in `a`, with the present `data.backup`, the later paths of `storage`, and no more than
+ * the present `allow`. */
 struct api_job_configuration job_as_reverted(struct sched *s, const struct api_job_configuration *earlier,
                                              struct arena *a);
 

@@ -35,8 +35,8 @@ static bool keeps_backup(const struct api_task_config *earlier, const struct api
     return present->is_service == earlier->is_service;
 }
 
-struct api_job_configuration job_as_reverted(struct sched *s, const struct api_job_configuration *earlier,
-                                             struct arena *a)
+static struct api_job_configuration with_kept_options(struct sched *s, const struct api_job_configuration *earlier,
+                                                      struct arena *a)
 {
     struct api_job_configuration job = *earlier;
     const struct api_task_config *present = record_job(s, record_load(s, job.key, a)).task_config;
@@ -51,6 +51,15 @@ struct api_job_configuration job_as_reverted(struct sched *s, const struct api_j
     if (has_backup && !job.cron_schedule.p)
         set_option(job.task_config, OPTION_TIME_ZONE, task_option(present, OPTION_TIME_ZONE), a);
     thrift_normalize(&api_task_config_desc, job.task_config, a);
+    return job;
+}
+
+struct api_job_configuration job_as_reverted(struct sched *s, const struct api_job_configuration *earlier,
+                                             struct arena *a)
+{
+    struct api_job_configuration job = with_kept_options(s, earlier, a);
+    const struct api_task_config *present = record_job(s, record_load(s, job.key, a)).task_config;
+    job.task_config = kept_paths_add_later(s->store, job.task_config, present, a);
     return job;
 }
 
@@ -69,7 +78,7 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     const struct job *j = store_job(s->store, r->key);
     struct api_job_configuration job = record_job(s, r);
     if (r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_ENDED) return true;
-    struct api_job_configuration restored = job_as_reverted(s, v->job, &s->step.scratch);
+    struct api_job_configuration restored = with_kept_options(s, v->job, &s->step.scratch);
     if (!version_matches(&(struct api_stored_job_version){ .job = &restored }, &job)) return true;
 
     /* After a failed or aborted update, some instances are not the job's version. */
@@ -272,7 +281,9 @@ void cmd_revert_job(struct command *c)
     if (!job_is_known(c, args->job) || !deployment_may_begin(c, args->job)) return;
     const struct api_job_record *record = load_settled_record(c, args->job);
     const struct api_stored_job_version *v = choose_version(c, args, record);
-    if (!v || !kept_paths_admit(c, v->job->task_config, PATHS_REVERT)) return;
+    if (!v) return;
+    struct api_job_configuration job = job_as_reverted(c->s, v->job, c->a);
+    if (!kept_paths_admit(c, job.task_config, PATHS_REVERT)) return;
     warn_of_kept_access(c, v->job->task_config);
 
     bool keeps_size = !args->version && record->instances;
@@ -280,7 +291,7 @@ void cmd_revert_job(struct command *c)
                                     STR_ARG(args->message));
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
-    deployment_of_version(c, (struct redeployment){ .job = job_as_reverted(c->s, v->job, c->a),
+    deployment_of_version(c, (struct redeployment){ .job = job,
                                                     .version = v,
                                                     .like = keeps_size ? record : NULL,
                                                     .message = message,

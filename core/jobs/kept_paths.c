@@ -1,5 +1,6 @@
 #include "core/jobs/kept_paths.h"
 
+#include "core/jobspec/jobspec.h"
 #include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
@@ -94,6 +95,54 @@ static bool keeps_directory(struct sched *s, const struct api_shared_directory *
     struct str path = directory_path_of_job(d, plan->task->job);
     struct layout mount = { &path, &d->key->name, 1 };
     return layout_includes(layout_of_plan(plan, &s->step.scratch), mount) && !hides_directory(s, d, plan);
+}
+
+/* A copy of the config with one more entry of `storage`; NULL: it cannot have that. */
+static struct api_task_config *with_storage(const struct api_task_config *task, struct str name, struct str value,
+                                            struct arena *a)
+{
+    if (task->executor_config && !executor_runs_command(task->executor_config)) return NULL;
+
+    /* Not the plan's command, which has defaults filled in. */
+    struct str data = task->executor_config ? task->executor_config->data : (struct str){ 0 };
+    struct api_command_task command = { 0 };
+    if (!command_task_is_json(data))
+        command.command = data;
+    else if (json_read(data.p, data.n, &api_command_task_desc, &command, a, JSON_STRICT, NULL))
+        return NULL;
+
+    struct layout entries = layout_new(command.n_storage + 1, a);
+    for (uint32_t i = 0; i < command.n_storage; i++) layout_add(&entries, command.storage[i], command.storage_keys[i]);
+    layout_add(&entries, value, name);
+    THRIFT_SET(&command, storage, entries.paths);
+    command.storage_keys = entries.sources;
+    command.n_storage = entries.n;
+    if (!command.command.p) command.has_arguments = true;
+
+    struct buf json = { 0 };
+    json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
+    struct api_task_config *copy = thrift_clone(&api_task_config_desc, task, a);
+    copy->executor_config = ARENA_NEW(a, struct api_executor_config);
+    *copy->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR_V2, arena_str(a, str_c(buf_cstr(&json))) };
+    buf_release(&json);
+    return jobspec_check_task(copy, &(struct jobspec_report){ .arena = a }) ? copy : NULL;
+}
+
+struct api_task_config *kept_paths_add_later(const struct store *store, struct api_task_config *earlier,
+                                             const struct api_task_config *present, struct arena *a)
+{
+    if (!present || !task_is_extended(present)) return earlier;
+    const struct launch_plan *plan = launch_plan_make(present, a);
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        const struct api_shared_directory *d = directory_find(store, &key);
+        if (!d || !directory_has_files(d) || !directory_path_of_job(d, present->job).p) continue;
+        if (storage_is_mounted(launch_plan_make(earlier, a), &key)) continue;
+
+        struct api_task_config *extended = with_storage(earlier, key.name, launch_command(plan)->storage[i], a);
+        if (extended) earlier = extended;
+    }
+    return earlier;
 }
 
 /* ---------------- the check ---------------- */

@@ -21,5 +21,9 @@ bool kept_paths_admit_successor(struct command *c, const struct api_task_config 
 enum path_terms kept_paths_settle_terms(struct sched *s, const struct api_task_config *task, enum path_terms terms);
 /* The config is deployed, so the paths that it drops are given up. */
 void kept_paths_commit(struct sched *s, const struct api_task_config *task, enum path_terms terms);
+/* The earlier config, or a copy of it in `a` that also mounts the shared directories which the job has used since.
+ * `present` may be NULL. */
+struct api_task_config *kept_paths_add_later(const struct store *store, struct api_task_config *earlier,
+                                             const struct api_task_config *present, struct arena *a);
 
 #endif

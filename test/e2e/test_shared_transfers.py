@@ -301,6 +301,16 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("job run @web", sharing(command=f"cat up/file >up/seen; {IDLE}"))
         self.wait_text("up/seen", "kept")
 
+    def test_a_revert_leaves_a_later_directory_mounted(self):
+        self.start()
+        first = sharing(command=f"cat up/file >up/seen; {IDLE}")
+        del first["storage"]
+        self.aurora("job run @web", first)
+        self.aurora("job run @web", sharing(command=f"printf kept >up/file; {IDLE}"))
+        self.assertNotIn("no longer has", self.aurora("job revert @web"))
+        self.wait_text("up/seen", "kept")
+        self.assertIn("--start-empty", self.aurora("job run @web", first, status=10))
+
     def test_a_change_between_data_and_storage_needs_an_option(self):
         self.start()
         self.aurora("job run @db", service(f"printf rows >data/table; {IDLE}"))
