@@ -20,8 +20,7 @@ SUBCOMMAND = "remove-agent"
 UNITS = AGENT, RESOLVER, addresses.AGENT_UNIT, "aurora-mesos-output", "aurora-mesos-upkeep"
 STOP = 'for unit; do if systemctl cat "$unit" &>/dev/null; then systemctl disable --now "$unit"; fi; done'
 OFFER_S = 10  # until Mesos has offered an agent again
-STEADY_MS = 10_000, 60_000  # the bounds of the watch for which a service must stay available after its move
-RETURN_S = 300
+RETURN_S = 300  # beyond its watch
 MOVE_ATTEMPTS = 2  # the first may fail on an agent that has just rebooted
 
 
@@ -136,19 +135,20 @@ def move_volume(r: Removal, volume: Any) -> None:
             say(str(e) if has_moved(r.data(), volume) else f"{e}\nTrying once more.")
 
 
-def status_of(r: Removal, job: Any, instance: int | None = None) -> Any:
-    return r.call("getJobStatus", job=job, **({} if instance is None else {"instances": [instance]}))["jobStatusResult"]
+def status_of(r: Removal, job: Any, instance: int | None = None, **args: object) -> Any:
+    if instance is not None:
+        args["instances"] = [instance]
+    return r.call("getJobStatus", job=job, **args)["jobStatusResult"]
 
 
 def await_service(r: Removal, job: Any, instance: int | None, way_back: str) -> None:
     def works() -> bool:
-        status = status_of(r, job, instance)
-        if not status["isService"] or not status["active"]:
-            return True
-        steady_ms = min(max(status["watchMs"], STEADY_MS[0]), STEADY_MS[1])
-        return bool(status["available"] == status["active"] and status["steadyMs"] >= steady_ms)
+        status = status_of(r, job, instance, wait={"waitedMs": 0, "asksOutcome": True})
+        if status["outcome"] != "WORKS":
+            raise Failure(status["outcomeReason"])
+        return True
 
-    wait_until(f"{job_text(job)} stays available", works, RETURN_S,
+    wait_until(f"{job_text(job)} works", works, RETURN_S + status_of(r, job)["watchMs"] / 1000,
                f"See `aurora job status {job_text(job)}`. {way_back} Run this again when the job works. With "
                f"--even-if-blocked it does not wait, and deletes the volumes on {r.name}.")
 

@@ -5,6 +5,7 @@
 #include "core/placement/fit/holds.h"
 #include "core/record/record.h"
 #include "core/routes/reach.h"
+#include "core/sched/read.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/failed_checks.h"
 #include "core/tasks/health.h"
@@ -228,6 +229,7 @@ struct service_verdict service_judge(struct sched *s, struct service_question q)
     int32_t worst_id = 0;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks += INSTANCE_LOOKS) {
         if (t->is_extra || task_is_leaving(t)) continue;
+        if (q.n_instances && !instance_ids_find(q.instances, q.n_instances, t->instance_id)) continue;
         struct instance_finding own = judge_instance(s, &q, t);
         n[own.finding]++;
         if (own.finding == FOUND_UNDECIDED && t->status == API_SCHEDULE_STATUS_THROTTLED) v.throttled = t;

@@ -15,6 +15,9 @@ enum { DEFAULT_DEADLINE_MS = 10 * 60 * 1000 };
 
 struct service_question {
     const struct api_job_key *job;
+    const int32_t *instances; /* ascending; without any, the question is about all */
+    uint32_t n_instances;
+
     /* On the wall clock. */
     int64_t since_ms;   /* a task that started earlier may crash, and no wait counts before it */
     int64_t changed_ms; /* of something else that the service may need; a check must begin later. 0: nothing. */

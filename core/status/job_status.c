@@ -330,16 +330,9 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
 
 /* ---------------- the job ---------------- */
 
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool is_asked_for(const struct api_get_job_status_args *args, const struct task *t)
 {
-    return !args->n_instances ||
-           bsearch(&t->instance_id, args->instances, args->n_instances, sizeof(int32_t), compare_ids);
+    return !args->n_instances || instance_ids_find(args->instances, args->n_instances, t->instance_id);
 }
 
 static struct api_task_exit *find_last_failure(const struct job *j, const struct api_get_job_status_args *args,
@@ -423,8 +416,12 @@ static void describe_wait(struct sched *s, struct inquiry *q)
 
     int64_t waited_ms = wait->waited_ms < 0 || wait->waited_ms > s->wall_ms ? 0 : wait->waited_ms;
     struct service_question question = { .job = q->args->job,
+                                         .instances = q->args->instances,
+                                         .n_instances = q->args->n_instances,
                                          .since_ms = s->wall_ms - waited_ms,
                                          .waited_ms = waited_ms };
+    int64_t most_watch_ms = wait->most_watch_ms;
+    if (most_watch_ms > 0 && most_watch_ms < q->result->watch_ms) question.watch_ms = &most_watch_ms;
     struct service_verdict v = service_judge(s, question);
     THRIFT_SET(q->result, outcome, v.outcome);
     q->result->outcome_reason = arena_str(q->a, v.why);

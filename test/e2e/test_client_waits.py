@@ -225,7 +225,7 @@ class ClientWaitsTest(unittest.TestCase):
 
 
 class RecentCrashTest(unittest.TestCase):
-    def test_a_failed_update_does_not_count_an_instance_that_has_just_crashed(self):
+    def test_an_update_is_no_success_while_an_instance_has_just_crashed(self):
         """Only the scheduler's date stands still, so the crash stays recent while its timers run."""
         cluster = self.enterContext(Cluster(flags=["-initial_flapping_task_delay=1ms"], start=False))
         clock = Clock(cluster.scheduler)
@@ -233,15 +233,16 @@ class RecentCrashTest(unittest.TestCase):
         cluster.start()
         clock.freeze()
 
-        def run(job, status):
+        def run(job, status, *options):
             env = client_env(cluster.scheduler.http_port) | {"AURORA_CLIENT_SPEED": "5"}
-            return run_aurora("job", "run", "www-data/prod/web", "-", env=env, job=job, status=status)
+            return run_aurora("job", "run", *options, "www-data/prod/web", "-", env=env, job=job, status=status)
 
-        run(SERVICE, 0)
+        run(SERVICE, 0, "--detach")
         crashes_once = {"command": f"mkdir {cluster.dir}/once && exit 1; touch up; exec sleep 999",
                         "health": {"command": "test -e up", "every": "100ms", "grace": "1h"},
                         "update": {"watch": "0s", "retries": 1}}
-        self.assertIn("0 of 1 instance available without a recent crash.", run(crashes_once, 4).stderr)
+        run(crashes_once, 9, "--timeout", "10s")
+        self.assertIn("ROLLED_FORWARD", str(cluster.rpc("getJobUpdateSummaries", jobUpdateQuery={})))
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ class JobRecordTest(JobCase):
     def test_nothing_that_failed_is_called_a_success(self):
         self.aurora("job run KEY", service(1))
         broken = service(2, watch="3s", failures=1) | {"command": "exit 1"}
-        self.assertIn("0 of 1 instance available", self.aurora("job run KEY", broken, 4))
+        self.assertIn("Instance 0 keeps crashing.", self.aurora("job run KEY", broken, 4))
         self.aurora("job stop KEY")
         self.aurora("job start KEY", status=4)
         self.aurora("job killall KEY")

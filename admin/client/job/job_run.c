@@ -362,7 +362,6 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
         say("%s", rpc_messages(r, &client.arena).p);
 
     struct str deadline = metadata_value(j->request.metadata, j->request.n_metadata, STR(OPTION_PROGRESS_DEADLINE));
-    ret->settings = j->request.settings;
     ret->rollout =
         (struct rollout){ .cluster = j->cluster,
                           .key = &j->key,

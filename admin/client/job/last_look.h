@@ -8,12 +8,7 @@
 struct deployed_job {
     struct rollout rollout; /* whose result is the next field */
     struct rollout_result result;
-    const struct api_job_update_settings *settings; /* may be NULL */
-
-    /* Set by last_look(). */
-    bool is_suspect;
-    int64_t suspect_failure_ms; /* its last failure when it became suspect */
-    bool has_failed;
+    bool has_failed; /* set by last_look() */
 };
 
 /* Reports each job that fails, and then returns STATUS_FAILED. Without `waits`, a job is judged as it is now. */

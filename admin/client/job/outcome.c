@@ -6,6 +6,40 @@
 
 enum { POLL_MS = 500 };
 
+/* The previous release gives no verdict. */
+static enum api_service_outcome outcome_of_old_leader(const struct api_job_status_result *s, int32_t most_watch_ms)
+{
+    bool is_watched = s->steady_ms >= most_watch_ms || s->steady_ms >= s->watch_ms;
+    if (!s->is_service || !s->active || (s->available > s->failing && is_watched)) return API_SERVICE_OUTCOME_WORKS;
+
+    bool may_recover = s->may_recover || s->reason_code == API_JOB_REASON_CRASHED;
+    return s->failing && !may_recover ? API_SERVICE_OUTCOME_FAILS : API_SERVICE_OUTCOME_UNDECIDED;
+}
+
+enum status outcome_ask(struct cluster *c, struct outcome_question q, struct arena *a,
+                        const struct api_job_status_result **ret)
+{
+    struct api_job_wait wait = { 0 };
+    THRIFT_SET(&wait, waited_ms, client_real_time(q.waited_ms));
+    THRIFT_SET(&wait, asks_outcome, true);
+    if (q.most_watch_ms) THRIFT_SET(&wait, most_watch_ms, q.most_watch_ms);
+
+    struct api_response *r;
+    struct api_job_key job = *q.job;
+    struct api_get_job_status_args args = { .job = &job, .wait = &wait };
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &r);
+    if (st) return st;
+    struct api_job_status_result *s = r->result->job_status_result;
+    if (!s) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+    if (!s->has_outcome) {
+        s->outcome = outcome_of_old_leader(s, q.most_watch_ms);
+        s->outcome_reason = s->summary;
+    }
+    *ret = s;
+    return STATUS_OK;
+}
+
 enum status outcome_await(struct cluster *c, const struct api_job_key *job, struct str *ret_why)
 {
     struct job_key key = { .job = *job };
@@ -14,20 +48,10 @@ enum status outcome_await(struct cluster *c, const struct api_job_key *job, stru
     enum status st = STATUS_OK;
     *ret_why = (struct str){ 0 };
     for (struct wait w = { .pause_ms = POLL_MS }; !st && outcome == API_SERVICE_OUTCOME_UNDECIDED && wait_round(&w);) {
-        struct api_job_wait wait = { 0 };
-        THRIFT_SET(&wait, waited_ms, client_real_time(wait_elapsed_ms(&w)));
-        THRIFT_SET(&wait, asks_outcome, true);
-
         struct arena a = { 0 };
-        struct api_response *r;
-        struct api_get_job_status_args args = { .job = &key.job, .wait = &wait };
-        st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &a, &r);
-        const struct api_job_status_result *status = st ? NULL : r->result->job_status_result;
-        if (status && status->has_outcome) outcome = status->outcome;
-
-        /* The previous release gives no verdict. */
-        if (status && !status->has_outcome && status->available > status->failing) outcome = API_SERVICE_OUTCOME_WORKS;
-
+        const struct api_job_status_result *status = NULL;
+        st = outcome_ask(c, (struct outcome_question){ .job = job, .waited_ms = wait_elapsed_ms(&w) }, &a, &status);
+        if (status) outcome = status->outcome;
         if (outcome == API_SERVICE_OUTCOME_FAILS) *ret_why = arena_str(&client.arena, status->outcome_reason);
         if (status && outcome == API_SERVICE_OUTCOME_UNDECIDED) diagnosis_report_wait(c, &key, awaited);
         arena_release(&a);

@@ -1,5 +1,6 @@
 #include "admin/client/job/rollout.h"
 
+#include "admin/client/job/outcome.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/line_diff.h"
@@ -13,17 +14,19 @@
 #include <stdio.h>
 
 enum {
-    REPORT_MS = 1000,    /* between two reports of the progress */
-    MAX_WATCH_MS = 5000, /* long enough to notice a service that crashes at startup */
+    REPORT_MS = 1000,           /* between two reports of the progress */
+    MAX_WATCH_MS = 5000,        /* long enough to notice a service that crashes at startup */
+    SHORT_WATCH_MS = 30 * 1000, /* a longer one, such as the default, is meant only for updates */
 };
 
 static bool full_watch;
 
 /* Of the rollout that is being followed. */
 static struct {
-    const char *text; /* the progress that was printed last */
-    struct buf wait;  /* what it waits for */
-    int64_t wait_ms;  /* since when */
+    const char *text;  /* the progress that was printed last */
+    struct buf wait;   /* what it waits for */
+    int64_t wait_ms;   /* since when */
+    int64_t judged_ms; /* since when it asks for the verdict; 0: not yet */
 } progress;
 
 const struct option rollout_options[] = {
@@ -60,35 +63,19 @@ struct outcome {
     const struct api_task_exit *exit; /* of the task whose output is shown */
 };
 
-static int32_t count_steady(const struct api_job_status_result *s)
+/* For a service whose instances have been created or replaced. */
+static enum status judge_service(const struct rollout *r, struct arena *a, struct outcome *o)
 {
-    return s->available < s->active - s->failing ? s->available : s->active - s->failing;
-}
+    if (!progress.judged_ms) progress.judged_ms = client_now_ms();
+    struct outcome_question q = { &r->key->job, client_now_ms() - progress.judged_ms, full_watch ? 0 : MAX_WATCH_MS };
+    enum status st = outcome_ask(r->cluster, q, a, &o->status);
+    if (st || o->status->outcome == API_SERVICE_OUTCOME_UNDECIDED) return st;
 
-bool rollout_is_tolerable(const struct api_job_status_result *s, const struct api_job_update_settings *settings)
-{
-    return count_steady(s) > 0 && s->active - count_steady(s) <= settings->max_failed_instances;
-}
-
-/* An update has rolled forward, but it may have tolerated failures. */
-static void judge_updated_job(const struct api_job_update_details *d, struct arena *a, struct outcome *o)
-{
-    const struct api_job_status_result *s = o->status;
-    int32_t steady = count_steady(s);
-    bool is_tolerable = rollout_is_tolerable(s, d->update->instructions->settings);
-    if (!is_tolerable && s->state == API_JOB_STATE_WAITING && s->reason_code != API_JOB_REASON_PENDING &&
-        s->reason_code != API_JOB_REASON_UNREACHABLE)
-        return; /* an instance is starting or stopping */
-
-    o->message = s->summary.p;
-    o->failed = !is_tolerable;
-    if (o->failed && s->failing) o->exit = s->last_failure;
-
-    /* An instance that keeps crashing may happen to run now. The summary would count it, and contradict the failure. */
-    if (o->failed && steady < s->available)
-        o->message = arena_strf(a, "%d of %s available without a recent crash. %.*s", steady,
-                                plural((uint32_t)s->active, "instance"), STR_ARG(s->reason))
-                         .p;
+    o->failed = o->status->outcome == API_SERVICE_OUTCOME_FAILS;
+    o->message = o->status->summary.p;
+    if (o->failed) o->message = arena_strf(a, "%s %.*s", o->status->outcome_reason.p, STR_ARG(o->status->reason)).p;
+    if (o->failed && o->status->failing) o->exit = o->status->last_failure;
+    return STATUS_OK;
 }
 
 /* One line for each step. The outcome says how it has ended. */
@@ -123,10 +110,7 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     /* The status was read first, and must show the end of the update too. */
     if (update_is_active(state) || str_eq(o->status->update_id, r->applied->update->id)) return STATUS_OK;
 
-    if (state == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) {
-        judge_updated_job(d, a, o);
-        return STATUS_OK;
-    }
+    if (state == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) return judge_service(r, a, o);
     o->failed = true;
     struct str reason = STR("");
     for (uint32_t i = 1; i < d->n_update_events; i++)
@@ -178,46 +162,28 @@ static void judge_run(const struct rollout *r, struct outcome *o)
     o->message = describe_ended_run(run);
 }
 
-static int32_t count_stopping(const struct api_job_status_result *s)
-{
-    int32_t n = 0;
-    for (uint32_t i = 0; i < s->n_instances; i++) n += s->instances[i].status == API_SCHEDULE_STATUS_KILLING;
-    return n;
-}
-
-static void judge_job(const struct rollout *r, struct arena *a, struct outcome *o)
+static enum status judge_job(const struct rollout *r, struct arena *a, struct outcome *o)
 {
     const struct api_job_status_result *s = o->status;
     if (s->cron_schedule.p) {
         o->message = arena_strf(a, "Next run: %s", s->n_next_runs_ms ? zoned_time_text(s->next_runs_ms[0]) : "none").p;
-        return;
+        return STATUS_OK;
     }
-    if (s->state == API_JOB_STATE_WAITING) return;
+    if (s->state == API_JOB_STATE_WAITING) return STATUS_OK;
 
-    /* A run that will fail has not ended yet. */
-    if (s->state == API_JOB_STATE_FAILING && !s->is_service) return;
+    /* A batch job's run has not ended yet, even if it will fail. */
+    bool is_active = s->state == API_JOB_STATE_RUNNING || s->state == API_JOB_STATE_FAILING;
+    if (is_active && !s->is_service) return STATUS_OK;
 
-    /* A new job gets the tolerance of an update, since the first start of a database may pass a check too early. */
-    if (s->may_recover && r->applied && r->applied->action == API_DEPLOY_ACTION_CREATE) return;
-
-    /* Instances that have stayed up for the watch are available, even if they have crashed before. */
-    int64_t watch_ms = s->has_watch_ms && s->watch_ms < MAX_WATCH_MS ? s->watch_ms : MAX_WATCH_MS;
-    if (full_watch && s->has_watch_ms) watch_ms = s->watch_ms;
-    bool has_stayed_up = s->is_service && s->active && s->available == s->active && s->steady_ms >= MAX_WATCH_MS &&
-                         s->steady_ms >= watch_ms;
-    if (s->state == API_JOB_STATE_RUNNING && (!s->is_service || s->steady_ms < watch_ms)) return;
-
-    /* A scaling does not fail for an earlier crash. Wait until the instances that stay have recovered, or crash
-     * again. */
-    bool is_recovering =
-        s->state == API_JOB_STATE_FAILING && s->available && s->available + count_stopping(s) == s->active;
-    if (r->is_scaling && is_recovering && !has_stayed_up) return;
+    /* As in a release, a start ends with its first failure. The next crash could be minutes away. */
+    bool has_failed = s->failing && !s->may_recover && s->available < s->active && !r->is_scaling;
+    if (is_active && !has_failed && !r->stops_job) return judge_service(r, a, o);
 
     o->message = s->summary.p;
-    o->failed =
-        s->state != API_JOB_STATE_RUNNING && s->state != API_JOB_STATE_SUCCEEDED && !r->stops_job && !has_stayed_up;
-    if (s->state != API_JOB_STATE_STOPPED && s->state != API_JOB_STATE_RUNNING && !has_stayed_up)
+    o->failed = s->state != API_JOB_STATE_SUCCEEDED && !r->stops_job;
+    if (s->state != API_JOB_STATE_STOPPED && s->state != API_JOB_STATE_RUNNING)
         o->exit = s->n_runs ? s->runs[0].last_exit : s->last_failure;
+    return STATUS_OK;
 }
 
 static bool main_process_succeeded(const struct api_task_exit *e)
@@ -255,7 +221,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         r->result->awaits_promotion = o->status->awaits_promotion;
         r->result->is_service = o->status->is_service;
         r->result->n_instances = o->status->active;
-        if (o->status->last_failure) r->result->last_failure_ms = o->status->last_failure->timestamp_ms;
+        r->result->most_watch_ms = o->status->watch_ms > SHORT_WATCH_MS ? MAX_WATCH_MS : 0;
     }
     if (r->result && client.json)
         buf_add(&r->result->json, out.data, out.len);
@@ -323,7 +289,7 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, bool
         goal = "the run to complete";
         judge_run(r, o);
     } else {
-        judge_job(r, a, o);
+        st = judge_job(r, a, o);
     }
     if (st || o->message || !reports) return st;
 
@@ -367,6 +333,7 @@ enum status rollout_follow(const struct rollout *r)
         arena_release(&a);
     }
     progress.text = NULL;
+    progress.judged_ms = 0;
     buf_release(&progress.wait);
     return st;
 }

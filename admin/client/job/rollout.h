@@ -12,11 +12,11 @@ extern const struct option full_watch_options[];
 
 /* For a caller that follows several rollouts. */
 struct rollout_result {
-    struct buf json;         /* with --json, the outcome goes here instead of to standard output */
-    bool awaits_promotion;   /* only the canaries have been updated */
-    bool is_service;         /* false with --detach */
-    int32_t n_instances;     /* that are active, at the outcome */
-    int64_t last_failure_ms; /* of a task of the job, at the outcome; 0: none */
+    struct buf json;       /* with --json, the outcome goes here instead of to standard output */
+    bool awaits_promotion; /* only the canaries have been updated */
+    bool is_service;       /* false with --detach */
+    int32_t n_instances;   /* that are active, at the outcome */
+    int32_t most_watch_ms; /* for a later verdict; 0: the whole watch */
 };
 
 /* Whether rollout_follow() waits. */
@@ -42,8 +42,6 @@ struct rollout {
 enum status rollout_follow(const struct rollout *r);
 /* Replaces the outcome of a rollout that had succeeded. Returns STATUS_FAILED. */
 enum status rollout_report_late_failure(const struct rollout *r, const struct api_job_status_result *status);
-/* Whether some instance serves, and the others are no more than the failures that an update tolerates. */
-bool rollout_is_tolerable(const struct api_job_status_result *s, const struct api_job_update_settings *settings);
 
 /* Calls a method that changes the stored job, and follows the rollout. Fills in its cluster and `applied`. */
 enum status rollout_call(struct rollout *r, enum api_method method, const void *args);

@@ -118,13 +118,12 @@ function Answer({ data, instances, counts, summary, ended, config, verdict }) {
         [done, "has finished", "have finished"],
         [killed, "was killed", "were killed"],
     ].filter(([n]) => n);
-    const isDown = verdict?.isService && !verdict.available;
     const parts = said.map(
         ([n, one, many], i) => `${number(n)}${i ? "" : ` of ${count(total, "instance")}`} ${n === 1 ? one : many}`,
     );
     return (
         <>
-            <b className={verdict?.needsAttention && isDown ? "t-failed" : undefined}>{parts[0]}</b>
+            <b className={verdict?.needsAttention ? "t-failed" : undefined}>{parts[0]}</b>
             {parts.length > 1 && ", " + parts.slice(1).join(", ")}.
         </>
     );

@@ -1568,6 +1568,8 @@ struct JobWait {
   2: optional i32 deadlineMs
   /** Asks for JobStatusResult.outcome, which visits all instances in one step. */
   3: optional bool asksOutcome
+  /** The outcome takes this in place of a longer watch of the job. */
+  4: optional i32 mostWatchMs
 }
 
 struct RestartSettings {
@@ -1814,7 +1816,7 @@ struct JobStatusResult {
   102: optional bool mayRecover
   /** The Docker image that a release has resolved for the job: NAME@DIGEST, or on one server perhaps its id. */
   103: optional string resolvedImage
-  /** With wait.asksOutcome: whether the service works, in the sense of status 0. Failures count from the beginning of the wait. */
+  /** With wait.asksOutcome: whether the service, or the instances that were asked for, work in the sense of status 0. Failures count from the beginning of the wait. */
   104: optional ServiceOutcome outcome
   /** Unless it works. */
   105: optional string outcomeReason
