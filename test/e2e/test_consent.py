@@ -193,6 +193,16 @@ class RemovalTest(Case):
         self.drain(yes=True)
         self.assertEqual((self.mode(), len(self.running("import"))), ("DRAINED", 0))
 
+    def test_a_removal_awaits_the_verdict_on_the_moved_instance(self) -> None:
+        self.succeed("applyJob", job="www/prod/db", instances=2, where={"per host": 1}, **SMALL, **QUICK)
+        self.wait_running("db")
+        placed = self.c.tasks(jobName="db", statuses=["RUNNING"])[0]["assignedTask"]["instanceId"]
+        removal = mock.Mock(call=lambda method, **args: self.succeed(method, **args)["result"])
+        with mock.patch.object(mesos_remove_agent, "RETURN_S", 3):
+            mesos_remove_agent.await_service(removal, key("db"), placed, "")
+            with self.assertRaisesRegex(machine.Failure, f"Instance {1 - placed} "):
+                mesos_remove_agent.await_service(removal, key("db"), 1 - placed, "")
+
 
 class SchedulerWithoutPlansTest(Case):
     def build_of_scheduler(self) -> str:
