@@ -172,7 +172,8 @@ static struct instance_finding judge_instance(struct sched *s, const struct serv
     }
 
     int64_t watch_ms = crash && *q->watch_ms < STEADY_MS ? STEADY_MS : *q->watch_ms;
-    int64_t check_ms = config_check_round_ms(t->config), spare_ms = task_age_ms(s, t) - watch_ms;
+    int64_t check_ms = q->ends_with_watch ? 0 : config_check_round_ms(t->config);
+    int64_t spare_ms = task_age_ms(s, t) - watch_ms;
     if (spare_ms < check_ms) {
         struct str why = arena_strf(&s->step.scratch, "must stay available for %g s%s", (double)watch_ms / 1000,
                                     check_ms ? ", and then pass a health check" : "");

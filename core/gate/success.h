@@ -24,6 +24,7 @@ struct service_question {
 
     int64_t waited_ms;       /* for how long the verdict has been undecided */
     const int64_t *watch_ms; /* NULL: that of the job */
+    bool ends_with_watch;    /* no further check is awaited after it */
     int32_t tolerated;       /* instances that may fail beyond the job's own setting. One must pass in any case. */
     int64_t deadline_ms;     /* 0: that of the job */
 };

@@ -421,6 +421,7 @@ static void describe_wait(struct sched *s, struct inquiry *q)
                                          .since_ms = s->wall_ms - waited_ms,
                                          .waited_ms = waited_ms };
     int64_t most_watch_ms = wait->most_watch_ms;
+    question.ends_with_watch = most_watch_ms > 0;
     if (most_watch_ms > 0 && most_watch_ms < q->result->watch_ms) question.watch_ms = &most_watch_ms;
     struct service_verdict v = service_judge(s, question);
     THRIFT_SET(q->result, outcome, v.outcome);

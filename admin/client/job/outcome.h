@@ -7,7 +7,7 @@
 struct outcome_question {
     const struct api_job_key *job;
     int64_t waited_ms;     /* on the client's clock; earlier crashes do not count */
-    int32_t most_watch_ms; /* 0: the job's whole watch */
+    int32_t most_watch_ms; /* 0: the job's whole watch, and a check after it */
 };
 
 /* Reads the job's status into `a`. Its `outcome` is set. */

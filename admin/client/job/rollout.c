@@ -221,7 +221,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         r->result->awaits_promotion = o->status->awaits_promotion;
         r->result->is_service = o->status->is_service;
         r->result->n_instances = o->status->active;
-        r->result->most_watch_ms = o->status->watch_ms > SHORT_WATCH_MS ? MAX_WATCH_MS : 0;
+        r->result->most_watch_ms = o->status->watch_ms > SHORT_WATCH_MS ? MAX_WATCH_MS : SHORT_WATCH_MS;
     }
     if (r->result && client.json)
         buf_add(&r->result->json, out.data, out.len);

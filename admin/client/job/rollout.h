@@ -16,7 +16,7 @@ struct rollout_result {
     bool awaits_promotion; /* only the canaries have been updated */
     bool is_service;       /* false with --detach */
     int32_t n_instances;   /* that are active, at the outcome */
-    int32_t most_watch_ms; /* for a later verdict; 0: the whole watch */
+    int32_t most_watch_ms; /* for a later verdict */
 };
 
 /* Whether rollout_follow() waits. */

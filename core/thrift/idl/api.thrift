@@ -1568,7 +1568,7 @@ struct JobWait {
   2: optional i32 deadlineMs
   /** Asks for JobStatusResult.outcome, which visits all instances in one step. */
   3: optional bool asksOutcome
-  /** The outcome takes this in place of a longer watch of the job. */
+  /** The outcome takes this in place of a longer watch of the job, and awaits no check after the watch. */
   4: optional i32 mostWatchMs
 }
 
