@@ -328,8 +328,9 @@ class EmptyDirectoryTest(DirectoryCase):
         self.aurora("volume import --shared --yes @up db.tar")
         self.aurora("job run --start-empty @db", changed)
         self.wait_text("up/seen", "rows")
-        self.aurora("job revert @db 1")
-        self.assertIn("--start-empty", self.aurora("job revert @db 2", status=10))
+        self.assertNotIn("no longer has", self.aurora("job revert @db 1"))
+        self.assertIn("--start-empty", self.aurora("job run @db", changed, status=10))
+        self.assertIn("no longer has the files of its volume", self.aurora("job revert @db 2"))
 
         self.aurora("job run @web", sharing())
         self.assertIn("the shared directory", self.aurora("job run @web", service(), status=10))
