@@ -238,6 +238,11 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     plan->check_is_root = traits[plan->kind].checks_as_root && check_runs_command(command.health_check);
     plan->always_pulls = str_eq(command.pull, STR("always"));
 
+    /* A database that is killed needs a recovery, and may lose what it has not written. */
+    enum { DATABASE_GRACE_SECS = 60 };
+    if (task_is_database(task) && !command.has_kill_grace_secs)
+        THRIFT_SET(&command, kill_grace_secs, DATABASE_GRACE_SECS);
+
     plan_data_mounts(plan, &command, a);
     plan_processes(plan, &command, a);
     plan_secrets_and_files(plan, a);

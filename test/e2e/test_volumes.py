@@ -80,6 +80,15 @@ class VolumesTest(VolumeCase):
         self.assertRegex(self.run_client("task files KEY data"), r"(?m)^starts ")
         self.assertEqual(self.run_client("task download KEY data/starts -"), "v1\n")
 
+    def test_a_database_gets_time_to_stop(self):
+        self.start()
+        slow = "trap 'sleep 8; echo clean >>data/starts; exit' TERM; echo v1 >>data/starts; sleep 999 & wait"
+        self.run_client("job run KEY", database(1, command=slow))
+        volume = self.volumes()[0]["id"]
+        self.wait_on_disk({volume: ["v1"]})
+        self.run_client("job stop KEY")
+        self.assertEqual(self.on_disk(), {volume: ["v1", "clean"]})
+
     def test_a_scaling_says_which_instance_leaves_its_volume(self):
         self.start()
         self.run_client("job run KEY", database(1, instances=3))
