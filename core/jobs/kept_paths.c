@@ -104,7 +104,7 @@ static struct api_task_config *with_storage(const struct api_task_config *task, 
     if (task->executor_config && !executor_runs_command(task->executor_config)) return NULL;
 
     /* Not the plan's command, which has defaults filled in. */
-    struct str data = task->executor_config ? task->executor_config->data : (struct str){ 0 };
+    struct str data = task->executor_config ? executor_data(task->executor_config, a) : (struct str){ 0 };
     struct api_command_task command = { 0 };
     if (!command_task_is_json(data))
         command.command = data;
@@ -123,7 +123,8 @@ static struct api_task_config *with_storage(const struct api_task_config *task, 
     json_write(&json, &api_command_task_desc, &command, JSON_PLAIN);
     struct api_task_config *copy = thrift_clone(&api_task_config_desc, task, a);
     copy->executor_config = ARENA_NEW(a, struct api_executor_config);
-    *copy->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR_V2, arena_str(a, str_c(buf_cstr(&json))) };
+    copy->executor_config->name = COMMAND_EXECUTOR_V2;
+    copy->executor_config->data = long_str(arena_str(a, str_c(buf_cstr(&json))));
     buf_release(&json);
     return jobspec_check_task(copy, &(struct jobspec_report){ .arena = a }) ? copy : NULL;
 }
