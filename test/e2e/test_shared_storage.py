@@ -2,7 +2,6 @@
 import collections
 import json
 import os
-import shutil
 import subprocess
 import unittest
 from pathlib import Path
@@ -30,11 +29,10 @@ class SharedStorageTest(test_launch_table.OnAgents):
         cls.export, cls.mount_point = cls.dir / "export", cls.dir / "the network's mount"
         cls.files = cls.export / "aurora-storage/www-data/prod"
         cls.mount_point.mkdir()
+        (cls.export / "aurora-storage").mkdir(parents=True)
         cls.c.scheduler.argv += [f"-shared_storage={cls.mount_point}", "-allowed_docker_parameters=harmless"]
 
     def setUp(self):
-        (self.export / "aurora-storage").mkdir(parents=True)
-        self.addCleanup(shutil.rmtree, self.export)
         self.mount()
         self.addCleanup(self.unmount)
         super().setUp()

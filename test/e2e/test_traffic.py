@@ -104,12 +104,13 @@ class TrafficTest(test_routes.Case):
         route = PLAIN | {"timeout": "300ms"}
         second_agent = {"where": {"host": "127.0.0.2"}}
         edge = self.publish(job(route=route, **second_agent))
-        for old, new in (('== "sleep" else 0', '== "sleep" else 9'), ('(("", ', '(("127.0.0.1", ')):
+        for old, new, cause in (('== "sleep" else 0', '== "sleep" else 9', VERDICT),
+                                ('(("", ', '(("127.0.0.1", ', "cannot be reached by any edge")):
             self.assertIn(old, WEB_SERVER)
             files = {"server.py": {"text": WEB_SERVER.replace(old, new)}}
             with users(edge):
                 broken = job("2", watch="15s", route=route, files=files, **second_agent)
-                self.assertRegex(self.aurora("job", "run", job=broken, status=ROLLED_BACK), VERDICT)
+                self.assertRegex(self.aurora("job", "run", job=broken, status=ROLLED_BACK), cause)
             edge.wait_for(HOST, b"1")
 
     @extended
@@ -117,7 +118,6 @@ class TrafficTest(test_routes.Case):
         edge = self.publish(job())
         with users(edge):
             self.aurora("job", "run", job=job("2", 404, "5s"))
-        edge.stop()
         self.aurora("job", "run", job=job("3", 500, "1s"))
 
     @extended

@@ -60,7 +60,7 @@ class VolumeUpdatesTest(VolumeCase):
         self.run_client("job run KEY", database(1, instances=2))
         ids = [v["id"] for v in self.volumes()]
         job = {"command": "exec sleep 999", "instances": 2, "update": {"watch": "0s", "surge": 1, "canary": 1}}
-        self.run_client("job run --detach KEY", job)
+        self.run_client("job run --detach --start-empty KEY", job)
         wait_until(lambda: self.status()["awaitsPromotion"], 60)
         self.run_client("update rollback KEY")
         wait_until(lambda: "updateId" not in self.status(), 60)
