@@ -77,8 +77,8 @@ const struct route endpoint_routes[] = {
       .about = "ports of running tasks, for Prometheus" },
     { "/api/v1/output", "GET, OPTIONS", page_output, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,
       .about = "output of a task (?task=ID&file=stdout)",
-      .parameters =
-          "task:string sidecar:string file:string offset:integer length:integer own:integer executor:integer" },
+      .parameters = "task:string sidecar:string file:string offset:integer length:integer own:integer executor:integer "
+                    "since:integer until:integer" },
     { "/api/v1/files", "GET, OPTIONS", page_files, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,
       .about = "the files of a task (?task=ID&path=DIRECTORY)",
       .parameters = "task:string sidecar:string path:string" },
