@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/arena.h"
+
 enum { LONG_BYTES = 1 << 20 };
 
 void buf_grow(struct buf *b, size_t n)
@@ -116,4 +118,11 @@ const char *buf_cstr(struct buf *b)
 {
     *buf_reserve(b, 1) = 0;
     return (const char *)b->data;
+}
+
+struct str buf_take(struct buf *b, struct arena *a)
+{
+    struct str copy = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
+    buf_release(b);
+    return copy;
 }

@@ -60,4 +60,9 @@ void buf_release(struct buf *b);
 /* The content as a C string, valid until the next change. */
 const char *buf_cstr(struct buf *b);
 
+struct arena;
+
+/* Copies the content into the arena, with a NUL after it, and releases the buffer. */
+struct str buf_take(struct buf *b, struct arena *a);
+
 #endif

@@ -144,6 +144,12 @@ struct node *node_parse(struct str text, struct arena *a, const char **ret_at, c
     return NULL;
 }
 
+struct node *node_read(struct str text, struct arena *a)
+{
+    const char *at, *why;
+    return node_parse(text, a, &at, &why);
+}
+
 uint32_t node_count(const struct node *n)
 {
     uint32_t count = 0;
@@ -171,6 +177,18 @@ struct node *node_member(const struct node *object, const char *name)
     for (struct node *n = object && object->kind == NODE_OBJECT ? object->first : NULL; n; n = n->next)
         if (str_eq(n->name, str_c(name))) return n;
     return NULL;
+}
+
+struct str member_string(const struct node *object, const char *name)
+{
+    const struct node *n = node_member(object, name);
+    return n && n->kind == NODE_STRING ? n->string : STR("");
+}
+
+double member_number(const struct node *object, const char *name)
+{
+    const struct node *n = node_member(object, name);
+    return n ? n->number : 0;
 }
 
 /* The next step of a path: a name, or an index in brackets. */

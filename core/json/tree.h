@@ -34,8 +34,15 @@ struct str json_strip_comments(struct str text, struct arena *a);
 /* Parses strict JSON into the arena. The tree points into the text. Returns NULL with the place and the cause of the
  * error; exceeding a->max_bytes is one. */
 struct node *node_parse(struct str text, struct arena *a, const char **ret_at, const char **ret_why);
+
+/* The same for a program's text, where the cause of an error does not matter. */
+struct node *node_read(struct str text, struct arena *a);
 /* The first field with this name, or NULL. `object` may be NULL or any other kind of value. */
 struct node *node_member(const struct node *object, const char *name);
+
+/* The value of that field; "" or 0 if it is missing or of another kind. A boolean counts as a number. */
+struct str member_string(const struct node *object, const char *name);
+double member_number(const struct node *object, const char *name);
 /* The value at "taskConfig.resources[1].ramMb", or as much of that path as exists. */
 const struct node *node_at(const struct node *root, struct str path);
 /* The number of fields or elements; 0 for NULL. */
