@@ -2,9 +2,9 @@
 #include "admin/client/complete.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/rpc.h"
+#include "core/json/tree.h"
 #include "core/thrift/replica_name.h"
 
-#include <cjson/cJSON.h>
 #include <ctype.h>
 #include <signal.h>
 #include <stdio.h>
@@ -193,14 +193,9 @@ static void add_hosts(struct completion *c)
     struct http_exchange x = { .cluster = cluster_to_ask(c), .path = "/api/v1/cluster" };
     if (!x.cluster) return;
     http_run(&x);
-    cJSON *page = x.status == 200 ? cJSON_Parse(buf_cstr(&x.answer)) : NULL;
-    const cJSON *agent;
-    cJSON_ArrayForEach(agent, cJSON_GetObjectItemCaseSensitive(page, "agents"))
-    {
-        const cJSON *host = cJSON_GetObjectItemCaseSensitive(agent, "host");
-        if (cJSON_IsString(host)) completion_add(c, str_c(host->valuestring), "");
-    }
-    cJSON_Delete(page);
+    const struct node *agents = node_member(node_read(str_c(buf_cstr(&x.answer)), &client.arena), "agents");
+    for (const struct node *agent = agents ? agents->first : NULL; agent; agent = agent->next)
+        completion_add(c, member_string(agent, "host"), "");
     http_release(&x);
 }
 
@@ -214,13 +209,6 @@ static const struct {
     { "HOST", add_hosts },
 };
 
-/* "PENDING,RUNNING" */
-static void add_words(struct completion *c, const char *words)
-{
-    for (const char *p = words; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL)
-        completion_add(c, (struct str){ p, (uint32_t)strcspn(p, ",") }, "");
-}
-
 void completion_add_values(struct completion *c, const char *what)
 {
     size_t kept = c->kept;
@@ -232,6 +220,6 @@ void completion_add_values(struct completion *c, const char *what)
     if (strncmp(what, "CLUSTER/", 8) == 0 || strncmp(what, "CLUSTER[", 8) == 0)
         add_key_part(c, key_end_of(what));
     else if (!is_list && strchr(what, ',') && isalpha((unsigned char)*what))
-        add_words(c, what);
+        for (struct str rest = str_c(what); rest.n;) completion_add(c, str_cut(&rest, ','), "");
     c->kept = kept;
 }

@@ -52,16 +52,14 @@ static enum status compare(const struct project *p, struct cluster *c, const str
 
 static enum status compare_stored(struct project *p, struct cluster *c, const struct job_key *owner)
 {
-    struct api_response *r;
+    struct api_secrets_result stored;
     struct api_list_secrets_args query = { .role = owner->job.role, .environment = owner->job.environment };
-    enum status st = rpc_ask(c, API_METHOD_LIST_SECRETS, &query, RPC_REPEAT, &client.arena, &r);
+    enum status st = rpc_fetch(c, API_METHOD_LIST_SECRETS, &query, &api_secrets_result_desc, &stored);
     if (st) return st;
-    const struct api_secrets_result *stored = r->result->secrets_result;
-    if (!stored) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
     struct buf commands = { 0 };
     for (struct compose_secret *secret = p->secrets; secret && !st; secret = secret->next)
-        if (secret->is_used && is_stored(stored, secret->name)) st = compare(p, c, owner, secret, &commands);
+        if (secret->is_used && is_stored(&stored, secret->name)) st = compare(p, c, owner, secret, &commands);
     struct str text = keep_text(&commands);
     if (st || !text.n) return st;
 

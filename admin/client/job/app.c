@@ -1,6 +1,4 @@
 /* aurora app list, status, history, revert and abort */
-#include "admin/client/job/app.h"
-
 #include "admin/client/job/release.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
@@ -10,7 +8,6 @@
 #include "admin/client/verbs.h"
 #include "core/thrift/job_key.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -32,32 +29,25 @@ static const char *number_text(int32_t n)
 }
 
 /* STATUS_PARAMETER if there is no such application. */
-static enum status ask(struct cluster *c, enum api_method method, const void *args, struct api_result **ret)
+static enum status ask(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret)
 {
     struct api_response *r;
     enum status st = rpc_call(c, method, args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (rpc_check(r)) return r->response_code == API_RESPONSE_CODE_INVALID_REQUEST ? STATUS_PARAMETER : STATUS_REFUSED;
-
-    *ret = r->result;
-    if (r->result &&
-        (method == API_METHOD_GET_APPLICATION ? !!r->result->application : !!r->result->applications_result))
-        return STATUS_OK;
-    (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    return STATUS_UNKNOWN;
+    return rpc_result(r, type, ret);
 }
 
 static enum status fetch(const struct job_key *key, bool with_changes, struct cluster **ret_cluster,
                          const struct api_application **ret)
 {
-    struct api_result *result;
+    struct api_application *app = ARENA_NEW(&client.arena, struct api_application);
+    *ret = app;
     struct api_job_key application = key->job;
     struct api_get_application_args args = { .application = &application };
     if (with_changes) THRIFT_SET(&args, with_changes, true);
     enum status st = cluster_find(key->cluster, ret_cluster);
-    if (!st) st = ask(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &result);
-    if (!st) *ret = result->application;
-    return st;
+    return st ? st : ask(*ret_cluster, API_METHOD_GET_APPLICATION, &args, &api_application_desc, app);
 }
 
 enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
@@ -66,18 +56,27 @@ enum status application_fetch(const struct job_key *key, struct cluster **ret_cl
     return fetch(key, false, ret_cluster, ret);
 }
 
+const struct api_application *application_among(const struct api_applications_result *all,
+                                                const struct api_job_key *key)
+{
+    for (uint32_t i = 0; all && i < all->n_applications; i++)
+        if (all->applications[i].key && job_key_eq(all->applications[i].key, key)) return &all->applications[i];
+    return NULL;
+}
+
+bool application_has_job(const struct api_application *app, struct str name)
+{
+    for (uint32_t i = 0; i < app->n_job_names; i++)
+        if (str_eq(app->job_names[i], name)) return true;
+    return false;
+}
+
 /* ---- list ---- */
 
 static const struct option list_options[] = {
     OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/APP]]]", parse_job_pattern, &o.pattern, "by default, all applications"),
     OPTIONS_END,
 };
-
-static bool fits_pattern(const struct api_job_key *key)
-{
-    return fnmatch(o.pattern.role, key->role.p, 0) == 0 && fnmatch(o.pattern.environment, key->environment.p, 0) == 0 &&
-           fnmatch(o.pattern.name, key->name.p, 0) == 0;
-}
 
 static int compare_keys(const void *a, const void *b)
 {
@@ -105,23 +104,24 @@ static void print_list(const struct api_applications_result *all)
 static enum status list(void)
 {
     struct cluster *c;
-    struct api_result *result;
+    struct api_applications_result all;
     enum status st = pattern_complete(&app_list, &o.pattern);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
-    if (!st) st = ask(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 }, &result);
+    if (!st)
+        st = ask(c, API_METHOD_LIST_APPLICATIONS, &(struct api_list_applications_args){ 0 },
+                 &api_applications_result_desc, &all);
     if (st) return st;
 
-    struct api_applications_result *all = result->applications_result;
     uint32_t n = 0;
-    for (uint32_t i = 0; i < all->n_applications; i++)
-        if (fits_pattern(all->applications[i].key)) all->applications[n++] = all->applications[i];
-    all->n_applications = n;
-    if (n) qsort(all->applications, n, sizeof(*all->applications), compare_keys);
+    for (uint32_t i = 0; i < all.n_applications; i++)
+        if (job_pattern_fits(&o.pattern, all.applications[i].key)) all.applications[n++] = all.applications[i];
+    all.n_applications = n;
+    if (n) qsort(all.applications, n, sizeof(*all.applications), compare_keys);
 
     if (client.json)
-        print_json(&api_applications_result_desc, all);
+        print_json(&api_applications_result_desc, &all);
     else if (n)
-        print_list(all);
+        print_list(&all);
     else
         say("There is no application. 'aurora job run' of a file with \"application\" makes one.");
     return STATUS_OK;

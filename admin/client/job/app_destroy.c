@@ -1,4 +1,5 @@
 /* aurora app destroy */
+#include "admin/client/job/release.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
@@ -26,13 +27,8 @@ static enum status find_application(struct cluster *c, struct arena *a, const st
     struct api_response *r;
     struct api_list_applications_args args = { .role = o.key.job.role };
     enum status st = rpc_ask(c, API_METHOD_LIST_APPLICATIONS, &args, RPC_REPEAT, a, &r);
-    if (st) return st;
-
-    const struct api_applications_result *all = r->result->applications_result;
-    *ret = NULL;
-    for (uint32_t i = 0; all && i < all->n_applications; i++)
-        if (job_key_eq(all->applications[i].key, &o.key.job)) *ret = &all->applications[i];
-    return STATUS_OK;
+    if (!st) *ret = application_among(r->result->applications_result, &o.key.job);
+    return st;
 }
 
 /* ---- the plan ---- */

@@ -4,7 +4,6 @@
 #include "admin/client/lib/blocked.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
-#include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
 static struct {
@@ -43,13 +42,6 @@ static bool has_job(const struct api_release *r, struct str name)
     return false;
 }
 
-static bool is_member(const struct api_application *app, struct str name)
-{
-    for (uint32_t i = 0; i < app->n_job_names; i++)
-        if (str_eq(app->job_names[i], name)) return true;
-    return false;
-}
-
 /* Those of the release in the order of its file, and then the others. */
 static enum status list_services(struct cluster *c, const struct api_application *app, struct key_list *ret)
 {
@@ -62,7 +54,7 @@ static enum status list_services(struct cluster *c, const struct api_application
     const struct api_release *r = result->release;
     *ret = (struct key_list){ .v = ARENA_ARRAY(&client.arena, struct job_key, r->n_jobs + app->n_job_names) };
     for (uint32_t i = 0; i < r->n_jobs && !st; i++)
-        if (is_member(app, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
+        if (application_has_job(app, r->jobs[i].key->name)) st = consider(c, r->jobs[i].key, ret);
     for (uint32_t i = 0; i < app->n_job_names && !st; i++)
         if (!has_job(r, app->job_names[i]))
             st = consider(c, &(struct api_job_key){ app->key->role, app->key->environment, app->job_names[i] }, ret);

@@ -1,6 +1,6 @@
 /* aurora cron schedule, deschedule, start and show */
 #include "admin/client/job/rollout.h"
-#include "admin/client/jobfile/aurora/deploy.h"
+#include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
@@ -23,14 +23,6 @@ static const struct option job_options[] = {
     OPTIONS_END,
 };
 
-static void print_done(const char *text)
-{
-    if (client.json)
-        printf("{\"job\":\"%s\"}\n", o.key.text);
-    else
-        printf("%s\n", text);
-}
-
 static const char *page_of_job(struct cluster *c)
 {
     const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
@@ -51,23 +43,17 @@ static enum status schedule(void)
 {
     struct job job;
     struct cluster *c;
-    struct api_response *r;
-    enum status st = jobfile_find(o.file, &o.key, &job);
-    if (!st) st = cluster_find(o.key.cluster, &c);
-    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
-    if (!st) st = aurora_job_prepare(c, &job);
+    enum status st = job_load(o.file, &o.key, &job, &c);
     if (st) return st;
     if (!job.description->cron_schedule.p)
         return fail(STATUS_FAILED, "This job has no cron schedule: use 'aurora job create'.");
     struct api_schedule_cron_job_args args = { job.description };
     if (o.dry_run) {
         st = rpc_try(c, API_METHOD_SCHEDULE_CRON_JOB, &args);
-        if (!st) print_done(arena_strf(&client.arena, "Would schedule %s.", o.key.text).p);
-        return st;
+        return st ? st : output_done(job_json(&o.key), "Would schedule %s.", o.key.text);
     }
-    st = rpc_ask(c, API_METHOD_SCHEDULE_CRON_JOB, &args, RPC_REPEAT, &client.arena, &r);
-    if (!st) print_done(arena_strf(&client.arena, "Cron job scheduled, status can be viewed at %s", page_of_job(c)).p);
-    return st;
+    st = rpc_do(c, API_METHOD_SCHEDULE_CRON_JOB, &args, RPC_REPEAT);
+    return st ? st : output_done(job_json(&o.key), "Cron job scheduled, status can be viewed at %s", page_of_job(c));
 }
 
 const struct verb cron_schedule = {
@@ -88,10 +74,8 @@ static enum status deschedule(void)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_ask(c, API_METHOD_DESCHEDULE_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
-    struct str text = rpc_messages(r, &client.arena);
-    if (text.n) fail(STATUS_OK, "%s", text.p);
-    print_done("Cron descheduling succeeded.");
-    return STATUS_OK;
+    rpc_say_messages(r);
+    return output_done(job_json(&o.key), "Cron descheduling succeeded.");
 }
 
 const struct verb cron_deschedule = {
@@ -134,13 +118,12 @@ static enum status start(void)
 {
     struct job job;
     struct cluster *c;
-    struct api_response *r;
     struct api_start_cron_job_args args = { &o.key.job };
     enum status st = o.file ? jobfile_find(o.file, &o.key, &job) : STATUS_OK;
     if (!st) st = cluster_find(o.key.cluster, &c);
     if (!st && o.wait) st = rpc_wait_ready(c);
     const struct api_job_status_result *before = !st && o.wait ? diagnosis_fetch(c, &o.key, &client.arena) : NULL;
-    if (!st) st = rpc_ask(c, API_METHOD_START_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
+    if (!st) st = rpc_do(c, API_METHOD_START_CRON_JOB, &args, RPC_ONCE);
     if (st) return st;
     if (!o.wait || !client.json) print_start(c);
     if (o.open_browser) open_browser(page_of_job(c));

@@ -73,7 +73,7 @@ static void print_event(struct str kind, const struct node *e)
     else
         buf_add_str(&subject, host);
     if (instance.p) buf_addf(&subject, "/%.*s", STR_ARG(instance));
-    add_time(&out, node_member(e, "at") ? (int64_t)node_member(e, "at")->number : 0);
+    buf_adds(&out, time_text((int64_t)member_number(e, "at")));
     buf_addf(&out, "  %-6.*s  %-36s  ", STR_ARG(kind), buf_cstr(&subject));
     tenum_value(&api_schedule_status_enum, status, &state);
     add_coloured(&out, str_eq(kind, STR("task")) ? status_colour(state) : PLAIN, status.p ? status.p : "-");
@@ -97,8 +97,7 @@ static void on_event(struct str kind, struct str data, void *arg)
 {
     (void)arg;
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *e = node_parse(data, &a, &at, &why);
+    const struct node *e = node_read(data, &a);
     if (str_eq(kind, STR("reset")))
         warn("some events were missed");
     else if (!is_kind(kind))
@@ -148,9 +147,7 @@ static const char *path_for(const struct stream *s)
         add_param(&out, "lastEventId", s->events.last_id);
     else if (o.recent > 0)
         add_param(&out, "recent", arena_strf(&client.arena, "%d", o.recent).p);
-    const char *path = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
-    return path;
+    return buf_take(&out, &client.arena).p;
 }
 
 static enum status run(void)

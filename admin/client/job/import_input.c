@@ -38,13 +38,6 @@ static bool contains(const struct buf *bytes, const char *text)
     return bytes->len && memmem(bytes->data, bytes->len, text, strlen(text));
 }
 
-static void drop_front(struct buf *b, size_t n)
-{
-    assert(n <= b->len);
-    memmove(b->data, b->data + n, b->len - n);
-    b->len -= n;
-}
-
 /* ---------------- gzip ---------------- */
 
 /* Appends to the unread raw input. */
@@ -157,7 +150,7 @@ static void follow(struct import_input *in, const uint8_t *bytes, size_t n)
     dump_sum_add(&in->sum, bytes, n);
     size_t kept = MIN(n, INPUT_END_BYTES);
     buf_add(&in->last, bytes + n - kept, kept);
-    if (in->last.len > INPUT_END_BYTES) drop_front(&in->last, in->last.len - INPUT_END_BYTES);
+    if (in->last.len > INPUT_END_BYTES) buf_consume(&in->last, in->last.len - INPUT_END_BYTES);
 }
 
 bool import_input_open(struct import_input *in, int fd)
@@ -188,7 +181,7 @@ static ssize_t take_pending(struct import_input *in, uint8_t *bytes, size_t n)
 {
     n = MIN(n, in->pending.len);
     memcpy(bytes, in->pending.data, n);
-    drop_front(&in->pending, n);
+    buf_consume(&in->pending, n);
     return (ssize_t)n;
 }
 

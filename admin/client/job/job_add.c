@@ -1,7 +1,6 @@
 /* aurora job add */
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/verbs.h"
@@ -77,14 +76,11 @@ static enum status run(void)
         if (!st) print_instances_plan("add", &added);
         return st;
     }
-    struct api_response *r;
-    st = rpc_ask(c, API_METHOD_ADD_INSTANCES, &args, RPC_ONCE, &client.arena, &r);
+    st = rpc_do(c, API_METHOD_ADD_INSTANCES, &args, RPC_ONCE);
     if (!st) note_instances(&added);
     if (!st) st = tasks_wait_until(c, &added, o.wait_until);
     if (st) return st;
-    struct buf out = { 0 };
-    buf_addf(&out, client.json ? "{\"job\":\"%s\",\"added\":%d}" : "%s: added %d\n", o.key.text, o.count);
-    print_buf(&out);
+    printf(client.json ? "{\"job\":\"%s\",\"added\":%d}\n" : "%s: added %d\n", o.key.text, o.count);
     if (o.open_browser) open_job_page(c, &o.key.job);
     return STATUS_OK;
 }

@@ -1,5 +1,4 @@
 /* aurora job create */
-#include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/jobfile/jobfile.h"
@@ -33,8 +32,7 @@ static const struct option options[] = {
 static enum status create(struct cluster *c, const struct job *job)
 {
     struct api_create_job_args args = { job->description };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_CREATE_JOB, &args, RPC_ONCE, &client.arena, &r);
+    enum status st = rpc_do(c, API_METHOD_CREATE_JOB, &args, RPC_ONCE);
     return st == STATUS_REFUSED ? STATUS_FAILED : st;
 }
 
@@ -44,38 +42,27 @@ static enum status print_plan(struct cluster *c, const struct job *job)
     enum status st = rpc_try(c, API_METHOD_CREATE_JOB, &args);
     if (!st) st = job_populate(c, job->description);
     if (st) return st == STATUS_REFUSED ? STATUS_FAILED : st;
-    if (client.json)
-        print_json(&api_job_configuration_desc, job->description);
-    else
-        printf("Would create %s with %s.\n", o.key.text,
-               task_is_per_agent(job->description->task_config)
-                   ? "one instance per agent"
-                   : plural((uint64_t)job->description->instance_count, "instance"));
-    return STATUS_OK;
+    return output_result(&api_job_configuration_desc, job->description, "Would create %s with %s.", o.key.text,
+                         task_is_per_agent(job->description->task_config)
+                             ? "one instance per agent"
+                             : plural((uint64_t)job->description->instance_count, "instance"));
 }
 
 static void print_result(const char *page)
 {
-    struct buf out = { 0 };
     if (client.json)
-        buf_addf(&out, "{\"job\":\"%s\",\"url\":\"%s\"}", o.key.text, page ? page : "");
+        printf("{\"job\":\"%s\",\"url\":\"%s\"}\n", o.key.text, page);
     else if (diagnosis_trouble())
-        buf_addf(&out, "The job was created, but: %s\njob url=%s", one_line(str_c(diagnosis_trouble())),
-                 page ? page : "");
+        printf("The job was created, but: %s\njob url=%s\n", one_line(str_c(diagnosis_trouble())), page);
     else
-        buf_addf(&out, "Job create succeeded: job url=%s", page ? page : "");
-    print_buf(&out);
+        printf("Job create succeeded: job url=%s\n", page);
 }
 
 static enum status run(void)
 {
     struct job job;
     struct cluster *c;
-    enum status st = jobfile_find(o.file, &o.key, &job);
-    if (!st) st = cluster_find(o.key.cluster, &c);
-    /* Aurora's client asks the scheduler while it reads the file. */
-    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
-    if (!st) st = aurora_job_prepare(c, &job);
+    enum status st = job_load(o.file, &o.key, &job, &c);
     if (st) return st;
     if (job.description->cron_schedule.p) return fail(STATUS_FAILED, "This is a cron job: use 'aurora cron schedule'.");
     if (option_positive(metadata_value(job.update_metadata, job.n_update_metadata, STR(OPTION_SURGE))))
@@ -85,7 +72,7 @@ static enum status run(void)
     if (!st) st = tasks_wait_until(c, &o.key, o.wait_until);
     if (st) return st;
     const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
-    print_result(page);
+    print_result(page ? page : "");
     if (o.open_browser && page) open_browser(page);
     return STATUS_OK;
 }

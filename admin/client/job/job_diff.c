@@ -5,8 +5,6 @@
 #include "admin/client/verbs.h"
 #include "core/cron/schedule.h"
 
-#include <stdio.h>
-
 static struct {
     struct job_key key, from;
     struct job job;

@@ -7,12 +7,12 @@
 #include "admin/client/lib/event_stream.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/keys.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -174,8 +174,7 @@ static void on_event(struct str kind, struct str data, void *arg)
 {
     struct watcher *w = arg;
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *event = node_parse(data, &a, &at, &why);
+    const struct node *event = node_read(data, &a);
     learn_schedulers(w, node_member(event, "others"));
     if (!str_eq(kind, STR("task")) || node_member(event, "available")) w->next_read_ms = 0;
     arena_release(&a);
@@ -251,10 +250,7 @@ static enum status list_endpoints(void)
 
 static bool serves_a_port(const struct api_job_configuration *job)
 {
-    const struct api_task_config *task = job->task_config;
-    for (uint32_t i = 0; i < task->n_resources; i++)
-        if (task->resources[i].named_port.p) return task->is_service;
-    return false;
+    return job->task_config->is_service && task_has_ports(job->task_config);
 }
 
 static enum status run(void)

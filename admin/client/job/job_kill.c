@@ -50,15 +50,6 @@ static const struct option killall_options[] = {
     OPTIONS_END,
 };
 
-static const char *list_of(const struct job_key *batch)
-{
-    struct buf text = { 0 };
-    instances_text(&text, batch->instances, batch->n_instances);
-    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&text))).p;
-    buf_release(&text);
-    return copy;
-}
-
 /* Without instances: the whole job. */
 static struct api_kill_tasks_args request(struct job_key *batch)
 {
@@ -94,8 +85,9 @@ static enum status kill_in_batches(struct cluster *c, const struct job_key *all)
         batch.n_instances = left < (uint32_t)o.batch_size ? left : (uint32_t)o.batch_size;
         enum status st = kill_tasks(c, &batch);
         if (st && st != STATUS_TIMEOUT) return st;
-        if (!st && !client.json) printf("Successfully killed instances [%s]\n", list_of(&batch));
-        if (st) fail(st, "Instances [%s] were not killed in time", list_of(&batch));
+        if (!st && !client.json)
+            printf("Successfully killed instances [%s]\n", instances_text(batch.instances, batch.n_instances));
+        if (st) fail(st, "Instances [%s] were not killed in time", instances_text(batch.instances, batch.n_instances));
         if (st && ++failures > o.max_total_failures)
             return fail(STATUS_FAILED, "Too many instances did not terminate. Giving up.");
         fflush(stdout);
@@ -176,10 +168,7 @@ static enum status run(const char *verb)
     if (!st) st = o.no_batching && !o.key.has_instances && !o.dry_run ? kill_at_once(c) : kill_selected(c);
     if (!st && !o.key.has_instances) warn_of_schedule(c);
     if (st || o.dry_run) return st;
-    if (client.json)
-        printf("{\"job\":\"%s\"}\n", o.key.text);
-    else
-        printf("Job %s succeeded\n", verb);
+    output_done(job_json(&o.key), "Job %s succeeded", verb);
     if (o.open_browser) open_job_page(c, &o.key.job);
     return STATUS_OK;
 }

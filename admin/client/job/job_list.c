@@ -5,6 +5,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
+#include "core/json/write.h"
 
 static struct job_pattern pattern;
 static bool is_long;
@@ -51,9 +52,8 @@ static void add_row(struct listing *l, const char *job, const struct api_job_sta
 {
     if (l->only_cron && !s->is_cron && !s->cron_schedule.p) return;
 
-    const char *state = tenum_name(&api_job_state_enum, (int32_t)s->state), *reason = one_line(s->reason);
+    const char *state = enum_text(&api_job_state_enum, (int32_t)s->state), *reason = one_line(s->reason);
     const char *kind = s->is_cron || s->cron_schedule.p ? "cron" : s->is_service ? "service" : "batch";
-    if (!state) state = "?";
     if (l->only_cron)
         table_row(&l->table, job, s->cron_schedule.n ? one_line(s->cron_schedule) : "-",
                   s->time_zone.n ? one_line(s->time_zone) : "-",
@@ -64,10 +64,7 @@ static void add_row(struct listing *l, const char *job, const struct api_job_sta
     buf_addf(&l->json, "%s{\"job\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\",\"available\":%d,\"wanted\":%d,\"reason\":",
              l->json.len > 1 ? "," : "", job, kind, state, s->available, s->wanted);
     json_write_string(&l->json, s->reason, JSON_PLAIN);
-    if (s->cron_schedule.p) {
-        buf_adds(&l->json, ",\"schedule\":");
-        json_write_string(&l->json, s->cron_schedule, JSON_PLAIN);
-    }
+    if (s->cron_schedule.p) json_add_string_field(&l->json, "schedule", s->cron_schedule);
     if (s->n_next_runs_ms) buf_addf(&l->json, ",\"next\":%lld", (long long)s->next_runs_ms[0]);
     buf_addc(&l->json, '}');
 }

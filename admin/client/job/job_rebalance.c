@@ -42,14 +42,9 @@ struct outcome {
 
 static enum status fetch_plan(struct cluster *c, struct outcome *job)
 {
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_PLAN_REBALANCE, &(struct api_plan_rebalance_args){ &job->key.job },
-                             RPC_REPEAT, &client.arena, &r);
-    if (st) return status_of_rejection(c, &job->key, st);
-    if (!r->result->rebalance_plan) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-
-    job->plan = *r->result->rebalance_plan;
-    return STATUS_OK;
+    enum status st = rpc_fetch(c, API_METHOD_PLAN_REBALANCE, &(struct api_plan_rebalance_args){ &job->key.job },
+                               &api_rebalance_plan_desc, &job->plan);
+    return status_of_rejection(c, &job->key, st);
 }
 
 /* Sets *ret_has_moved if an instance has. */

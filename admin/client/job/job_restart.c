@@ -139,7 +139,7 @@ static struct str exit_message(struct cluster *c, struct str task_id, struct are
 
     const struct api_scheduled_task *t = found->tasks;
     if (t->status != API_SCHEDULE_STATUS_FAILED && t->status != API_SCHEDULE_STATUS_FINISHED) return (struct str){ 0 };
-    struct str message = t->n_task_events ? t->task_events[t->n_task_events - 1].message : (struct str){ 0 };
+    struct str message = task_last_event(t)->message;
     return message.n ? message : STR("The task has exited");
 }
 
@@ -256,8 +256,7 @@ static enum status restart(struct cluster *c, struct watched *batch, uint32_t n)
         batch[i].is_batch = t && t->assigned_task->task && !t->assigned_task->task->is_service;
         args.shard_ids[i] = batch[i].id;
     }
-    struct api_response *r;
-    if (!st) st = rpc_ask(c, API_METHOD_RESTART_SHARDS, &args, RPC_REPEAT, &client.arena, &r);
+    if (!st) st = rpc_do(c, API_METHOD_RESTART_SHARDS, &args, RPC_REPEAT);
     return st ? st : watch(c, batch, n);
 }
 
@@ -393,20 +392,18 @@ static enum status print_plan(struct cluster *c, const struct queue *q)
 /* Narrows the key to the instances with an older value of a secret, which may be none. */
 static enum status select_outdated(struct cluster *c)
 {
-    struct api_response *r;
+    struct api_job_status_result status;
     struct api_get_job_status_args args = { &o.key.job, o.key.has_instances, o.key.n_instances, o.key.instances, NULL };
-    enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
+    enum status st = rpc_fetch(c, API_METHOD_GET_JOB_STATUS, &args, &api_job_status_result_desc, &status);
     if (st) return status_of_rejection(c, &o.key, st);
-    const struct api_job_status_result *status = r->result->job_status_result;
-    if (!status) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    if ((int32_t)status->n_instances < status->active)
-        warn("only the first %u instances are examined; name the others after the key", status->n_instances);
+    if ((int32_t)status.n_instances < status.active)
+        warn("only the first %u instances are examined; name the others after the key", status.n_instances);
 
     o.key.has_instances = true;
     o.key.n_instances = 0;
-    o.key.instances = ARENA_ARRAY(&client.arena, int32_t, status->n_instances);
-    for (uint32_t i = 0; i < status->n_instances; i++) {
-        const struct api_instance_status *instance = &status->instances[i];
+    o.key.instances = ARENA_ARRAY(&client.arena, int32_t, status.n_instances);
+    for (uint32_t i = 0; i < status.n_instances; i++) {
+        const struct api_instance_status *instance = &status.instances[i];
         if (instance->n_older_secrets && !instance->extra && instance->status != API_SCHEDULE_STATUS_KILLING)
             o.key.instances[o.key.n_instances++] = instance->instance_id;
     }

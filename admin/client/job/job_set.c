@@ -3,7 +3,6 @@
 #include "admin/client/job/each_job.h"
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/output.h"
 #include "core/base/limits.h"
 #include "core/thrift/folded_name.h"
 #include "core/thrift/job_key.h"
@@ -183,11 +182,9 @@ static enum status ask_for_plan(const struct job_set *set, struct set_job *j, st
     }
     st = rpc_check(r);
     if (st) return st;
-    j->plan = r->result ? r->result->plan_job_result : NULL;
+    j->plan = ARENA_NEW(&client.arena, struct api_plan_job_result);
     j->warnings = rpc_messages(r, &client.arena);
-    if (j->plan) return STATUS_OK;
-    (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    return STATUS_UNKNOWN;
+    return rpc_result(r, &api_plan_job_result_desc, j->plan);
 }
 
 /* Plans the jobs that have the cluster of the first. A cron job takes nothing until it runs. */

@@ -1,7 +1,7 @@
 /* aurora job status */
-#include "admin/client/job/app.h"
 #include "admin/client/job/each_job.h"
 #include "admin/client/job/job_reports.h"
+#include "admin/client/job/release.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -9,7 +9,6 @@
 #include "admin/client/verbs.h"
 #include "core/base/limits.h"
 #include "core/json/write.h"
-#include "core/thrift/job_key.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,12 +103,6 @@ static void add_job(struct buf *out, const struct found_job *job, const struct t
 
 /* ---- text ---- */
 
-static const struct api_task_event *newest(const struct api_scheduled_task *t)
-{
-    static const struct api_task_event none;
-    return t->n_task_events ? &t->task_events[t->n_task_events - 1] : &none;
-}
-
 /* Why tasks wait. */
 typedef const struct api_get_pending_reason_result *reasons;
 
@@ -138,7 +131,7 @@ static const char *message_text(struct str message)
 
 static const char *message_of(const struct api_scheduled_task *t, reasons all)
 {
-    const struct api_task_event *e = newest(t);
+    const struct api_task_event *e = task_last_event(t);
     for (uint32_t i = 0; all && t->status == API_SCHEDULE_STATUS_PENDING && i < all->n_reasons; i++)
         if (str_eq(all->reasons[i].task_id, t->assigned_task->task_id)) return all->reasons[i].reason.p;
     return message_text(e->message);
@@ -147,14 +140,14 @@ static const char *message_of(const struct api_scheduled_task *t, reasons all)
 static void add_row(struct table_out *table, const struct api_scheduled_task *t, reasons all)
 {
     const struct api_assigned_task *a = t->assigned_task;
-    const char *state = tenum_name(&api_schedule_status_enum, t->status);
-    table_row(table, arena_strf(&client.arena, "%d", a->instance_id).p, state ? state : "?",
-              age_text(newest(t)->timestamp), a->slave_host.p ? a->slave_host.p : "-", message_of(t, all), NULL);
+    table_row(table, arena_strf(&client.arena, "%d", a->instance_id).p, enum_text(&api_schedule_status_enum, t->status),
+              age_text(task_last_event(t)->timestamp), a->slave_host.p ? a->slave_host.p : "-", message_of(t, all),
+              NULL);
 }
 
 static int by_end(const void *a, const void *b)
 {
-    int64_t x = newest(a)->timestamp, y = newest(b)->timestamp;
+    int64_t x = task_last_event(a)->timestamp, y = task_last_event(b)->timestamp;
     return (x < y) - (x > y);
 }
 
@@ -212,13 +205,10 @@ static void add_older_secret(struct buf *out, const struct api_job_status_result
          i++)
         if (has_older_secret(i, name) && (!n || ids[n - 1] != i->instance_id)) ids[n++] = i->instance_id;
 
-    struct buf text = { 0 };
-    buf_adds(&text, n == 1 ? "Instance " : "Instances ");
-    instances_text(&text, ids, n);
-    buf_addf(&text, " %s an older value of %s. 'aurora job restart' applies the new one.", n == 1 ? "has" : "have",
-             name.p);
-    diagnosis_add_line(out, "Secret: ", str_c(buf_cstr(&text)));
-    buf_release(&text);
+    diagnosis_add_line(out, "Secret: ",
+                       arena_strf(a, "%s %s %s an older value of %s. 'aurora job restart' applies the new one.",
+                                  n == 1 ? "Instance" : "Instances", instances_text(ids, n), n == 1 ? "has" : "have",
+                                  name.p));
 }
 
 static void print_verdict(struct cluster *c, const struct api_job_status_result *status)
@@ -258,7 +248,6 @@ static void print_cause(struct cluster *c, const struct api_job_status_result *s
     if (pattern.single) diagnosis_add_checks(&out, c, status);
     diagnosis_add_exit(&out, c, relevant_failure(status));
     if (out.len) print_buf(&out);
-    buf_release(&out);
 }
 
 static void print_tasks(const struct found_job *job, const struct tasks *l, const struct api_job_report *report,
@@ -298,15 +287,6 @@ static void print_no_match_as_json(struct cluster *c, const struct api_job_statu
     print_buf(&out);
 }
 
-static enum status no_such_instances(void)
-{
-    struct buf list = { 0 };
-    instances_text(&list, selection.instances, selection.n_instances);
-    enum status st = fail(STATUS_PARAMETER, "%s has no instance %s.", pattern_text(), buf_cstr(&list));
-    buf_release(&list);
-    return st;
-}
-
 /* Prints the jobs that have the last word of the pattern as their name, as if role or environment were missing or
  * wrong. */
 static void suggest_jobs(void)
@@ -324,7 +304,9 @@ static void suggest_jobs(void)
 
 static enum status nothing_found(void)
 {
-    if (!client.json && selection.has_instances) return no_such_instances();
+    if (!client.json && selection.has_instances)
+        return fail(STATUS_PARAMETER, "%s has no instance %s.", pattern_text(),
+                    instances_text(selection.instances, selection.n_instances));
     if (!client.json) {
         enum status st = fail(STATUS_PARAMETER, "Found no jobs matching %s", pattern_text());
         suggest_jobs();
@@ -357,9 +339,7 @@ static bool names_application(const struct found_job *job)
     struct api_list_applications_args args = { .role = job->key.role };
     const struct api_applications_result *all =
         diagnosis_try(job->cluster, API_METHOD_LIST_APPLICATIONS, &args, &client.arena).applications_result;
-    for (uint32_t i = 0; all && i < all->n_applications; i++)
-        if (job_key_eq(all->applications[i].key, &job->key)) return true;
-    return false;
+    return application_among(all, &job->key) != NULL;
 }
 
 /* Its status is NULL under Java Aurora. */

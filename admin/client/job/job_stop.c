@@ -9,8 +9,6 @@
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
 
-#include <stdio.h>
-
 static struct job_key key;
 
 static const struct option job_options[] = {
@@ -52,9 +50,8 @@ static enum status abort_update(const struct job_key *job)
         !user_agrees(arena_strf(&client.arena, "%s is being updated. Abort the update?", job->text).p))
         return STATUS_OK;
 
-    struct api_response *r;
     struct api_abort_job_update_args args = { update, STR("The job is being stopped") };
-    return rpc_ask(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE, &client.arena, &r);
+    return rpc_do(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE);
 }
 
 static enum status stop(void)
@@ -130,13 +127,10 @@ static const struct option forget_options[] = {
 static enum status forget(void)
 {
     struct cluster *c;
-    struct api_response *r;
     enum status st = wait_for_shutdown(&c);
     if (st) return st;
-    st = rpc_ask(c, API_METHOD_FORGET_JOB, &(struct api_forget_job_args){ &key.job }, RPC_ONCE, &client.arena, &r);
-    if (st) return status_of_rejection(c, &key, st);
-    printf(client.json ? "{\"job\":\"%s\"}\n" : "Forgot %s.\n", key.text);
-    return STATUS_OK;
+    st = rpc_do(c, API_METHOD_FORGET_JOB, &(struct api_forget_job_args){ &key.job }, RPC_ONCE);
+    return st ? status_of_rejection(c, &key, st) : output_done(job_json(&key), "Forgot %s.", key.text);
 }
 
 static enum status forget_each(void)

@@ -1,4 +1,5 @@
 /* aurora job usage */
+#include "admin/client/job/release.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -199,25 +200,13 @@ static struct api_job_key literal_parts(void)
 /* Without an application, the pattern selects. */
 static bool is_selected(const struct api_application *app, const struct api_job_key *job)
 {
-    if (!app) return job_pattern_fits(&pattern, job);
-    for (uint32_t i = 0; i < app->n_job_names; i++)
-        if (str_eq(app->job_names[i], job->name)) return true;
-    return false;
+    return app ? application_has_job(app, job->name) : job_pattern_fits(&pattern, job);
 }
 
-static enum status fetch(struct cluster *c, const struct api_application *app,
-                         struct api_job_usage_history_result **ret)
+static enum status fetch(struct cluster *c, const struct api_application *app, struct api_job_usage_history_result *h)
 {
-    struct api_response *r;
-    enum status st = rpc_call(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
-    if (!st) st = rpc_check(r);
+    enum status st = rpc_fetch(c, API_METHOD_GET_JOB_USAGE_HISTORY, &args, &api_job_usage_history_result_desc, h);
     if (st) return st;
-
-    struct api_job_usage_history_result *h = *ret = r->result ? r->result->job_usage_history_result : NULL;
-    if (!h) {
-        (void)fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-        return STATUS_UNKNOWN;
-    }
 
     uint32_t n = 0;
     for (uint32_t i = 0; i < h->n_jobs; i++)
@@ -238,7 +227,7 @@ static const struct api_application *find_application(struct cluster *c, const s
 static enum status run(void)
 {
     struct cluster *c;
-    struct api_job_usage_history_result *h;
+    struct api_job_usage_history_result *h = ARENA_NEW(&client.arena, struct api_job_usage_history_result);
     enum status st = pattern_complete(&job_usage, &pattern);
     if (!st) st = cluster_find(pattern.cluster, &c);
     if (st) return st;
@@ -248,13 +237,13 @@ static enum status run(void)
 
     args.job = ARENA_NEW(&client.arena, struct api_job_key);
     *args.job = literal_parts();
-    st = fetch(c, NULL, &h);
+    st = fetch(c, NULL, h);
     if (st) return st;
 
     const struct api_application *app = find_application(c, h);
     if (app) {
         args.job->name = (struct str){ 0 };
-        st = fetch(c, app, &h);
+        st = fetch(c, app, h);
         if (st) return st;
     }
     if (!h->n_jobs && args.job->name.p) warn_if_job_is_unknown(c, args.job);

@@ -35,4 +35,13 @@ const char *enum_words(const struct tenum *e, int32_t value);
 enum status application_fetch(const struct job_key *key, struct cluster **ret_cluster,
                               const struct api_application **ret);
 
+/* The application with this key in the list, which may be NULL; or NULL. */
+const struct api_application *application_among(const struct api_applications_result *all,
+                                                const struct api_job_key *key);
+
+bool application_has_job(const struct api_application *app, struct str name);
+
+/* Does what `aurora app status` does. */
+enum status app_show_status(const struct job_key *key);
+
 #endif

@@ -4,11 +4,9 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
-#include "core/json/write.h"
 
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 enum { ABORT_SECS = 5 }; /* for the calls that follow a signal */
@@ -56,8 +54,7 @@ static void on_signal(int number)
 static enum status abort_own_restart(const struct follower *f)
 {
     struct api_abort_job_restart_args args = { f->args.job, f->args.restart_id };
-    struct api_response *r;
-    return rpc_ask(f->cluster, API_METHOD_ABORT_JOB_RESTART, &args, RPC_REPEAT, &client.arena, &r);
+    return rpc_do(f->cluster, API_METHOD_ABORT_JOB_RESTART, &args, RPC_REPEAT);
 }
 
 static _Noreturn void abort_and_exit(const struct follower *f)
@@ -186,18 +183,16 @@ static enum status poll_restart(struct follower *f, struct arena *a, bool *ret_d
 enum status rolling_restart_run(struct cluster *c, const struct job_key *key, struct api_restart_settings *settings,
                                 int64_t poll_ms, struct restart_outcome *ret)
 {
-    /* With an id of its own, the call may be retried. */
-    unsigned long long id;
-    if (getentropy(&id, sizeof(id)) != 0) abort();
 
     struct api_job_key job = key->job;
     struct follower f = { .cluster = c, .key = key, .outcome = ret };
+    /* With an id of its own, the call may be retried. */
     f.args = (struct api_restart_job_args){ .job = &job,
                                             .has_instances = key->has_instances,
                                             .n_instances = key->n_instances,
                                             .instances = key->instances,
                                             .settings = settings,
-                                            .restart_id = arena_strf(&client.arena, "%016llx", id) };
+                                            .restart_id = client_random_id() };
     *ret = (struct restart_outcome){ 0 };
 
     void (*on_interrupt)(int) = signal(SIGINT, on_signal), (*on_terminate)(int) = signal(SIGTERM, on_signal);
@@ -240,17 +235,11 @@ enum status rolling_restart_abort(struct cluster *c, const struct job_key *key, 
     }
     if (st) return st;
 
-    struct buf out = { 0 };
-    if (client.json) {
-        json_begin_object(&out);
-        json_add_string_field(&out, "job", str_c(key->text));
-        json_add_bool_field(&out, "aborted", is_running);
-        json_end_object(&out);
-    } else if (is_running) {
-        buf_addf(&out, "%s the restart of %s.", is_dry ? "Would abort" : "Aborted", key->text);
-    } else {
-        buf_addf(&out, "No restart of %s is running.", key->text);
-    }
-    print_buf(&out);
+    if (client.json)
+        printf("{\"job\":\"%s\",\"aborted\":%s}\n", key->text, is_running ? "true" : "false");
+    else if (is_running)
+        printf("%s the restart of %s.\n", is_dry ? "Would abort" : "Aborted", key->text);
+    else
+        printf("No restart of %s is running.\n", key->text);
     return STATUS_OK;
 }

@@ -77,12 +77,10 @@ static enum status list(void)
     if (!st) st = cluster_find(pattern.cluster, &c);
     if (st) return st;
 
-    struct api_response *r;
-    struct api_list_routes_args args = { .role = str_c(strpbrk(pattern.role, "*?[") ? NULL : pattern.role) };
-    st = rpc_ask(c, API_METHOD_LIST_ROUTES, &args, RPC_REPEAT, &client.arena, &r);
+    struct api_routes_result *all = ARENA_NEW(&client.arena, struct api_routes_result);
+    struct api_list_routes_args args = { .role = job_pattern_role(&pattern) };
+    st = rpc_fetch(c, API_METHOD_LIST_ROUTES, &args, &api_routes_result_desc, all);
     if (st) return st;
-    struct api_routes_result *all = r->result->routes_result;
-    if (!all) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
     uint32_t n = 0;
     for (uint32_t i = 0; i < all->n_routes; i++) {

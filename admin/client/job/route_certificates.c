@@ -82,16 +82,10 @@ static enum status renew(void)
 {
     struct cluster *c = NULL;
     struct api_renew_certificate_args args = { .job = &o.key.job, .host = str_c(o.host) };
-    struct api_response *r;
     enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_RENEW_CERTIFICATE, &args, RPC_ONCE, &client.arena, &r);
-    if (st) return st;
-
-    if (client.json)
-        printf("{}\n");
-    else
-        printf("Asked for a new certificate for %s. 'aurora route list' shows the outcome.\n", o.host);
-    return STATUS_OK;
+    if (!st) st = rpc_do(c, API_METHOD_RENEW_CERTIFICATE, &args, RPC_ONCE);
+    return st ? st
+              : output_done("{}", "Asked for a new certificate for %s. 'aurora route list' shows the outcome.", o.host);
 }
 
 static const struct option renew_options[] = {

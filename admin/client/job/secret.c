@@ -21,8 +21,7 @@ static struct {
 
 static const char *secret_text(void)
 {
-    struct str environment = o.environment ? str_c(o.environment) : (struct str){ 0 };
-    return secret_path(str_c(o.secret.role), environment, str_c(o.secret.name), &client.arena);
+    return secret_path(str_c(o.secret.role), str_c(o.environment), str_c(o.secret.name), &client.arena);
 }
 
 static const char *path_of(const struct api_secret_summary *s)
@@ -37,17 +36,6 @@ static enum status settle_environment(const struct verb *verb)
     if (o.environment && strcmp(o.environment, o.secret.environment) != 0)
         return usage_error(verb, "the secret's name and --environment have different environments");
     o.environment = o.secret.environment;
-    return STATUS_OK;
-}
-
-static enum status fetch_secrets(struct cluster *c, const char *role, struct api_secrets_result *ret)
-{
-    struct api_response *r;
-    struct api_list_secrets_args args = { .role = str_c(role), .environment = str_c(o.environment) };
-    enum status st = rpc_ask(c, API_METHOD_LIST_SECRETS, &args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (!r->result->secrets_result) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    *ret = *r->result->secrets_result;
     return STATUS_OK;
 }
 
@@ -91,11 +79,7 @@ static enum status set(void)
 
     warn_of_hashes(args.bytes);
     if (r->n_details) say("%s", one_line(rpc_messages(r, &client.arena)));
-    if (client.json)
-        printf("{}\n");
-    else
-        printf("Set the secret %s. Tasks get it when they start.\n", secret_text());
-    return STATUS_OK;
+    return output_done("{}", "Set the secret %s. Tasks get it when they start.", secret_text());
 }
 
 static const struct option set_options[] = {
@@ -192,10 +176,12 @@ static enum status list(void)
     struct cluster *c = NULL;
     struct api_secrets_result all = { 0 };
     enum status st = pattern_complete(&secret_list, &o.pattern);
-    if (!st && strcmp(o.pattern.environment, "*") != 0) o.secret.environment = o.pattern.environment;
-    if (!st) st = settle_environment(&secret_list);
+    if (st) return st;
+    if (strcmp(o.pattern.environment, "*") != 0) o.secret.environment = o.pattern.environment;
+    st = settle_environment(&secret_list);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
-    if (!st) st = fetch_secrets(c, strpbrk(o.pattern.role, "*?[") ? NULL : o.pattern.role, &all);
+    struct api_list_secrets_args args = { .role = job_pattern_role(&o.pattern), .environment = str_c(o.environment) };
+    if (!st) st = rpc_fetch(c, API_METHOD_LIST_SECRETS, &args, &api_secrets_result_desc, &all);
     if (st) return st;
 
     uint32_t n = 0;
@@ -261,14 +247,12 @@ static enum status copy(void)
     THRIFT_SET(&args, replace, o.replace);
     struct api_copy_secrets_result all = { .has_copied = true, .has_kept = true };
     do {
-        struct api_response *r;
-        st = rpc_ask(c, API_METHOD_COPY_SECRETS, &args, RPC_REPEAT, &client.arena, &r);
+        struct api_copy_secrets_result batch;
+        st = rpc_fetch(c, API_METHOD_COPY_SECRETS, &args, &api_copy_secrets_result_desc, &batch);
         if (st) return st;
-        const struct api_copy_secrets_result *batch = r->result->copy_secrets_result;
-        if (!batch) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-        append_names(&all.copied, &all.n_copied, batch->copied, batch->n_copied);
-        append_names(&all.kept, &all.n_kept, batch->kept, batch->n_kept);
-        args.after = batch->resume_after;
+        append_names(&all.copied, &all.n_copied, batch.copied, batch.n_copied);
+        append_names(&all.kept, &all.n_kept, batch.kept, batch.n_kept);
+        args.after = batch.resume_after;
     } while (args.after.p);
 
     if (client.json) {
@@ -310,16 +294,9 @@ static enum status restore(void)
     struct api_restore_secret_args args = { .role = str_c(o.secret.role),
                                             .name = str_c(o.secret.name),
                                             .environment = str_c(o.environment) };
-    struct api_response *r;
     st = cluster_find(o.secret.cluster, &c);
-    if (!st) st = rpc_ask(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE, &client.arena, &r);
-    if (st) return st;
-
-    if (client.json)
-        printf("{}\n");
-    else
-        printf("Restored the secret %s. Tasks get it when they start.\n", secret_text());
-    return STATUS_OK;
+    if (!st) st = rpc_do(c, API_METHOD_RESTORE_SECRET, &args, RPC_ONCE);
+    return st ? st : output_done("{}", "Restored the secret %s. Tasks get it when they start.", secret_text());
 }
 
 static const struct option restore_options[] = {
@@ -346,19 +323,12 @@ static enum status delete_secret(void)
     struct api_delete_secret_args args = {
         .role = str_c(o.secret.role), .name = str_c(o.secret.name), .has_force = true, .force = o.force
     };
-    struct api_response *r;
     enum status st = settle_environment(&secret_delete);
     args.environment = str_c(o.environment);
     if (!st) st = cluster_find(o.secret.cluster, &c);
     if (!st && only_plans()) return plan_show(c, API_METHOD_DELETE_SECRET, &args);
-    if (!st) st = rpc_ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &client.arena, &r);
-    if (st) return st;
-
-    if (client.json)
-        printf("{}\n");
-    else
-        printf("Deleted the secret %s.\n", secret_text());
-    return STATUS_OK;
+    if (!st) st = rpc_do(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE);
+    return st ? st : output_done("{}", "Deleted the secret %s.", secret_text());
 }
 
 static const struct option delete_options[] = {

@@ -108,7 +108,6 @@ enum status secret_value_read(const char *path, const char *name, struct str *re
         st = read_to_end(STDIN_FILENO, "Standard input", &content);
     }
 
-    *ret = arena_str(&client.arena, (struct str){ buf_cstr(&content), (uint32_t)content.len });
-    buf_release(&content);
+    *ret = buf_take(&content, &client.arena);
     return st;
 }

@@ -5,8 +5,6 @@
 #include "admin/client/verbs.h"
 #include "core/base/text.h"
 
-#include <stdlib.h>
-
 static struct {
     struct job_key key;
     const char *durations, *percentiles;

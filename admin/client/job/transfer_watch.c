@@ -8,7 +8,6 @@
 #include "net/relay_end.h"
 
 #include <signal.h>
-#include <stdio.h>
 #include <unistd.h>
 
 enum { LOOK_MS = 250, QUIET_WAIT_MS = 8000, REQUEST_MS = 40000, BAR_COLUMNS = 30 };

@@ -16,17 +16,6 @@ static struct {
     bool all, dry_run, ask, yes, shared, with_data;
 } o;
 
-static enum status fetch_volumes(struct cluster *c, const struct api_list_volumes_args *args,
-                                 struct api_volumes_result *ret)
-{
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_LIST_VOLUMES, args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (!r->result->volumes_result) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    *ret = *r->result->volumes_result;
-    return STATUS_OK;
-}
-
 static const char *instance_text(const struct cluster *c, const struct api_persistent_volume *v)
 {
     return data_name(c, v->job, v->instance);
@@ -143,8 +132,8 @@ static enum status list(void)
     enum status st = pattern_complete(&volume_list, &o.pattern);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
     if (st) return st;
-    struct api_list_volumes_args args = { .role = str_c(strpbrk(o.pattern.role, "*?[") ? NULL : o.pattern.role) };
-    st = fetch_volumes(c, &args, &all);
+    struct api_list_volumes_args args = { .role = job_pattern_role(&o.pattern) };
+    st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &args, &api_volumes_result_desc, &all);
     if (st) return st;
 
     select_listed(&all);
@@ -260,14 +249,10 @@ static enum status delete_of_directory(void)
             return fail(STATUS_FAILED, "Nothing was deleted.");
     }
 
-    struct api_response *r;
-    if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_ONCE, &client.arena, &r);
-    if (st) return st;
-    if (client.json)
-        print_json(&api_delete_volume_args_desc, &args);
-    else
-        printf("%s %s.\n", o.dry_run ? "Would delete" : "Deleted", what);
-    return STATUS_OK;
+    if (!o.dry_run) st = rpc_do(c, API_METHOD_DELETE_VOLUME, &args, RPC_ONCE);
+    return st ? st
+              : output_result(&api_delete_volume_args_desc, &args, "%s %s.", o.dry_run ? "Would delete" : "Deleted",
+                              what);
 }
 
 static enum status delete_volumes(void)
@@ -280,15 +265,16 @@ static enum status delete_volumes(void)
     struct cluster *c = NULL;
     struct api_volumes_result chosen = { 0 };
     enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = fetch_volumes(c, &(struct api_list_volumes_args){ .job = &o.key.job }, &chosen);
+    if (!st)
+        st = rpc_fetch(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ .job = &o.key.job },
+                       &api_volumes_result_desc, &chosen);
     if (!st) st = select_volumes(c, &chosen);
     if (!st) st = confirm_deletion(c, &chosen);
 
     for (uint32_t i = 0; i < chosen.n_volumes && !st; i++) {
         struct api_persistent_volume *v = &chosen.volumes[i];
-        struct api_response *r;
         struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = v->id };
-        if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
+        if (!o.dry_run) st = rpc_do(c, API_METHOD_DELETE_VOLUME, &args, RPC_REPEAT);
         if (!o.dry_run) v->state = API_VOLUME_STATE_DELETING;
         if (!st && !client.json)
             printf("%s the volume of %s on %s (%s)%s%s.\n", outcome_text(v), instance_text(c, v), one_line(v->host),

@@ -126,12 +126,11 @@ static enum status back_up(void)
     if (st) return st;
     if (o.stop && o.live) return usage_error(&volume_backup, "--stop and --live exclude each other");
 
-    struct api_response *r;
     struct api_backup_volume_args args = { .job = &o.key.job };
     TARGET_SET(&args, &watch);
     THRIFT_SET(&args, stop, o.stop);
     THRIFT_SET(&args, live, o.live);
-    st = rpc_ask(watch.cluster, API_METHOD_BACKUP_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
+    st = rpc_do(watch.cluster, API_METHOD_BACKUP_VOLUME, &args, RPC_REPEAT);
     if (st) return st;
     say("Waiting for the backup. 'aurora volume list' shows its progress.");
     return await_backup();
@@ -158,19 +157,13 @@ const struct verb volume_backup = {
 
 static enum status ask_copies(const struct transfer_watch *w, struct api_offsite_copies *ret)
 {
-    struct api_response *r;
     struct api_job_key job = w->key->job;
     struct api_list_volume_backups_args args = { .job = &job };
     THRIFT_SET(&args, shared, w->is_shared);
     if (w->key->has_instances) THRIFT_SET(&args, instance, w->key->instances[0]);
-    enum status st = rpc_ask(w->cluster, API_METHOD_LIST_VOLUME_BACKUPS, &args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (!r->result || !r->result->offsite_copies)
-        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-
-    *ret = *r->result->offsite_copies;
-    if (ret->truncated) warn("Only the newest %u copies are listed.", ret->n_copies);
-    return STATUS_OK;
+    enum status st = rpc_fetch(w->cluster, API_METHOD_LIST_VOLUME_BACKUPS, &args, &api_offsite_copies_desc, ret);
+    if (!st && ret->truncated) warn("Only the newest %u copies are listed.", ret->n_copies);
+    return st;
 }
 
 static const char *rehearsal_text(const struct api_offsite_copy *copy)
@@ -195,22 +188,17 @@ static void print_copies(const struct api_offsite_copies *all)
                   has_marks ? rehearsal_text(c) : NULL, NULL);
     }
     table_print(&t);
-    table_out_release(&t);
 }
 
 /* Adds to *n_removed. */
 static enum status delete_listed(const struct api_delete_volume_backups_args *args, uint32_t *n_removed)
 {
-    for (;;) {
-        struct api_response *r;
-        enum status st = rpc_ask(watch.cluster, API_METHOD_DELETE_VOLUME_BACKUPS, args, RPC_REPEAT, &client.arena, &r);
+    for (struct api_offsite_copies removed = { .truncated = true }; removed.truncated; *n_removed += removed.n_copies) {
+        enum status st =
+            rpc_fetch(watch.cluster, API_METHOD_DELETE_VOLUME_BACKUPS, args, &api_offsite_copies_desc, &removed);
         if (st) return st;
-        if (!r->result || !r->result->offsite_copies)
-            return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-
-        *n_removed += r->result->offsite_copies->n_copies;
-        if (!r->result->offsite_copies->truncated) return STATUS_OK;
     }
+    return STATUS_OK;
 }
 
 static enum status delete_copies(void)
@@ -395,12 +383,9 @@ static enum status rehearse(struct api_restore_volume_args *args)
     if (!st) st = transfer_watch_end(&watch);
     if (st) return st;
 
-    if (client.json)
-        print_json(&api_volume_transfer_desc, &watch.transfer);
-    else
-        printf("Loaded the copy %s in %lld seconds. %s is unchanged.\n", short_id(args->copy_id),
-               (long long)(client_now_ms() - began_ms + 999) / 1000, target_name(&watch));
-    return STATUS_OK;
+    return output_result(&api_volume_transfer_desc, &watch.transfer,
+                         "Loaded the copy %s in %lld seconds. %s is unchanged.", short_id(args->copy_id),
+                         (long long)(client_now_ms() - began_ms + 999) / 1000, target_name(&watch));
 }
 
 static enum status restore(void)

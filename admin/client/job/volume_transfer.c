@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -218,11 +217,9 @@ static enum status move_volume(void)
     THRIFT_SET(&args, instance, o.key.instances[0]);
     if (o.dry_run) {
         st = rpc_try(watch.cluster, API_METHOD_MOVE_VOLUME, &args);
-        if (!st && client.json) print_json(&api_move_volume_args_desc, &args);
-        if (!st && !client.json)
-            printf("Would move the volume of %s to %s, which has room.\n", target_name(&watch),
-                   o.host ? o.host : "another agent");
-        return st;
+        if (st) return st;
+        return output_result(&api_move_volume_args_desc, &args, "Would move the volume of %s to %s, which has room.",
+                             target_name(&watch), o.host ? o.host : "another agent");
     }
 
     st = target_confirm(&volume_move, &watch, o.yes, "The instance is down during the copy. Move");
@@ -290,12 +287,7 @@ static enum status abort_transfer(void)
     struct api_abort_volume_transfer_args args = { .job = &o.key.job };
     TARGET_SET(&args, &watch);
     st = rpc_ask(watch.cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (client.json)
-        print_json(&api_response_desc, r);
-    else
-        printf("%s\n", one_line(rpc_messages(r, &client.arena)));
-    return STATUS_OK;
+    return st ? st : output_result(&api_response_desc, r, "%s", one_line(rpc_messages(r, &client.arena)));
 }
 
 static const struct option abort_options[] = { INSTANCE_ARGUMENT, SHARED_OPTION(watch), OPTIONS_END };

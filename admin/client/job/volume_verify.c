@@ -2,7 +2,6 @@
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
-#include "core/json/write.h"
 #include "net/archive_sum.h"
 
 #include <errno.h>
@@ -44,18 +43,10 @@ static enum status verify(void)
                     name);
     if (verdict != ARCHIVE_SUM_MATCHES) return fail(STATUS_FAILED, "%s: %s.", name, archive_verdict_problem(verdict));
 
-    struct buf out = { 0 };
-    if (client.json) {
-        json_begin_object(&out);
-        json_add_int_field(&out, "bytes", sum.bytes);
-        json_add_bool_field(&out, "hasFiles", sum.has_files);
-        json_end_object(&out);
-    } else {
-        buf_addf(&out, "The archive is whole (%s)%s.", transfer_bytes_text(sum.bytes),
-                 sum.has_files ? "" : ", but has no files");
-    }
-    print_buf(&out);
-    return STATUS_OK;
+    struct str json = arena_strf(&client.arena, "{\"bytes\":%lld,\"hasFiles\":%s}", (long long)sum.bytes,
+                                 sum.has_files ? "true" : "false");
+    return output_done(json.p, "The archive is whole (%s)%s.", transfer_bytes_text(sum.bytes),
+                       sum.has_files ? "" : ", but has no files");
 }
 
 const struct verb volume_verify = {

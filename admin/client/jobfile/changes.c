@@ -1,12 +1,11 @@
 #include "admin/client/jobfile/changes.h"
 
+#include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
-#include "core/base/err.h"
 #include "core/thrift/job_options.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -94,6 +93,15 @@ enum status job_description(struct cluster *c, const struct job_key *key, struct
     return *ret ? STATUS_OK : describe_from_tasks(c, key, ret);
 }
 
+enum status job_load(const char *path, struct job_key *key, struct job *ret, struct cluster **ret_cluster)
+{
+    enum status st = jobfile_find(path, key, ret);
+    if (!st) st = cluster_find(key->cluster, ret_cluster);
+    /* Aurora's client asks the scheduler while it reads the file. */
+    if (!st && rpc_wait_ready(*ret_cluster)) st = STATUS_CONFIG;
+    return st ? st : aurora_job_prepare(*ret_cluster, ret);
+}
+
 enum status job_populate(struct cluster *c, struct api_job_configuration *job)
 {
     struct api_populate_job_config_args args = { job };
@@ -165,8 +173,9 @@ static enum status print_updates(const struct api_get_job_update_diff_result *d,
     return st;
 }
 
-static void select_instances(struct api_job_update_settings *s, const struct job_key *key)
+void select_instances(struct api_job_update_settings *s, const struct job_key *key)
 {
+    if (!key->has_instances) return;
     s->has_update_only_these_instances = true;
     s->n_update_only_these_instances = key->n_instances;
     s->update_only_these_instances = ARENA_ARRAY(&client.arena, struct api_range, key->n_instances);
@@ -188,7 +197,7 @@ static bool plan_has_no_changes(struct cluster *c, const struct job *job)
 enum status print_changes(struct cluster *c, const struct job *job, const struct job_key *key)
 {
     struct api_job_update_settings settings = *job->settings;
-    if (key->has_instances) select_instances(&settings, key);
+    select_instances(&settings, key);
     struct api_job_update_request q = { .task_config = job->description->task_config,
                                         .has_instance_count = true,
                                         .instance_count = job->description->instance_count,

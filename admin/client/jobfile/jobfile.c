@@ -242,8 +242,7 @@ static enum status read_text(struct source *s)
     uint32_t line = 0;
     enum status st = read_bytes(s, &content);
     const char *problem = st ? NULL : textfile_decode(&content, &line);
-    s->text = arena_str(&client.arena, (struct str){ buf_cstr(&content), (uint32_t)content.len });
-    buf_release(&content);
+    s->text = buf_take(&content, &client.arena);
     if (!problem) return st;
 
     /* Aurora's job files may declare another encoding (PEP 263), so Python decodes them or names the line. */

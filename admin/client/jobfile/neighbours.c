@@ -22,8 +22,7 @@ static const char *read_content(int fd, uint32_t max_bytes, struct str *ret)
         if (n > 0) buf_commit(&content, (size_t)n);
     }
     const char *problem = n < 0 ? strerror(errno) : NULL;
-    *ret = arena_str(&client.arena, (struct str){ buf_cstr(&content), (uint32_t)content.len });
-    buf_release(&content);
+    *ret = buf_take(&content, &client.arena);
     return problem;
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 struct client client;
 
@@ -73,4 +74,11 @@ int64_t client_now_ms(void)
 int64_t client_real_time(int64_t duration)
 {
     return duration / speed();
+}
+
+struct str client_random_id(void)
+{
+    unsigned long long id;
+    if (getentropy(&id, sizeof(id)) != 0) abort();
+    return arena_strf(&client.arena, "%016llx", id);
 }

@@ -69,4 +69,7 @@ int64_t client_now_ms(void);
 /* How long a duration on that clock really takes, in the same unit. */
 int64_t client_real_time(int64_t duration);
 
+/* 16 random hexadecimal digits, in client.arena. */
+struct str client_random_id(void);
+
 #endif

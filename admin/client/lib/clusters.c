@@ -11,7 +11,6 @@
 #include "core/json/tree.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -163,9 +162,7 @@ static const char *zk_endpoints(const struct cluster *c)
         buf_addf(&out, "%s%.*s", out.len ? "," : "", n, p);
         if (!has_port) buf_addf(&out, ":%d", c->zk_port);
     }
-    const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
-    return text;
+    return buf_take(&out, &client.arena).p;
 }
 
 bool cluster_has_address(const struct cluster *c)
@@ -182,7 +179,7 @@ const char *cluster_url(struct cluster *c, struct buf *why)
     else if (c->scheduler_uri)
         buf_adds(&url, c->stand_in ? c->stand_in : c->scheduler_uri);
     while (url.len && url.data[url.len - 1] == '/') url.len--;
-    if (url.len) c->url = arena_str(&client.arena, str_c(buf_cstr(&url))).p;
+    if (url.len) c->url = buf_take(&url, &client.arena).p;
     buf_release(&url);
     return c->url;
 }

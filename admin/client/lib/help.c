@@ -2,8 +2,6 @@
 #include "admin/client/lib/options.h"
 #include "admin/client/lib/output.h"
 
-#include <stdlib.h>
-
 #define INDENT 24 /* where the explanations begin */
 #define DEFAULT_WIDTH 80
 
@@ -32,33 +30,23 @@ static const char *placeholder(const struct option *o)
     return o->choices ? arena_strf(&client.arena, "{%s}", o->choices).p : o->value;
 }
 
-static bool is_argument(const struct option *o)
-{
-    return o->kind >= OPTION_ARGUMENT;
-}
-
 static void add_usage(const struct option *o, void *arg)
 {
+    static const struct {
+        const char *before, *after;
+    } affixes[] = { [OPTION_FLAG] = { "[--", "]" },
+                    [OPTION_ARGUMENT] = { "", "" },
+                    [OPTION_OPTIONAL] = { "[", "]" },
+                    [OPTION_SEVERAL] = { "", "..." },
+                    [OPTION_COMMAND] = { "[--] [", "...]" } };
     struct usage *u = arg;
-    if (!o->help || is_argument(o) != u->arguments) return;
-    const char *form = o->kind == OPTION_FLAG       ? "[--%s]"
-                       : o->kind == OPTION_VALUE    ? "[--%s %s]"
-                       : o->kind == OPTION_OPTIONAL ? "[%s]"
-                       : o->kind == OPTION_COMMAND  ? "[--] [%s...]"
-                       : o->kind == OPTION_SEVERAL  ? "%s..."
-                                                    : "%s";
+    if (!o->help || option_is_argument(o) != u->arguments) return;
     struct buf word = { 0 };
     if (o->kind == OPTION_VALUE)
         buf_addf(&word, "[--%s %s]", o->name, placeholder(o));
     else
-        for (const char *p = form; *p; p++) {
-            if (*p == '%')
-                buf_adds(&word, o->name), p++;
-            else
-                buf_addc(&word, *p);
-        }
-    add_word(u, buf_cstr(&word));
-    buf_release(&word);
+        buf_addf(&word, "%s%s%s", affixes[o->kind].before, o->name, affixes[o->kind].after);
+    add_word(u, buf_take(&word, &client.arena).p);
 }
 
 void options_usage(struct buf *out, const char *command, const struct option *options, unsigned width)
@@ -84,10 +72,10 @@ static void add_row(struct buf *out, const char *left, const char *help, unsigne
 static void add_explanation(const struct option *o, void *arg)
 {
     struct usage *u = arg;
-    if (!o->help || is_argument(o) != u->arguments) return;
+    if (!o->help || option_is_argument(o) != u->arguments) return;
     struct buf left = { 0 };
     if (o->letter) buf_addf(&left, "-%c, ", o->letter);
-    buf_addf(&left, "%s%s", is_argument(o) ? "" : "--", o->name);
+    buf_addf(&left, "%s%s", option_is_argument(o) ? "" : "--", o->name);
     if (o->kind == OPTION_VALUE) buf_addf(&left, " %s", placeholder(o));
     add_row(u->out, buf_cstr(&left), o->help, u->width);
     buf_release(&left);

@@ -104,23 +104,18 @@ static void bypass_proxy_for_loopback(CURL *h)
 
 static struct curl_slist *set_request(CURL *h, const struct http_exchange *x)
 {
+    struct arena scratch = { 0 };
     struct curl_slist *headers = NULL;
     if (client.bypass_redirect) headers = curl_slist_append(headers, "Bypass-Leader-Redirect: true");
 
     /* In a task, name the job, so that the scheduler rejects a command that would wait for that job. */
     const char *job = client.detaches ? NULL : getenv("AURORA_JOB_KEY");
     if (job && *job && !strpbrk(job, "\r\n")) {
-        struct buf caller = { 0 };
-        buf_addf(&caller, "Aurora-Caller: %s", job);
-        headers = curl_slist_append(headers, buf_cstr(&caller));
-        buf_release(&caller);
+        headers = curl_slist_append(headers, arena_strf(&scratch, "Aurora-Caller: %s", job).p);
     }
 
     if (x->body.p) {
-        struct buf type = { 0 };
-        buf_addf(&type, "Content-Type: %s", x->content_type);
-        headers = curl_slist_append(headers, buf_cstr(&type));
-        buf_release(&type);
+        headers = curl_slist_append(headers, arena_strf(&scratch, "Content-Type: %s", x->content_type).p);
         headers = curl_slist_append(headers, "Expect:");
         curl_easy_setopt(h, CURLOPT_POST, 1L);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, x->body.p);
@@ -129,6 +124,7 @@ static struct curl_slist *set_request(CURL *h, const struct http_exchange *x)
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(h, CURLOPT_USERAGENT, client.is_admin ? "aurora_admin/" BUILD_VERSION : "aurora/" BUILD_VERSION);
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "");
+    arena_release(&scratch);
     return headers;
 }
 
@@ -576,12 +572,8 @@ static void ask_for_release(struct cluster *c)
     struct http_exchange x = { .cluster = c, .path = "/api/v1/openapi.json", .is_retried = true };
     exchange(&x);
     if (x.status && x.status != 503) {
-        struct arena a = { 0 };
-        const char *at, *why;
-        const struct node *root = node_parse(str_c(buf_cstr(&x.answer)), &a, &at, &why);
-        const struct node *version = node_member(node_member(root, "info"), "version");
-        c->release = version && version->kind == NODE_STRING ? arena_str(&client.arena, version->string).p : "";
-        arena_release(&a);
+        const struct node *root = node_read(buf_take(&x.answer, &client.arena), &client.arena);
+        c->release = member_string(node_member(root, "info"), "version").p;
     }
     http_release(&x);
 }

@@ -21,8 +21,7 @@ enum status input_file_read(const char *path, struct str *ret)
 
     uint32_t line = 0;
     const char *problem = err ? NULL : textfile_decode(&content, &line);
-    *ret = arena_str(&client.arena, str_c(buf_cstr(&content)));
-    buf_release(&content);
+    *ret = buf_take(&content, &client.arena);
     if (err) return fail(STATUS_CRASH, "%s: %s", path, strerror(err));
     return problem ? fail(STATUS_CRASH, "%s:%u: %s", path, line, problem) : STATUS_OK;
 }

@@ -20,11 +20,6 @@ struct parts {
     unsigned n;
 };
 
-static const char *copy(const char *from, size_t n)
-{
-    return arena_str(&client.arena, (struct str){ from, (uint32_t)n }).p;
-}
-
 static bool is_instance_list(const char *text)
 {
     return *text && !text[strspn(text, "0123456789,-")];
@@ -37,7 +32,7 @@ static bool split(const char *text, struct parts *p)
     size_t n = host ? (size_t)(host + 3 - text) + strcspn(host + 3, "/") : strcspn(text, "/");
     for (;; n = strcspn(text, "/")) {
         if (p->n == MAX_PARTS) return false;
-        p->v[p->n++] = copy(text, n);
+        p->v[p->n++] = arena_str(&client.arena, (struct str){ text, (uint32_t)n }).p;
         if (!text[n]) return true;
         text += n + 1;
     }
@@ -191,6 +186,11 @@ bool job_pattern_fits(const struct job_pattern *p, const struct api_job_key *job
            fnmatch(p->name, job->name.p, 0) == 0;
 }
 
+struct str job_pattern_role(const struct job_pattern *p)
+{
+    return str_c(strpbrk(p->role, "*?[") ? NULL : p->role);
+}
+
 const char *job_text(const char *cluster, const struct api_job_key *job)
 {
     return arena_strf(&client.arena, "%s/%.*s/%.*s/%.*s", cluster, STR_ARG(job->role), STR_ARG(job->environment),
@@ -198,12 +198,19 @@ const char *job_text(const char *cluster, const struct api_job_key *job)
         .p;
 }
 
-void instances_text(struct buf *out, const int32_t *v, uint32_t n)
+const char *job_json(const struct job_key *key)
 {
+    return arena_strf(&client.arena, "{\"job\":\"%s\"}", key->text).p;
+}
+
+const char *instances_text(const int32_t *v, uint32_t n)
+{
+    struct buf out = { 0 };
     for (uint32_t i = 0, last; i < n; i = last + 1) {
         for (last = i; last + 1 < n && v[last + 1] == v[last] + 1; last++) {
         }
-        buf_addf(out, last > i + 1 ? "%s%d-%d" : "%s%d", i ? ", " : "", v[i], v[last]);
-        if (last == i + 1) buf_addf(out, ", %d", v[last]);
+        buf_addf(&out, last > i + 1 ? "%s%d-%d" : "%s%d", i ? ", " : "", v[i], v[last]);
+        if (last == i + 1) buf_addf(&out, ", %d", v[last]);
     }
+    return buf_take(&out, &client.arena).p;
 }

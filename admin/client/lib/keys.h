@@ -54,9 +54,15 @@ bool parse_secret_path(const char *text, void *to, struct buf *why);   /* struct
 bool parse_instance_list(const char *text, struct job_key *to, struct buf *why);
 /* Whether the pattern selects the job. `*` stands for any text, `?` for a character. */
 bool job_pattern_fits(const struct job_pattern *p, const struct api_job_key *job);
+
+/* The role to ask a scheduler for; unset if it has a wildcard. */
+struct str job_pattern_role(const struct job_pattern *p);
 /* "cluster/role/environment/name" of a job in this cluster, in client.arena. */
 const char *job_text(const char *cluster, const struct api_job_key *job);
-/* Appends "0-3, 7". */
-void instances_text(struct buf *out, const int32_t *instances, uint32_t n);
+
+/* {"job":"cluster/role/environment/name"}, the result of many subcommands, in client.arena. */
+const char *job_json(const struct job_key *key);
+/* "0-3, 7", in client.arena. */
+const char *instances_text(const int32_t *instances, uint32_t n);
 
 #endif

@@ -25,11 +25,6 @@ struct search {
     bool ended, fell_back;
 };
 
-static void on_closed(void *arg)
-{
-    (void)arg;
-}
-
 static bool fall_back(struct search *s)
 {
     if (s->fell_back) return false;
@@ -43,7 +38,7 @@ static void end(struct search *s, const char *why)
     s->ended = true;
     if (why && !fall_back(s)) buf_adds(s->why, why);
     uv_close((uv_handle_t *)&s->patience, NULL);
-    zk_session_close(s->session, on_closed, s);
+    zk_session_close(s->session, NULL, NULL);
 }
 
 static void on_patience(uv_timer_t *t)

@@ -102,8 +102,7 @@ void line_diff(struct buf *out, const char *indent, struct str before, struct st
         buf_addc(&both, '\n');
         buf_add_str(&both, after);
         buf_addc(&both, '\n');
-        struct str copy = arena_str(&a, (struct str){ buf_cstr(&both), (uint32_t)both.len });
-        buf_release(&both);
+        struct str copy = buf_take(&both, &a);
         before = (struct str){ copy.p, before.n + 1 };
         after = (struct str){ copy.p + before.n, after.n + 1 };
     }

@@ -78,7 +78,7 @@ void options_each(const struct option *o, void (*fn)(const struct option *o, voi
     }
 }
 
-static bool is_argument(const struct option *o)
+bool option_is_argument(const struct option *o)
 {
     return o->kind >= OPTION_ARGUMENT;
 }
@@ -91,7 +91,7 @@ struct option_list {
 static void collect_argument(const struct option *o, void *arg)
 {
     struct option_list *l = arg;
-    if (!is_argument(o)) return;
+    if (!option_is_argument(o)) return;
     ARRAY_GROW(l->v, l->n + 1, l->cap);
     l->v[l->n++] = o;
 }
@@ -110,7 +110,7 @@ struct search {
 static void match(const struct option *o, void *arg)
 {
     struct search *s = arg;
-    if (is_argument(o)) return;
+    if (option_is_argument(o)) return;
     if (s->letter) {
         if (o->letter == s->letter) s->exact = o;
         return;
@@ -194,7 +194,7 @@ static enum status argument_status(void)
 
 static enum status option_error(const struct option *o, const char *text, struct buf *why)
 {
-    const char *dashes = is_argument(o) ? "" : "--";
+    const char *dashes = option_is_argument(o) ? "" : "--";
     if (!why->len) buf_addf(why, "invalid value: '%s'", text);
     enum status st =
         fail(o->choices ? STATUS_USAGE : argument_status(), "%s: error: argument %s%s: %s\nTry '%s --help'.",
@@ -205,9 +205,8 @@ static enum status option_error(const struct option *o, const char *text, struct
 
 static bool is_choice(const char *choices, const char *text)
 {
-    size_t n = strlen(text);
-    for (const char *p = choices; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL)
-        if (n && strncmp(p, text, n) == 0 && (p[n] == ',' || !p[n])) return true;
+    for (struct str rest = str_c(choices); rest.n;)
+        if (str_eq(str_cut(&rest, ','), str_c(text))) return true;
     return false;
 }
 

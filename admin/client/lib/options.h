@@ -110,6 +110,9 @@ void options_usage(struct buf *out, const char *command, const struct option *op
 void options_help(struct buf *out, const char *command, const struct verb *v, unsigned width);
 /* Calls fn for each option of the table and of its groups, in order. */
 void options_each(const struct option *options, void (*fn)(const struct option *o, void *arg), void *arg);
+
+/* Whether it stands without dashes. */
+bool option_is_argument(const struct option *o);
 /* The option that a word such as "--batch-size=3", "--batch" or "-b" means, or NULL. */
 const struct option *options_find(const struct verb *v, const char *word);
 /* What the n-th argument without dashes is, counted from 0, or NULL. */

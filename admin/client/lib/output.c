@@ -1,6 +1,7 @@
 #include "admin/client/lib/output.h"
 
 #include "admin/client/lib/terminal.h"
+#include "admin/client/lib/times.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
 
@@ -67,9 +68,7 @@ const char *one_line(struct str text)
 {
     struct buf line = { 0 };
     add_one_line(&line, text);
-    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&line))).p;
-    buf_release(&line);
-    return copy;
+    return buf_take(&line, &client.arena).p;
 }
 
 const char *user_text(struct str user)
@@ -118,9 +117,7 @@ static const char *printable_cell(const char *cell)
     struct buf text = { 0 };
     for (; *cell; cell++) buf_add(&text, strchr("\t\r\n", *cell) ? " " : cell, 1);
     terminal_escape(&text);
-    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&text))).p;
-    buf_release(&text);
-    return copy;
+    return buf_take(&text, &client.arena).p;
 }
 
 void table_row(struct table_out *t, const char *first, ...)
@@ -207,8 +204,34 @@ void print_json(const struct tdesc *d, const void *obj)
 {
     struct buf out = { 0 };
     json_write(&out, d, obj, JSON_PLAIN);
-    buf_addc(&out, '\n');
     print_buf(&out);
+}
+
+enum status output_done(const char *json, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    if (client.json)
+        printf("%s", json);
+    else
+        vprintf(fmt, ap);
+    va_end(ap);
+    printf("\n");
+    return STATUS_OK;
+}
+
+enum status output_result(const struct tdesc *d, const void *obj, const char *fmt, ...)
+{
+    struct buf out = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    if (client.json)
+        json_write(&out, d, obj, JSON_PLAIN);
+    else
+        buf_vaddf(&out, fmt, ap);
+    va_end(ap);
+    print_buf(&out);
+    return STATUS_OK;
 }
 
 void print_buf(struct buf *b)
@@ -223,23 +246,20 @@ const char *plural(uint64_t n, const char *noun)
     return arena_strf(&client.arena, "%llu %s%s", (unsigned long long)n, noun, n == 1 ? "" : "s").p;
 }
 
-void add_time(struct buf *out, int64_t ms)
+const char *enum_text(const struct tenum *e, int32_t value)
+{
+    const char *name = tenum_name(e, value);
+    return name ? name : "?";
+}
+
+const char *time_text(int64_t ms)
 {
     time_t t = (time_t)(ms / 1000);
     struct tm tm;
     char text[32];
     localtime_r(&t, &tm);
     strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &tm);
-    buf_adds(out, text);
-}
-
-const char *time_text(int64_t ms)
-{
-    struct buf out = { 0 };
-    add_time(&out, ms);
-    const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
-    return text;
+    return arena_str(&client.arena, str_c(text)).p;
 }
 
 const char *zoned_time_text(int64_t ms)
@@ -260,9 +280,7 @@ const char *duration_text(int64_t seconds)
 
 const char *age_text(int64_t ms)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return duration_text((int64_t)now.tv_sec - ms / 1000);
+    return duration_text(time_now_ms() / 1000 - ms / 1000);
 }
 
 const char *size_text(int64_t mb)

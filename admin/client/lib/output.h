@@ -49,16 +49,24 @@ void table_out_release(struct table_out *t);
 
 /* Prints a value as Aurora's client does with --write-json: enums by name, booleans as true and false. */
 void print_json(const struct tdesc *d, const void *obj);
+
+/* Prints the outcome of a subcommand as a line: the sentence, or with --json the given text or value. Both return
+ * STATUS_OK. */
+enum status output_done(const char *json, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+enum status output_result(const struct tdesc *d, const void *obj, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Prints the text and a line end. */
 void print_buf(struct buf *b);
 
 /* "3 instances", "1 instance". */
 const char *plural(uint64_t n, const char *noun);
+
+/* "?" for a value that only a later release knows. */
+const char *enum_text(const struct tenum *e, int32_t value);
 /* "2026-12-19 21:30:05", local time. */
 const char *time_text(int64_t ms);
 /* "2026-12-19 21:30:05 CET" */
 const char *zoned_time_text(int64_t ms);
-void add_time(struct buf *out, int64_t ms);
 /* "45s", "12m", "3h", "5d": a duration; the time since then. */
 const char *duration_text(int64_t seconds);
 const char *age_text(int64_t ms);

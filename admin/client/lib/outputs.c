@@ -1,6 +1,5 @@
 #include "admin/client/lib/outputs.h"
 
-#include "admin/client/lib/output.h"
 #include "core/base/alloc.h"
 #include "core/base/limits.h"
 #include "core/base/mask.h"
@@ -22,29 +21,21 @@ const char *output_path(const char *page, struct str task_id, const char *sideca
     }
     buf_addf(&out, "&%s=", param);
     url_encode(str_c(value), &out);
-    const char *path = arena_str(a, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
-    return path;
+    return buf_take(&out, a).p;
 }
 
 /* The answer as JSON, in the arena. NULL: *ret_why says why there is none. */
 static enum status ask(struct cluster *c, const char *path, struct arena *a, const struct node **ret,
                        const char **ret_why)
 {
-    struct buf answer = { 0 };
-    const char *at, *why;
-    long http;
-    enum status st = rpc_get(c, path, &answer, &http);
-    struct str text = arena_str(a, (struct str){ buf_cstr(&answer), (uint32_t)answer.len });
-    *ret = st ? NULL : node_parse(text, a, &at, &why);
+    struct rpc_page page;
+    enum status st = rpc_get_page(c, path, a, &page);
+    *ret = !st && page.status == 200 ? page.root : NULL;
     *ret_why = NULL;
-    if (!st && (http != 200 || !*ret)) {
-        const struct node *error = node_member(*ret, "error");
-        bool is_ours = error && error->kind == NODE_STRING;
-        *ret_why = is_ours ? error->string.p : "This scheduler does not serve task output.";
-        *ret = NULL;
+    if (!st && !*ret) {
+        struct str error = member_string(page.root, "error");
+        *ret_why = error.n ? error.p : "This scheduler does not serve task output.";
     }
-    buf_release(&answer);
     return st;
 }
 
@@ -102,8 +93,7 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
 /* 0 if it is missing. */
 static int64_t integer(const struct node *piece, const char *name)
 {
-    const struct node *field = node_member(piece, name);
-    return field ? (int64_t)field->number : 0;
+    return (int64_t)member_number(piece, name);
 }
 
 static void skip_gap(struct output *o, int64_t from, int64_t resume)

@@ -2,12 +2,12 @@
 
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/options.h"
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
 #include "core/json/tree.h"
+#include "core/thrift/value.h"
 
 #include <stddef.h>
 
@@ -234,11 +234,11 @@ static struct {
 
 void rpc_bind_to_plan(enum api_method method, struct str consent)
 {
-    struct buf digest = { 0 };
-    for (uint32_t i = 0; i < consent.n; i++) buf_addf(&digest, "%%%02X", (unsigned char)consent.p[i]);
+    struct buf path = { 0 };
+    buf_adds(&path, "/api?consent=");
+    for (uint32_t i = 0; i < consent.n; i++) buf_addf(&path, "%%%02X", (unsigned char)consent.p[i]);
     bound.method = method;
-    bound.path = arena_strf(&client.arena, "/api?consent=%s", buf_cstr(&digest)).p;
-    buf_release(&digest);
+    bound.path = buf_take(&path, &client.arena).p;
 }
 
 static bool may_write(const struct tmethod *m)
@@ -296,9 +296,12 @@ struct str rpc_messages(const struct api_response *r, struct arena *a)
     struct buf text = { 0 };
     for (uint32_t i = 0; i < r->n_details; i++)
         buf_addf(&text, "%s%.*s", i ? "\n" : "", STR_ARG(r->details[i].message));
-    struct str s = arena_str(a, str_c(buf_cstr(&text)));
-    buf_release(&text);
-    return s;
+    return buf_take(&text, a);
+}
+
+void rpc_say_messages(const struct api_response *r)
+{
+    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
 }
 
 enum status rpc_check(const struct api_response *r)
@@ -324,6 +327,30 @@ enum status rpc_ask(struct cluster *c, enum api_method method, const void *args,
     return st;
 }
 
+enum status rpc_do(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat)
+{
+    struct api_response *r;
+    return rpc_ask(c, method, args, repeat, &client.arena, &r);
+}
+
+enum status rpc_result(const struct api_response *r, const struct tdesc *type, void *ret)
+{
+    for (uint32_t i = 0; r->result && i < api_result_desc.n_fields; i++) {
+        const struct tfield *f = &api_result_desc.fields[i];
+        if (f->type.st != type || !tfield_is_set(f, r->result)) continue;
+        memcpy(ret, tfield_value(f, r->result), type->size);
+        return STATUS_OK;
+    }
+    return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+}
+
+enum status rpc_fetch(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret)
+{
+    struct api_response *r;
+    enum status st = rpc_ask(c, method, args, RPC_REPEAT, &client.arena, &r);
+    return st ? st : rpc_result(r, type, ret);
+}
+
 /* *ret stays NULL if the scheduler lacks the route or the method. */
 static enum status ask_on_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
 {
@@ -335,11 +362,10 @@ static enum status ask_on_v1(struct cluster *c, enum api_method method, const vo
     json_write(&json, m->args, args, JSON_PLAIN);
     const struct http_exchange request = { .cluster = c,
                                            .path = arena_strf(a, "/api/v1/%s", m->name).p,
-                                           .body = arena_str(a, str_c(buf_cstr(&json))),
+                                           .body = buf_take(&json, a),
                                            .content_type = "application/json",
                                            .is_once = true,
                                            .may_write = may_write(m) };
-    buf_release(&json);
 
     for (struct wait w = retries; wait_round(&w);) {
         struct http_exchange x = request;
@@ -371,9 +397,7 @@ enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *ar
 
 enum status rpc_wait_ready(struct cluster *c)
 {
-    struct api_get_tier_configs_args args = { 0 };
-    struct api_response *r;
-    return rpc_ask(c, API_METHOD_GET_TIER_CONFIGS, &args, RPC_REPEAT, &client.arena, &r);
+    return rpc_do(c, API_METHOD_GET_TIER_CONFIGS, &(struct api_get_tier_configs_args){ 0 }, RPC_REPEAT);
 }
 
 static bool is_forbidden(const struct http_exchange *x)
@@ -384,8 +408,7 @@ static bool is_forbidden(const struct http_exchange *x)
 static enum status forbidden(struct http_exchange *x)
 {
     if (x->is_untrusted || x->is_explained) return fail(http_denial_status(x->cluster), "%s", buf_cstr(&x->error));
-    const char *at, *why;
-    const struct node *body = node_parse(str_c(buf_cstr(&x->answer)), &client.arena, &at, &why);
+    const struct node *body = node_read(str_c(buf_cstr(&x->answer)), &client.arena);
     const struct node *reason = node_member(body, "error");
     if (reason && reason->kind == NODE_STRING) return fail(STATUS_AUTH, "%.*s", STR_ARG(reason->string));
     return fail(STATUS_AUTH, "%s denied access: HTTP status %ld", x->cluster->url, x->status);
@@ -409,6 +432,15 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
     return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
 }
 
+enum status rpc_get_page(struct cluster *c, const char *path, struct arena *a, struct rpc_page *ret)
+{
+    struct buf body = { 0 };
+    enum status st = rpc_get(c, path, &body, &ret->status);
+    ret->body = buf_take(&body, a);
+    ret->root = node_read(ret->body, a);
+    return st;
+}
+
 static enum status read_verdict(struct http_exchange *x, struct api_response *r)
 {
     if (is_forbidden(x)) return forbidden(x);
@@ -430,21 +462,19 @@ static enum status dry_run(struct cluster *c, enum api_method method, const void
                            struct api_response *ret)
 {
     const struct tmethod *m = &api_methods[method];
-    struct buf methods = { 0 }, body = { 0 };
-    long http = 0;
-    enum status st = rpc_get(c, "/api/v1", &methods, &http);
-    buf_release(&methods);
-    if (st || http != 200) return st;
+    struct rpc_page methods;
+    enum status st = rpc_get_page(c, "/api/v1", &client.arena, &methods);
+    if (st || methods.status != 200) return st;
+    struct buf body = { 0 };
     json_write(&body, m->args, args, JSON_PLAIN);
     struct http_exchange x = { .cluster = c,
                                .path = arena_strf(&client.arena, "/api/v1/%s?dryRun", m->name).p,
-                               .body = { buf_cstr(&body), (uint32_t)body.len },
+                               .body = buf_take(&body, &client.arena),
                                .content_type = "application/json",
                                .has_secret = method == API_METHOD_SET_SECRET };
     http_run(&x);
     st = read_response(&x, ret);
     http_release(&x);
-    buf_release(&body);
     return st;
 }
 

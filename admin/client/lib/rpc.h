@@ -33,6 +33,15 @@ enum status rpc_check(const struct api_response *r);
 /* Both. The answer then has a result if the method has one. */
 enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                     struct arena *a, struct api_response **ret);
+
+/* rpc_ask() for a caller that needs nothing of the answer. */
+enum status rpc_do(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat);
+
+/* Copies the result of this type to *ret. Fails with STATUS_UNKNOWN if the answer has none. */
+enum status rpc_result(const struct api_response *r, const struct tdesc *type, void *ret);
+
+/* rpc_ask() with RPC_REPEAT and client.arena, and then rpc_result(). */
+enum status rpc_fetch(struct cluster *c, enum api_method method, const void *args, const struct tdesc *type, void *ret);
 /* As rpc_ask() with RPC_ONCE, but on /api/v1, where some of Aurora's methods report more. A scheduler without that
  * route is called on /api. The answer lives in client.arena. */
 enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret);
@@ -64,9 +73,20 @@ void rpc_print_held_warnings(void);
 /* All messages of an answer, separated by "\n". */
 struct str rpc_messages(const struct api_response *r, struct arena *a);
 
+/* Prints them on standard error, if there are any. */
+void rpc_say_messages(const struct api_response *r);
+
 /* GET of another address of the scheduler, such as "/api/v1/output?task=..". Repeated like other calls. The HTTP status
  * is in *ret_http; 404 and the like are not errors here. Appends the body to out. */
 enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http);
+
+/* The same, with the body in the arena. */
+struct rpc_page {
+    long status;
+    struct str body;
+    const struct node *root; /* NULL unless the body is JSON */
+};
+enum status rpc_get_page(struct cluster *c, const char *path, struct arena *a, struct rpc_page *ret);
 /* The same for an endless answer: fn gets each piece, and ends the transfer by returning false. STATUS_NETWORK, without
  * a message, if there is no connection or it breaks; STATUS_FAILED if the scheduler has no such page. */
 enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg);

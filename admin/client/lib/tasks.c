@@ -4,7 +4,6 @@
 #include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/wait.h"
-#include "core/base/alloc.h"
 
 #include <stdlib.h>
 
@@ -17,9 +16,10 @@ bool status_is_active(enum api_schedule_status s)
            s != API_SCHEDULE_STATUS_LOST;
 }
 
-static int64_t last_event(const struct api_scheduled_task *t)
+const struct api_task_event *task_last_event(const struct api_scheduled_task *t)
 {
-    return t->n_task_events ? t->task_events[t->n_task_events - 1].timestamp : 0;
+    static const struct api_task_event none;
+    return t->n_task_events ? &t->task_events[t->n_task_events - 1] : &none;
 }
 
 static int by_instance(const void *a, const void *b)
@@ -29,7 +29,7 @@ static int by_instance(const void *a, const void *b)
     if (i != k) return (i > k) - (i < k);
     bool active = status_is_active(x->status), other = status_is_active(y->status);
     if (active != other) return active ? -1 : 1;
-    int64_t s = last_event(x), t = last_event(y);
+    int64_t s = task_last_event(x)->timestamp, t = task_last_event(y)->timestamp;
     return (s < t) - (s > t);
 }
 
@@ -48,6 +48,21 @@ static void select_tasks(struct tasks *l, bool only_active)
     l->n = n;
 }
 
+static enum status ask_for_tasks(struct cluster *c, enum api_method method, struct api_task_query *q, struct arena *a,
+                                 struct tasks *ret)
+{
+    struct api_response *r;
+    enum status st = rpc_ask(c, method, &(struct api_get_tasks_status_args){ q }, RPC_REPEAT, a, &r);
+    const struct api_schedule_status_result *found = st ? NULL : r->result->schedule_status_result;
+    *ret = found ? (struct tasks){ found->tasks, found->n_tasks } : (struct tasks){ 0 };
+    return st;
+}
+
+enum status tasks_query(struct cluster *c, struct api_task_query *q, struct arena *a, struct tasks *ret)
+{
+    return ask_for_tasks(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, q, a, ret);
+}
+
 enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only_active, bool with_data,
                          struct arena *a, struct tasks *ret)
 {
@@ -58,19 +73,11 @@ enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only
                                 .has_instance_ids = key->has_instances,
                                 .n_instance_ids = key->n_instances,
                                 .instance_ids = key->instances };
-    struct api_get_tasks_status_args args = { &q };
-    struct api_response *r;
     enum api_method method = with_data ? API_METHOD_GET_TASKS_STATUS : API_METHOD_GET_TASKS_WITHOUT_CONFIGS;
-    enum status st = rpc_ask(c, method, &args, RPC_REPEAT, a, &r);
-    if (st) return st;
-    *ret = (struct tasks){ 0 };
-    if (r->result->schedule_status_result) {
-        ret->v = r->result->schedule_status_result->tasks;
-        ret->n = r->result->schedule_status_result->n_tasks;
-    }
+    enum status st = ask_for_tasks(c, method, &q, a, ret);
     select_tasks(ret, only_active);
     tasks_sort(ret);
-    return STATUS_OK;
+    return st;
 }
 
 /* ---- waiting ---- */
@@ -116,10 +123,8 @@ enum status check_instances(const struct job_key *key, const struct tasks *activ
         if (k == active->n || active->v[k].assigned_task->instance_id != key->instances[i])
             buf_addf(&missing, "%s%d", missing.len ? ", " : "", key->instances[i]);
     }
-    enum status st = STATUS_OK;
-    if (missing.len) st = fail(STATUS_PARAMETER, "Invalid instance parameter: [%s]", buf_cstr(&missing));
-    buf_release(&missing);
-    return st;
+    if (!missing.len) return STATUS_OK;
+    return fail(STATUS_PARAMETER, "Invalid instance parameter: [%s]", buf_take(&missing, &client.arena).p);
 }
 
 void print_instances_plan(const char *verb, const struct job_key *k)
@@ -130,9 +135,8 @@ void print_instances_plan(const char *verb, const struct job_key *k)
         for (uint32_t i = 0; i < k->n_instances; i++) buf_addf(&out, "%s%d", i ? "," : "", k->instances[i]);
         buf_adds(&out, "]}");
     } else {
-        buf_addf(&out, "Would %s instance%s ", verb, k->n_instances == 1 ? "" : "s");
-        instances_text(&out, k->instances, k->n_instances);
-        buf_addf(&out, " of %s.", k->text);
+        buf_addf(&out, "Would %s instance%s %s of %s.", verb, k->n_instances == 1 ? "" : "s",
+                 instances_text(k->instances, k->n_instances), k->text);
     }
     print_buf(&out);
 }
@@ -166,7 +170,7 @@ static void add_job(struct job_list *l, struct cluster *c, const struct api_job_
 
 static enum status add_jobs(struct job_list *l, struct cluster *c, const struct job_pattern *p)
 {
-    struct api_get_jobs_args args = { .owner_role = strpbrk(p->role, "*?[") ? (struct str){ 0 } : str_c(p->role) };
+    struct api_get_jobs_args args = { .owner_role = job_pattern_role(p) };
     THRIFT_SET(&args, without_configs, true);
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);

@@ -17,6 +17,12 @@ bool status_is_active(enum api_schedule_status s);
  * with_data. */
 enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only_active, bool with_data,
                          struct arena *a, struct tasks *ret);
+
+/* The tasks that fit the query, without executor data, in the scheduler's order. */
+enum status tasks_query(struct cluster *c, struct api_task_query *q, struct arena *a, struct tasks *ret);
+
+/* The newest event of the task; an empty one if it has none. */
+const struct api_task_event *task_last_event(const struct api_scheduled_task *t);
 /* Waits until the tasks of the job, or of the instances in the key, run (or have ended already), or until all have
  * ended. STATUS_TIMEOUT, without a message, after patience_ms; 0: waits for ever. */
 enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_ended, int64_t patience_ms);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
+#include <uv.h>
 
 enum {
     LAST_CALL_SECS = 3, /* for the call that is in progress when the time is up */
@@ -16,13 +17,6 @@ enum {
 static int64_t deadline_us; /* 0: none */
 static double limit_secs;
 static struct str message;
-
-static int64_t now_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
 
 static _Noreturn void time_out(int signal)
 {
@@ -59,7 +53,7 @@ void timeout_start(double seconds, unsigned grace_secs, const char *consequence)
     timeout_cancel();
     if (seconds <= 0) return;
 
-    deadline_us = now_us() + llround(seconds * 1e6);
+    deadline_us = (int64_t)(uv_hrtime() / 1000) + llround(seconds * 1e6);
     limit_secs = seconds;
     timeout_set_consequence(consequence);
     (void)signal(SIGALRM, time_out);
@@ -82,7 +76,7 @@ const struct option timeout_options[] = {
 
 int64_t timeout_left_us(void)
 {
-    return deadline_us ? deadline_us - now_us() : INT64_MAX;
+    return deadline_us ? deadline_us - (int64_t)(uv_hrtime() / 1000) : INT64_MAX;
 }
 
 void timeout_exit(void)

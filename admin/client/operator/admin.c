@@ -1,10 +1,7 @@
 #include "admin/client/operator/admin.h"
 
 #include "admin/client/lib/input_file.h"
-#include "admin/client/lib/output.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 struct admin_options admin;
@@ -40,6 +37,13 @@ enum status admin_ask(enum api_method method, const void *args, enum rpc_repeat 
     struct cluster *c;
     enum status st = admin_cluster(&c);
     return st ? st : rpc_ask(c, method, args, repeat, &client.arena, ret);
+}
+
+enum status admin_fetch(enum api_method method, const void *args, const struct tdesc *type, void *ret)
+{
+    struct api_response *r;
+    enum status st = admin_ask(method, args, RPC_REPEAT, &r);
+    return st ? st : rpc_result(r, type, ret);
 }
 
 /* ---- hosts ---- */

@@ -18,6 +18,9 @@ enum status admin_cluster(struct cluster **ret);
 /* Finds the cluster, and asks its scheduler as rpc_ask() does. */
 enum status admin_ask(enum api_method method, const void *args, enum rpc_repeat repeat, struct api_response **ret);
 
+/* The same for rpc_fetch(). */
+enum status admin_fetch(enum api_method method, const void *args, const struct tdesc *type, void *ret);
+
 /* ---- hosts ---- */
 
 /* Sorted. */

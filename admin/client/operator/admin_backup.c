@@ -13,11 +13,6 @@
 static const char *backup, *task_ids;
 static bool dry_run;
 
-static const struct option options[] = {
-    GROUP(admin_options),
-    OPTIONS_END,
-};
-
 static enum status simple(enum api_method method, const void *args, const char *done)
 {
     struct api_response *r;
@@ -76,14 +71,14 @@ static enum status backup_now(void)
     else
         st = guess_newest(&newest);
     if (!st) printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", one_line(newest));
-    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
+    rpc_say_messages(r);
     return st;
 }
 
 const struct verb admin_backup_now = {
     .name = "scheduler_backup_now",
     .summary = "Write a backup of the scheduler's state",
-    .options = options,
+    .options = admin_options,
     .run = backup_now,
 };
 
@@ -104,7 +99,7 @@ static enum status list_backups(void)
 const struct verb admin_list_backups = {
     .name = "scheduler_list_backups",
     .summary = "List the backups on the scheduler's disk",
-    .options = options,
+    .options = admin_options,
     .run = list_backups,
 };
 
@@ -117,7 +112,7 @@ static enum status snapshot(void)
 const struct verb admin_snapshot = {
     .name = "scheduler_snapshot",
     .summary = "Write a snapshot to the replicated log",
-    .options = options,
+    .options = admin_options,
     .run = snapshot,
 };
 
@@ -151,9 +146,9 @@ static void print_task(struct table_out *t, const struct api_scheduled_task *tas
 {
     const struct api_assigned_task *a = task->assigned_task;
     if (!a || !a->task || !a->task->job) return;
-    const char *status = tenum_name(&api_schedule_status_enum, task->status);
     table_row(t, a->task->job->role.p, a->task->job->environment.p, a->task->job->name.p,
-              arena_strf(&client.arena, "%d", a->instance_id).p, status ? status : "?", a->task_id.p, NULL);
+              arena_strf(&client.arena, "%d", a->instance_id).p, enum_text(&api_schedule_status_enum, task->status),
+              a->task_id.p, NULL);
 }
 
 static void print_table(const struct api_query_recovery_result *tasks)
@@ -204,7 +199,7 @@ static enum status print_tasks(void)
 const struct verb admin_print_recovery_tasks = {
     .name = "scheduler_print_recovery_tasks",
     .summary = "List the active tasks of the loaded backup",
-    .options = options,
+    .options = admin_options,
     .run = print_tasks,
 };
 
@@ -275,14 +270,11 @@ static struct api_query_recovery_result with_other_status(const struct api_query
 static enum status ask_present(struct api_query_recovery_result *ret)
 {
     struct api_task_query q = active_tasks();
-    struct api_get_tasks_without_configs_args args = { &q };
-    struct api_response *r;
-    enum status st = admin_ask(API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, &r);
-    *ret = (struct api_query_recovery_result){ 0 };
-    if (!st && r->result->schedule_status_result) {
-        ret->n_tasks = r->result->schedule_status_result->n_tasks;
-        ret->tasks = r->result->schedule_status_result->tasks;
-    }
+    struct cluster *c;
+    struct tasks present = { 0 };
+    enum status st = admin_cluster(&c);
+    if (!st) st = tasks_query(c, &q, &client.arena, &present);
+    *ret = (struct api_query_recovery_result){ .n_tasks = present.n, .tasks = present.v };
     return st;
 }
 
@@ -406,6 +398,6 @@ static enum status unload(void)
 const struct verb admin_unload_recovery = {
     .name = "scheduler_unload_recovery",
     .summary = "Unload the loaded backup",
-    .options = options,
+    .options = admin_options,
     .run = unload,
 };

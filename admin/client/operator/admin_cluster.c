@@ -6,11 +6,6 @@
 #include <ctype.h>
 #include <stdio.h>
 
-static const struct option options[] = {
-    GROUP(admin_options),
-    OPTIONS_END,
-};
-
 /* ---- get_cluster_config ---- */
 
 static bool as_shell, exported;
@@ -99,7 +94,7 @@ static enum status print_scheduler(void)
 const struct verb admin_get_scheduler = {
     .name = "get_scheduler",
     .summary = "Print the address of the leading scheduler",
-    .options = options,
+    .options = admin_options,
     .run = print_scheduler,
 };
 

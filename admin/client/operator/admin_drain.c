@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define LOOK_MS 5000
 /* For the next task to leave: the scheduler waits up to 5 minutes for a replacement, and as long for a kill. */

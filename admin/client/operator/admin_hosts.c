@@ -8,19 +8,11 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 
-#include <stdio.h>
-
 static const struct option options[] = {
     GROUP(admin_options),
     GROUP(host_option_table),
     OPTIONS_END,
 };
-
-static const char *mode_text(enum api_maintenance_mode m)
-{
-    const char *name = tenum_name(&api_maintenance_mode_enum, (int32_t)m);
-    return name ? name : "?";
-}
 
 /* The results of the four methods are the same: a set of HostStatus. */
 static const struct api_maintenance_status_result *result_of(const struct api_result *r)
@@ -74,14 +66,11 @@ enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct
 enum status maintenance_find_tasks(struct cluster *c, const struct hosts *group, struct arena *a, struct tasks *ret)
 {
     struct api_task_query q = { .has_slave_hosts = true, .n_slave_hosts = group->n, .slave_hosts = group->v };
-    struct api_get_tasks_without_configs_args args = { &q };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, a, &r);
-
-    const struct api_schedule_status_result *found = st ? NULL : r->result->schedule_status_result;
-    *ret = (struct tasks){ found ? found->tasks : NULL, 0 };
-    for (uint32_t i = 0; found && i < found->n_tasks; i++)
-        if (status_is_active(found->tasks[i].status)) ret->v[ret->n++] = found->tasks[i];
+    struct tasks found;
+    enum status st = tasks_query(c, &q, a, &found);
+    *ret = (struct tasks){ found.v, 0 };
+    for (uint32_t i = 0; i < found.n; i++)
+        if (status_is_active(found.v[i].status)) ret->v[ret->n++] = found.v[i];
     return st;
 }
 
@@ -157,7 +146,7 @@ static void print_statuses(const struct host_statuses *l)
     if (client.json) buf_addc(&out, '{');
     for (uint32_t i = 0; i < l->n; i++)
         buf_addf(&out, client.json ? "%s\"%.*s\":\"%s\"" : "%s%.*s is in state: %s\n", client.json && i ? "," : "",
-                 STR_ARG(l->v[i].host), mode_text(l->v[i].mode));
+                 STR_ARG(l->v[i].host), enum_text(&api_maintenance_mode_enum, l->v[i].mode));
     if (client.json) buf_addc(&out, '}');
     if (out.len) print_buf(&out);
 }
@@ -194,9 +183,7 @@ static void add_mode(struct table_out *t, struct buf *json, const struct node *m
 {
     for (const struct node *h = mode->first; h; h = h->next) {
         struct str host = mode->kind == NODE_OBJECT ? h->name : h->string;
-        unsigned n = 0;
-        for (const struct node *task = h->first; task; task = task->next) n++;
-        const char *tasks = mode->kind == NODE_OBJECT ? arena_strf(&client.arena, "%u", n).p : "";
+        const char *tasks = mode->kind == NODE_OBJECT ? arena_strf(&client.arena, "%u", node_count(h)).p : "";
         buf_addf(json, "%s\"%.*s\":\"%.*s\"", json->len > 1 ? "," : "", STR_ARG(host), STR_ARG(mode->name));
         table_row(t, arena_str(&client.arena, host).p, arena_str(&client.arena, mode->name).p, tasks, NULL);
     }
@@ -229,9 +216,7 @@ static enum status explain_drains(struct cluster *c, const struct node *modes)
     while (draining && draining->kind != NODE_OBJECT) draining = draining->next;
     if (!draining || !draining->first) return STATUS_OK;
 
-    uint32_t n = 0;
-    for (const struct node *h = draining->first; h; h = h->next) n++;
-    struct hosts hosts = { ARENA_ARRAY(&client.arena, struct str, n), 0 };
+    struct hosts hosts = { ARENA_ARRAY(&client.arena, struct str, node_count(draining)), 0 };
     for (const struct node *h = draining->first; h; h = h->next) hosts.v[hosts.n++] = h->name;
 
     struct host_statuses statuses;
@@ -244,18 +229,14 @@ static enum status explain_drains(struct cluster *c, const struct node *modes)
 static enum status show_all(void)
 {
     struct cluster *c;
-    struct buf page = { 0 };
-    long http = 0;
-    const char *at, *why;
+    struct rpc_page page;
     enum status st = admin_cluster(&c);
-    if (!st) st = rpc_get(c, "/maintenance", &page, &http);
+    if (!st) st = rpc_get_page(c, "/maintenance", &client.arena, &page);
     if (st) return st;
-    struct str text = arena_str(&client.arena, (struct str){ buf_cstr(&page), (uint32_t)page.len });
-    buf_release(&page);
-    const struct node *modes = http == 200 ? node_parse(text, &client.arena, &at, &why) : NULL;
-    if (!modes) return fail(STATUS_CRASH, "%s has no /maintenance endpoint.", c->url);
-    st = print_maintenance(modes);
-    if (!st && !client.json) (void)explain_drains(c, modes); /* the table needs no permission for the call */
+    if (page.status != 200 || !page.root) return fail(STATUS_CRASH, "%s has no /maintenance endpoint.", c->url);
+
+    st = print_maintenance(page.root);
+    if (!st && !client.json) (void)explain_drains(c, page.root); /* the table needs no permission for the call */
     return st;
 }
 

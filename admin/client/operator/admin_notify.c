@@ -8,16 +8,14 @@
 static enum status send_test(void)
 {
     struct api_test_notifications_args args = { 0 };
-    struct api_response *r;
-    enum status st = admin_ask(API_METHOD_TEST_NOTIFICATIONS, &args, RPC_REPEAT, &r);
+    struct api_notification_tests tests;
+    enum status st = admin_fetch(API_METHOD_TEST_NOTIFICATIONS, &args, &api_notification_tests_desc, &tests);
     if (st) return st;
-    const struct api_notification_tests *tests = r->result->notification_tests;
-    if (!tests) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 
     uint32_t n_failed = 0;
-    if (client.json) print_json(&api_notification_tests_desc, tests);
-    for (uint32_t i = 0; i < tests->n_receivers; i++) {
-        const struct api_notification_test *test = &tests->receivers[i];
+    if (client.json) print_json(&api_notification_tests_desc, &tests);
+    for (uint32_t i = 0; i < tests.n_receivers; i++) {
+        const struct api_notification_test *test = &tests.receivers[i];
         n_failed += !test->delivered;
         if (!client.json)
             printf("Receiver %u: %s (%s)\n", i + 1, test->delivered ? "delivered" : "failed", one_line(test->outcome));
@@ -27,16 +25,11 @@ static enum status send_test(void)
     return STATUS_OK;
 }
 
-static const struct option options[] = {
-    GROUP(admin_options),
-    OPTIONS_END,
-};
-
 const struct verb notify_test = {
     .name = "test",
     .summary = "Send a test message to each receiver of -notify_config",
     .description = "The leading scheduler sends it, once. Receivers are numbered as in the file. It fails unless all "
                    "of them accept the message.",
-    .options = options,
+    .options = admin_options,
     .run = send_test,
 };

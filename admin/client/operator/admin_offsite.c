@@ -6,19 +6,16 @@
 static enum status back_up_all(void)
 {
     struct cluster *c;
-    struct api_response *r;
     enum status st = admin_cluster(&c);
-    if (!st) st = admin_ask(API_METHOD_BACKUP_OFFSITE, &(struct api_backup_offsite_args){ 0 }, RPC_REPEAT, &r);
+    if (!st) st = rpc_do(c, API_METHOD_BACKUP_OFFSITE, &(struct api_backup_offsite_args){ 0 }, RPC_REPEAT);
     return st ? st : backups_await_all(c);
 }
-
-static const struct option options[] = { GROUP(admin_options), OPTIONS_END };
 
 const struct verb admin_offsite_backup_now = {
     .name = "offsite_backup_now",
     .summary = "Copy the state and all scheduled data off-site, and wait",
     .description = "Instances with `while: stopped` are stopped for their copies, one at a time. The state goes last. "
                    "The command fails if any copy does.",
-    .options = options,
+    .options = admin_options,
     .run = back_up_all,
 };

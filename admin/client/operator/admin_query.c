@@ -109,10 +109,9 @@ static enum status print_task(const struct api_scheduled_task *t)
 {
     struct arena a = { 0 };
     struct buf json = { 0 }, out = { 0 };
-    const char *at, *why;
     enum status st = STATUS_OK;
     json_write(&json, &api_scheduled_task_desc, t, JSON_PLAIN);
-    const struct node *task = node_parse((struct str){ buf_cstr(&json), (uint32_t)json.len }, &a, &at, &why);
+    const struct node *task = node_read((struct str){ buf_cstr(&json), (uint32_t)json.len }, &a);
     for (const char *p = q.format; *p && !st; p++) {
         const char *end = *p == '%' ? strchr(p + 1, '%') : NULL;
         struct str name = { p + 1, end ? (uint32_t)(end - p) - 1 : 0 };

@@ -3,11 +3,6 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 #include "core/base/quantity.h"
-#include "core/base/text.h"
-
-#include <math.h>
-#include <stdio.h>
-#include <strings.h>
 
 static struct {
     const char *role;
@@ -51,12 +46,8 @@ static enum status store(void)
     struct api_response *r;
     enum status st = admin_ask(API_METHOD_SET_QUOTA, &args, RPC_ONCE, &r);
     if (st) return st;
-    if (client.json)
-        print_json(&api_resource_aggregate_desc, &quota);
-    else
-        printf("The quota of %s is now %.10g CPU, %s RAM and %s disk.\n", o.role, o.cpus, size_text(o.ram_mb),
-               size_text(o.disk_mb));
-    return STATUS_OK;
+    return output_result(&api_resource_aggregate_desc, &quota, "The quota of %s is now %.10g CPU, %s RAM and %s disk.",
+                         o.role, o.cpus, size_text(o.ram_mb), size_text(o.disk_mb));
 }
 
 const struct verb admin_set_quota = {

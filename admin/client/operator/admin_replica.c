@@ -1,5 +1,6 @@
 /* aurora_admin replica list, add, remove and replace. A subcommand turns names into ids once, before its first change:
  * a retry after a failover must not hit another replica that has taken the name meanwhile. */
+#include "admin/client/job/release.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
@@ -53,21 +54,6 @@ static void print_summary(const struct api_replica_group *g)
 
 /* ---- list ---- */
 
-static const char *state_text(const struct api_replica *r)
-{
-    switch (r->state) {
-    case API_REPLICA_STATE_VOTER:
-        return "voter";
-    case API_REPLICA_STATE_WAITING:
-        return "waiting";
-    case API_REPLICA_STATE_FETCHING:
-        return "fetching";
-    case API_REPLICA_STATE_DOWN:
-        return "down";
-    }
-    return "unknown";
-}
-
 static enum status list_replicas(void)
 {
     const struct api_replica_group *g;
@@ -82,7 +68,8 @@ static enum status list_replicas(void)
     table_row(&table, "ID", "NAME", "STATE", "LEADS", "LAG", "FEATURES", NULL);
     for (uint32_t i = 0; i < g->n_replicas; i++) {
         const struct api_replica *r = &g->replicas[i];
-        table_row(&table, one_line(r->id), r->name.n ? one_line(r->name) : "-", state_text(r), r->leads ? "yes" : "no",
+        table_row(&table, one_line(r->id), r->name.n ? one_line(r->name) : "-",
+                  enum_words(&api_replica_state_enum, r->state), r->leads ? "yes" : "no",
                   r->has_lag ? arena_strf(&client.arena, "%lld", (long long)r->lag).p : "-",
                   arena_strf(&client.arena, "%d", r->features).p, NULL);
     }
@@ -100,18 +87,13 @@ static enum status list_replicas(void)
     return STATUS_OK;
 }
 
-static const struct option list_options[] = {
-    GROUP(admin_options),
-    OPTIONS_END,
-};
-
 const struct verb replica_list = {
     .name = "list",
     .summary = "List the replicas of the log, and which of them vote",
     .description = "A replica is a voter, is fetching the log, is waiting for a vote, or is down. LAG counts the "
                    "positions of the log that it had not learned at its latest report. While no scheduler leads, ask "
                    "one by its URL with --bypass-leader-redirect.",
-    .options = list_options,
+    .options = admin_options,
     .run = list_replicas,
 };
 
@@ -134,8 +116,7 @@ static enum status find_replica(const char *name, enum replica_kind kind, const 
         if (st) return st;
 
         int err = replica_resolve(*ret_group, str_c(name), kind, ret_id, &why);
-        reason = arena_str(&client.arena, str_c(buf_cstr(&why))).p;
-        buf_release(&why);
+        reason = buf_take(&why, &client.arena).p;
         if (!err) return STATUS_OK;
         if ((*ret_group)->older_members) {
             say("The group cannot be changed while it has schedulers of Java Aurora; upgrade them first.");
@@ -145,18 +126,6 @@ static enum status find_replica(const char *name, enum replica_kind kind, const 
     }
     say("%s", reason);
     return STATUS_PARAMETER;
-}
-
-static enum status add_voter(uint32_t id, struct api_response **ret)
-{
-    struct api_add_replica_args args = { replica_id_text(id, &client.arena) };
-    return call_group(API_METHOD_ADD_REPLICA, &args, ret);
-}
-
-static enum status remove_voter(uint32_t id, struct api_response **ret)
-{
-    struct api_remove_replica_args args = { replica_id_text(id, &client.arena) };
-    return call_group(API_METHOD_REMOVE_REPLICA, &args, ret);
 }
 
 /* Prints what was done, and what is left for the operator. */
@@ -190,7 +159,8 @@ static enum status add_replica(void)
         st = find_replica(new_name, REPLICA_KIND_NEWCOMER, &before, &id);
         if (st) return st;
         if (r && id == rejected_id) return rpc_check(r);
-        st = add_voter(id, &r);
+        st = call_group(API_METHOD_ADD_REPLICA, &(struct api_add_replica_args){ replica_id_text(id, &client.arena) },
+                        &r);
     }
     if (st) return st;
     const char *state = is_voter(before, id) ? "a voter already" : "a voter now";
@@ -215,29 +185,26 @@ const struct verb replica_add = {
 
 /* ---- remove ---- */
 
-static enum status remove_vacancies(void)
+static enum status remove_voter(struct str name, const char *done)
 {
     struct api_response *r = NULL;
-    struct api_remove_replica_args args = { STR(REPLICA_NAME_VACANT) };
-    enum status st = call_group(API_METHOD_REMOVE_REPLICA, &args, &r);
+    enum status st = call_group(API_METHOD_REMOVE_REPLICA, &(struct api_remove_replica_args){ name }, &r);
     if (st) return st == STATUS_REFUSED ? rpc_check(r) : st;
-    return report_change("No place is vacant now.", r->result->replica_group);
+    return report_change(done, r->result->replica_group);
 }
 
 static enum status remove_replica(void)
 {
-    const struct api_replica_group *before;
-    struct api_response *r = NULL;
-    uint32_t id;
-    if (strcmp(old_name, REPLICA_NAME_VACANT) == 0) return remove_vacancies();
+    if (strcmp(old_name, REPLICA_NAME_VACANT) == 0) return remove_voter(str_c(old_name), "No place is vacant now.");
 
+    const struct api_replica_group *before;
+    uint32_t id;
     enum status st = find_replica(old_name, REPLICA_KIND_VOTER, &before, &id);
     if (st) return st;
-    st = remove_voter(id, &r);
-    if (st) return st == STATUS_REFUSED ? rpc_check(r) : st;
+
     const char *state = is_voter(before, id) ? "has been removed. Its scheduler exits; disable its service"
                                              : "is not a voter, so nothing has changed";
-    return report_change(arena_strf(&client.arena, "%s %s.", old_name, state).p, r->result->replica_group);
+    return remove_voter(replica_id_text(id, &client.arena), arena_strf(&client.arena, "%s %s.", old_name, state).p);
 }
 
 static const struct option remove_options[] = {

@@ -5,7 +5,6 @@
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 /* The SLA of a single job, from the file of --override_file. */

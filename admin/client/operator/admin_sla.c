@@ -6,7 +6,6 @@
 #include "admin/client/lib/uptimes.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
-#include "core/thrift/job_key.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -62,14 +61,12 @@ bool parse_grouping(const char *text, void *to, struct buf *why)
 
 static enum status query(struct cluster *c, struct api_task_query *q, struct tasks *ret)
 {
-    struct api_get_tasks_without_configs_args args = { q };
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, &client.arena, &r);
-    const struct api_schedule_status_result *all = st ? NULL : r->result->schedule_status_result;
-    *ret = (struct tasks){ all ? all->tasks : NULL, 0 };
-    for (uint32_t i = 0; all && i < all->n_tasks; i++) {
-        const struct api_assigned_task *a = all->tasks[i].assigned_task;
-        if (a && a->task && a->task->job && a->task->production && a->slave_host.n) ret->v[ret->n++] = all->tasks[i];
+    struct tasks all;
+    enum status st = tasks_query(c, q, &client.arena, &all);
+    *ret = (struct tasks){ all.v, 0 };
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_assigned_task *a = all.v[i].assigned_task;
+        if (a && a->task && a->task->job && a->task->production && a->slave_host.n) ret->v[ret->n++] = all.v[i];
     }
     return st;
 }

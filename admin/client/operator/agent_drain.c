@@ -13,8 +13,6 @@
 #include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
-#include <stdio.h>
-
 enum { POLL_MS = 1000 };
 
 static struct {
@@ -37,8 +35,7 @@ static enum status find_hosts(struct cluster **ret_cluster, struct hosts *ret)
     struct buf list = { 0 };
     struct host_statuses known = { 0 };
     for (uint32_t i = 0; i < o.hosts.n; i++) buf_addf(&list, "%s%s", i ? "," : "", o.hosts.v[i]);
-    enum status st = hosts_read(arena_str(&client.arena, str_c(buf_cstr(&list))).p, NULL, ret);
-    buf_release(&list);
+    enum status st = hosts_read(buf_take(&list, &client.arena).p, NULL, ret);
     if (!st && !ret->n) st = fail(STATUS_USAGE, "The host is missing.");
     if (!st) st = cluster_find(o.cluster, ret_cluster);
     if (!st) st = maintenance_change(*ret_cluster, API_METHOD_MAINTENANCE_STATUS, ret, &known);
@@ -174,10 +171,8 @@ const struct verb agent_drain = {
 
 static bool is_connected(const struct node *agents, struct str host)
 {
-    for (const struct node *a = agents ? agents->first : NULL; a; a = a->next) {
-        const struct node *name = node_member(a, "host"), *active = node_member(a, "active");
-        if (name && active && str_eq(name->string, host) && active->number > 0) return true;
-    }
+    for (const struct node *a = agents ? agents->first : NULL; a; a = a->next)
+        if (str_eq(member_string(a, "host"), host) && member_number(a, "active") > 0) return true;
     return false;
 }
 
@@ -185,15 +180,13 @@ static bool is_connected(const struct node *agents, struct str host)
 static enum status find_absent(struct cluster *c, const struct hosts *hosts, uint32_t *ret)
 {
     struct arena a = { 0 };
-    struct buf page = { 0 };
-    const char *at, *why;
-    long http;
-    enum status st = rpc_get(c, "/api/v1/cluster", &page, &http);
-    const struct node *agents = node_member(node_parse(str_c(buf_cstr(&page)), &a, &at, &why), "agents");
-    if (!st && !agents) st = fail(STATUS_UNKNOWN, "The scheduler does not list its agents (HTTP status %ld).", http);
+    struct rpc_page page;
+    enum status st = rpc_get_page(c, "/api/v1/cluster", &a, &page);
+    const struct node *agents = node_member(page.root, "agents");
+    if (!st && !agents)
+        st = fail(STATUS_UNKNOWN, "The scheduler does not list its agents (HTTP status %ld).", page.status);
     for (*ret = 0; *ret < hosts->n && is_connected(agents, hosts->v[*ret]);) ++*ret;
     arena_release(&a);
-    buf_release(&page);
     return st;
 }
 

@@ -27,38 +27,21 @@ struct overview {
 static enum status fetch_overview(struct overview *o)
 {
     struct api_response *r;
-    struct buf page = { 0 };
-    long http;
+    struct rpc_page page;
     enum status st = cluster_find(cluster_argument, &o->cluster);
     if (!st)
         st = rpc_ask(o->cluster, API_METHOD_GET_CLUSTER_STATUS, &(struct api_get_cluster_status_args){ 0 }, RPC_REPEAT,
                      &client.arena, &r);
-    if (!st) st = rpc_get(o->cluster, "/api/v1/cluster", &page, &http);
-    struct str text = arena_str(&client.arena, str_c(buf_cstr(&page)));
-    buf_release(&page);
+    if (!st) st = rpc_get_page(o->cluster, "/api/v1/cluster", &client.arena, &page);
     if (st) return st;
 
-    const char *at, *why;
-    const struct node *root = node_parse(text, &client.arena, &at, &why);
-    o->replicas = node_member(root, "replicas");
-    o->voters = node_member(root, "voters");
-    o->agents = node_member(root, "agents");
+    o->replicas = node_member(page.root, "replicas");
+    o->voters = node_member(page.root, "voters");
+    o->agents = node_member(page.root, "agents");
     o->status = r->result->cluster_status_result;
     if (o->replicas && o->agents && o->status) return STATUS_OK;
-    say("The scheduler's response is not an overview (HTTP status %ld).", http);
+    say("The scheduler's response is not an overview (HTTP status %ld).", page.status);
     return STATUS_UNKNOWN;
-}
-
-static const char *string_of(const struct node *object, const char *field)
-{
-    const struct node *n = node_member(object, field);
-    return n && n->kind == NODE_STRING ? n->string.p : "";
-}
-
-static double number_of(const struct node *object, const char *field)
-{
-    const struct node *n = node_member(object, field);
-    return n ? n->number : 0;
 }
 
 /* ---- status ---- */
@@ -74,8 +57,9 @@ static void print_replicas(const struct node *replicas)
         if (reachable && reachable->kind == NODE_BOOL) state = reachable->number > 0 ? "follower" : "unreachable";
 
         /* The name that `replica list` shows, if the replica has one. */
-        bool is_named = *string_of(r, "name");
-        table_row(&table, string_of(r, is_named ? "name" : "address"), number_of(r, "self") > 0 ? "leader" : state,
+        bool is_named = member_string(r, "name").n > 0;
+        table_row(&table, member_string(r, is_named ? "name" : "address").p,
+                  member_number(r, "self") > 0 ? "leader" : state,
                   behind && behind->kind == NODE_NUMBER ? arena_str(&client.arena, behind->source).p : "-", NULL);
     }
     table_print(&table);
@@ -134,7 +118,7 @@ static enum status show_status(void)
     enum status st = fetch_in_time(&o);
     if (st) return st;
 
-    const char *leader = string_of(o.replicas->first, "address"); /* the leader lists itself first */
+    const char *leader = member_string(o.replicas->first, "address").p; /* the leader lists itself first */
     if (client.json) {
         struct buf out = { 0 };
         json_write(&out, &api_cluster_status_result_desc, o.status, JSON_PLAIN);
@@ -148,7 +132,7 @@ static enum status show_status(void)
         return STATUS_OK;
     }
     int n_absent = 0;
-    for (const struct node *a = o.agents->first; a; a = a->next) n_absent += number_of(a, "active") <= 0;
+    for (const struct node *a = o.agents->first; a; a = a->next) n_absent += member_number(a, "active") <= 0;
     printf("Leader: %s\nMesos: %s, %s", leader, o.status->connected_to_mesos ? "connected" : "not connected",
            plural(node_count(o.agents), "agent"));
     if (n_absent) printf(" (%d inactive)", n_absent);
@@ -170,7 +154,7 @@ const struct verb cluster_status = {
 /* 0 if Mesos has none scheduled. */
 static int64_t maintenance_start_ms(const struct overview *o, const struct node *agent)
 {
-    struct str host = str_c(string_of(agent, "host"));
+    struct str host = member_string(agent, "host");
     for (uint32_t i = 0; i < o->status->n_maintenance; i++)
         if (str_eq(o->status->maintenance[i].host, host)) return o->status->maintenance[i].start_ms;
     return 0;
@@ -202,12 +186,12 @@ static void print_agents(const struct overview *o)
     table_row(&table, "HOST", "STATE", "TASKS", "CPUS REQUESTED", "RAM REQUESTED", "DISK REQUESTED",
               "MESOS MAINTENANCE", NULL);
     for (const struct node *a = o->agents->first; a; a = a->next) {
-        const char *state = string_of(a, "mode");
-        if (strcmp(state, "NONE") == 0) state = number_of(a, "active") > 0 ? "ACTIVE" : "INACTIVE";
+        const char *state = member_string(a, "mode").p;
+        if (strcmp(state, "NONE") == 0) state = member_number(a, "active") > 0 ? "ACTIVE" : "INACTIVE";
         int64_t start_ms = maintenance_start_ms(o, a);
-        table_row(&table, string_of(a, "host"), state, arena_strf(&client.arena, "%.0f", number_of(a, "tasks")).p,
-                  usage_text(a, "cpus"), usage_text(a, "ramMb"), usage_text(a, "diskMb"),
-                  start_ms ? time_text(start_ms) : "-", NULL);
+        table_row(&table, member_string(a, "host").p, state,
+                  arena_strf(&client.arena, "%.0f", member_number(a, "tasks")).p, usage_text(a, "cpus"),
+                  usage_text(a, "ramMb"), usage_text(a, "diskMb"), start_ms ? time_text(start_ms) : "-", NULL);
     }
     table_print(&table);
 }

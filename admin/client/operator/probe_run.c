@@ -52,14 +52,7 @@ static enum status fetch_tasks(struct runner *r, struct tasks *ret)
 
     /* An empty query would select all tasks of the cluster. */
     *ret = (struct tasks){ 0 };
-    if (!query.n_job_keys) return STATUS_OK;
-
-    struct api_response *response;
-    enum status st = rpc_ask(r->cluster, API_METHOD_GET_TASKS_WITHOUT_CONFIGS,
-                             &(struct api_get_tasks_without_configs_args){ &query }, RPC_REPEAT, &r->arena, &response);
-    const struct api_schedule_status_result *result = st ? NULL : response->result->schedule_status_result;
-    if (result) *ret = (struct tasks){ result->tasks, result->n_tasks };
-    return st;
+    return query.n_job_keys ? tasks_query(r->cluster, &query, &r->arena, ret) : STATUS_OK;
 }
 
 static bool is_task_of(const struct api_scheduled_task *t, const struct probe *p)
@@ -114,8 +107,7 @@ static void probe_exec(struct runner *r, struct probe *p, struct str task_id)
     /* The last line has the result. */
     struct str rest = str_trim(str_c(buf_cstr(&x.answer))), line = STR("");
     while (rest.n) line = str_cut(&rest, '\n');
-    const char *at, *why;
-    const struct node *result = node_parse(arena_str(&r->arena, line), &r->arena, &at, &why);
+    const struct node *result = node_read(arena_str(&r->arena, line), &r->arena);
     const struct node *status = node_member(result, "exit"), *error = node_member(result, "error");
     if (error) line = error->string;
 
@@ -143,7 +135,7 @@ static struct str pending_reason(struct runner *r, const struct probe *p)
 static void judge_task(struct runner *r, struct probe *p, const struct api_scheduled_task *t)
 {
     const char *status = tenum_name(&api_schedule_status_enum, (int32_t)t->status);
-    struct str message = t->n_task_events ? t->task_events[t->n_task_events - 1].message : STR("");
+    struct str message = task_last_event(t)->message;
 
     if (t->status == API_SCHEDULE_STATUS_FINISHED && p->goal == GOAL_FINISHED)
         conclude(p, PROBE_PASSED, STR(""));

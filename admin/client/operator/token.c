@@ -35,35 +35,12 @@ static enum status choose_cluster(const struct verb *v, struct cluster **ret)
     return cluster_find(o.cluster ? o.cluster : DEFAULT_CLUSTER, ret);
 }
 
-static enum status fetch_login(struct cluster *c, struct api_login *ret)
-{
-    struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (!r->result->login) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    *ret = *r->result->login;
-    return STATUS_OK;
-}
-
-/* Each method for tokens can be retried. */
-static enum status ask(struct cluster *c, enum api_method method, const void *args, struct api_tokens_result *ret)
-{
-    struct api_response *r;
-    enum status st = rpc_ask(c, method, args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st;
-    if (!r->result->tokens_result) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    *ret = *r->result->tokens_result;
-    return STATUS_OK;
-}
-
 static const char *grants_text(const struct api_token *t)
 {
     if (!t->n_grants) return "no grants";
     struct buf text = { 0 };
     grants_write(&text, t->grants, t->n_grants);
-    const char *line = one_line(str_c(buf_cstr(&text)));
-    buf_release(&text);
-    return line;
+    return one_line(buf_take(&text, &client.arena));
 }
 
 static const char *token_text(const struct api_token *t)
@@ -147,7 +124,6 @@ static void print_value(const struct api_token *t, struct str value)
         buf_add_str(&out, value);
     }
     print_buf(&out);
-    buf_release(&out);
 
     say("Created the token %s Its value is shown only now.", token_text(t));
     if (!t->n_grants) say("It can see the state of all jobs and the metrics, but no configuration or output.");
@@ -160,7 +136,7 @@ static enum status create(void)
     struct cluster *c = NULL;
     struct api_login login = { 0 };
     enum status st = choose_cluster(&token_create, &c);
-    if (!st) st = fetch_login(c, &login);
+    if (!st) st = rpc_fetch(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }, &api_login_desc, &login);
     if (st) return st;
 
     /* The value never leaves this process, so a retry after a lost response creates the same token. */
@@ -176,7 +152,7 @@ static enum status create(void)
     args.hash = str_c(hash.hex);
     collect_grants(c, &args);
     struct api_tokens_result created = { 0 };
-    st = ask(c, API_METHOD_CREATE_TOKEN, &args, &created);
+    st = rpc_fetch(c, API_METHOD_CREATE_TOKEN, &args, &api_tokens_result_desc, &created);
     if (st) return st;
     if (created.n_tokens != 1) return fail(STATUS_UNKNOWN, "The scheduler's response has no token.");
     print_value(created.tokens, value);
@@ -236,7 +212,8 @@ static enum status list(void)
     struct cluster *c = NULL;
     struct api_tokens_result all = { 0 };
     enum status st = choose_cluster(&token_list, &c);
-    if (!st) st = ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }, &all);
+    if (!st)
+        st = rpc_fetch(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }, &api_tokens_result_desc, &all);
     if (st) return st;
 
     if (client.json)
@@ -259,8 +236,7 @@ const struct verb token_list = {
 
 static enum status revoke_one(struct cluster *c, struct str name)
 {
-    enum status st =
-        ask(c, API_METHOD_REVOKE_TOKEN, &(struct api_revoke_token_args){ name }, &(struct api_tokens_result){ 0 });
+    enum status st = rpc_do(c, API_METHOD_REVOKE_TOKEN, &(struct api_revoke_token_args){ name }, RPC_REPEAT);
     if (!st && !client.json) printf("Revoked the token %s.\n", one_line(name));
     return st;
 }
@@ -280,7 +256,8 @@ static enum status revoke_of_creator(struct cluster *c)
 {
     assert(c);
     struct api_tokens_result all = { 0 };
-    enum status st = ask(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }, &all);
+    enum status st =
+        rpc_fetch(c, API_METHOD_LIST_TOKENS, &(struct api_list_tokens_args){ 0 }, &api_tokens_result_desc, &all);
     if (st) return st;
 
     /* The caller's own token goes last, because no call succeeds after that. */
@@ -371,7 +348,7 @@ static enum status log_in(void)
 
     struct api_login login = { 0 };
     st = read_token(&c->token);
-    if (!st) st = fetch_login(c, &login);
+    if (!st) st = rpc_fetch(c, API_METHOD_GET_LOGIN, &(struct api_get_login_args){ 0 }, &api_login_desc, &login);
     if (st) return st;
     if (!login.token) return fail(STATUS_FAILED, "%s does not check tokens, so nothing was stored.", c->url);
     st = logins_save(c, c->token);

@@ -21,11 +21,9 @@ enum {
 
 enum status proxy_check_release(struct cluster *c)
 {
-    struct buf body = { 0 };
-    long http = 0;
-    enum status st = rpc_get(c, "/api/v1/exec/input", &body, &http);
-    buf_release(&body);
-    if (st || http == HTTP_METHOD_NOT_ALLOWED) return st;
+    struct rpc_page page;
+    enum status st = rpc_get_page(c, "/api/v1/exec/input", &client.arena, &page);
+    if (st || page.status == HTTP_METHOD_NOT_ALLOWED) return st;
     return fail(STATUS_UNKNOWN, RPC_UNKNOWN_CALL, c->url);
 }
 
@@ -72,14 +70,13 @@ enum status proxy_choose_task(const struct job_key *key, enum task_choice choice
                 key->text, tenum_name(&api_schedule_status_enum, (int32_t)tasks.v->status));
 }
 
-enum status proxy_fail(long http_status, struct buf *body, const char *cause)
+enum status proxy_fail(long http_status, struct str body, const char *cause)
 {
     if (!http_status) return fail(STATUS_NETWORK, "%s", cause);
     enum status st = http_status == 401 || http_status == 403 ? STATUS_AUTH : STATUS_FAILED;
     if (st == STATUS_AUTH && *cause) return fail(st, "%s", cause);
-    const char *at, *why;
-    const struct node *error = node_member(node_parse(str_c(buf_cstr(body)), &client.arena, &at, &why), "error");
-    if (error && error->kind == NODE_STRING) return fail(st, "%.*s.", STR_ARG(error->string));
+    struct str error = member_string(node_read(body, &client.arena), "error");
+    if (error.n) return fail(st, "%.*s.", STR_ARG(error));
     return fail(st, "The scheduler responded with HTTP status %ld.%s", http_status,
                 http_status == 401 ? " Check its credentials in ~/.aurora/passwords or ~/.netrc." : "");
 }
@@ -102,8 +99,7 @@ static bool on_piece(struct str piece, void *transfer)
 static bool read_gap(struct http_exchange *x, struct arena *a, struct download_gap *ret)
 {
     if (x->status != HTTP_GONE) return false;
-    const char *at, *why;
-    const struct node *error = node_parse(str_c(buf_cstr(&x->answer)), a, &at, &why);
+    const struct node *error = node_read(str_c(buf_cstr(&x->answer)), a);
     const struct node *removed = node_member(error, "removed"), *next = node_member(error, "next");
     if (!removed || !next) return false;
     *ret = (struct download_gap){ .bytes = (int64_t)removed->number, .end = (int64_t)next->number };
@@ -137,7 +133,7 @@ enum status proxy_download(struct download *d)
         else if (read_gap(&x, &a, &d->gap))
             st = STATUS_FAILED;
         else if (x.status != 200 && (!is_transient || !knows_offset || failures == DOWNLOAD_ATTEMPTS))
-            st = d->quiet ? STATUS_FAILED : proxy_fail(x.status, &x.answer, buf_cstr(&x.error));
+            st = d->quiet ? STATUS_FAILED : proxy_fail(x.status, str_c(buf_cstr(&x.answer)), buf_cstr(&x.error));
         http_release(&x);
         arena_release(&a);
         if (st || x.status == 200) break;

@@ -24,7 +24,7 @@ bool task_has_sandbox(const struct api_scheduled_task *t);
 enum status fail_without_tasks(struct cluster *c, const struct job_key *key);
 
 /* Prints the error of a response, or the cause if there was none, and returns the exit status for it. */
-enum status proxy_fail(long http_status, struct buf *body, const char *cause);
+enum status proxy_fail(long http_status, struct str body, const char *cause);
 
 struct download {
     struct cluster *cluster;
@@ -53,6 +53,7 @@ enum status proxy_check_words(const struct verb *v, const struct texts *words);
 void proxy_hint_at_shell(enum status status, const struct texts *words);
 /* Installs the handler, unless the signal is ignored, as under nohup. */
 void proxy_catch_signal(int number, void (*handler)(int));
+
 /* Writes the output of a command to stdout or stderr; with --json, as {"stdout":BASE64} on a line of stdout. */
 bool proxy_print_output(bool is_stderr, struct str data);
 

@@ -1,8 +1,8 @@
 /* aurora app logs */
+#include "admin/client/job/release.h"
 #include "admin/client/lib/rpc.h"
 #include "admin/client/task/logs.h"
 #include "admin/client/verbs.h"
-#include "core/thrift/job_key.h"
 
 static struct job_key application;
 static struct cluster *cluster;
@@ -13,20 +13,11 @@ static const struct option options[] = {
     OPTIONS_END,
 };
 
-static const struct api_application *find_application(const struct api_applications_result *all)
-{
-    for (uint32_t i = 0; i < all->n_applications; i++) {
-        const struct api_application *app = &all->applications[i];
-        if (app->key && job_key_eq(app->key, &application.job)) return app;
-    }
-    return NULL;
-}
-
 static enum status add_jobs(const struct api_response *r)
 {
-    if (!r->result || !r->result->applications_result)
-        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
-    const struct api_application *app = find_application(r->result->applications_result);
+    struct api_applications_result all;
+    if (rpc_result(r, &api_applications_result_desc, &all)) return STATUS_UNKNOWN;
+    const struct api_application *app = application_among(&all, &application.job);
     if (!app) return fail(STATUS_PARAMETER, "Application %s was not found. See 'aurora app list'.", application.text);
 
     for (uint32_t i = 0; i < app->n_job_names; i++) {
@@ -41,8 +32,8 @@ static enum status select_jobs(void)
     struct arena a = { 0 };
     struct api_list_applications_args args = { .role = application.job.role };
     struct api_response *r;
-    enum status st = rpc_call(cluster, API_METHOD_LIST_APPLICATIONS, &args, RPC_REPEAT, &a, &r);
-    if (!st) st = rpc_check(r);
+    enum status st = rpc_ask(cluster, API_METHOD_LIST_APPLICATIONS, &args, RPC_REPEAT, &a, &r);
+
     if (!st) st = add_jobs(r);
     arena_release(&a);
     return st;

@@ -9,7 +9,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -37,7 +36,8 @@ static void send_input(struct cluster *c, const char *session, const char *param
         http_run(&x);
         status = x.status;
         if (status == 404) _exit(0); /* the output tells how the command has ended */
-        if (status != 200 && status != 409) _exit((int)proxy_fail(status, &x.answer, buf_cstr(&x.error)));
+        if (status != 200 && status != 409)
+            _exit((int)proxy_fail(status, str_c(buf_cstr(&x.answer)), buf_cstr(&x.error)));
         http_release(&x);
     }
     buf_release(&path);

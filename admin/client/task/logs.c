@@ -218,7 +218,7 @@ static int64_t assigned_ms(const struct api_scheduled_task *t)
 
 static bool terminated_before(const struct api_scheduled_task *t, int64_t ms)
 {
-    return !status_is_active(t->status) && t->n_task_events && t->task_events[t->n_task_events - 1].timestamp < ms;
+    return !status_is_active(t->status) && t->n_task_events && task_last_event(t)->timestamp < ms;
 }
 
 struct find {
@@ -304,7 +304,7 @@ static enum status add_latest(struct look *l, const struct api_scheduled_task *r
     if (i && !log_options.previous)
         warn("%sinstance %d is %s; showing its last run", files->subject, runs->assigned_task->instance_id,
              tenum_name(&api_schedule_status_enum, (int32_t)runs->status));
-    if (runs->n_task_events && runs->task_events[runs->n_task_events - 1].timestamp < files->run_started_ms)
+    if (runs->n_task_events && task_last_event(runs)->timestamp < files->run_started_ms)
         warn("%sinstance %d was not a part of the last run; showing an earlier run", files->subject,
              runs->assigned_task->instance_id);
     return add_task(l, &runs[i], was_removed(files, runs));

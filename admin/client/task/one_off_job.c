@@ -166,9 +166,8 @@ static enum status read_like(struct cluster *c, const struct one_off *job, const
     *ret_owned_by_role = plan->kind == LAUNCH_DOCKER && plan->owner == OWNER_ROLE;
 
     struct buf text = { 0 };
-    const char *at, *why;
     jobspec_write(&text, description, JOBSPEC_SHORT);
-    *ret = node_parse(json_strip_comments(str_c(buf_cstr(&text)), &client.arena), &client.arena, &at, &why);
+    *ret = node_read(json_strip_comments(str_c(buf_cstr(&text)), &client.arena), &client.arena);
     buf_release(&text);
     if (*ret && !node_member(*ret, "executor")) return STATUS_OK;
     return fail(STATUS_PARAMETER, "--like cannot take the environment of %s, which its own executor sets.",
@@ -238,8 +237,7 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     if (has_templates(like)) copy_port_names(&out, node_member(like, "ports"));
     json_end_object(&out);
 
-    *ret = arena_str(&client.arena, str_c(buf_cstr(&out)));
-    buf_release(&out);
+    *ret = buf_take(&out, &client.arena);
     buf_release(&command);
     return STATUS_OK;
 }

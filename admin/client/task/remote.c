@@ -9,7 +9,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define THERMOS "AuroraExecutor"
@@ -112,9 +111,7 @@ static const char *replace_variables(const struct api_scheduled_task *t, const c
         else
             buf_addc(&out, *p);
     }
-    const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
-    return text;
+    return buf_take(&out, &client.arena).p;
 }
 
 const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command)
@@ -156,8 +153,7 @@ enum status remote_container_command(const struct cluster *c, const struct api_s
         add_shell_word(&out, " ", str_c(c->slave_root));
     else
         buf_adds(&out, " " PACKAGE_ROOT " " DEFAULT_ROOT);
-    *ret = arena_str(a, str_c(buf_cstr(&out))).p;
-    buf_release(&out);
+    *ret = buf_take(&out, a).p;
     return STATUS_OK;
 }
 

@@ -118,8 +118,7 @@ static void on_last_line(struct session *s, const struct node *field, struct str
 static void on_line(struct session *s, struct str line)
 {
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *object = node_parse(arena_str(&a, line), &a, &at, &why);
+    const struct node *object = node_read(arena_str(&a, line), &a);
     struct str name = object && object->first ? object->first->name : STR("");
 
     if (str_eq(name, STR("session"))) {
@@ -214,7 +213,7 @@ static enum status run(void)
     else if (!x.status)
         st = fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have started.", buf_cstr(&x.error));
     else
-        st = proxy_fail(x.status, &x.answer, buf_cstr(&x.error));
+        st = proxy_fail(x.status, str_c(buf_cstr(&x.answer)), buf_cstr(&x.error));
     if (s.has_begun && (!s.has_ended || s.was_cut_off) && !s.has_terminal)
         say("The output may be incomplete. For all of it, run the command again.");
     proxy_hint_at_shell(st, &o.command);

@@ -32,10 +32,8 @@ static const struct option files_options[] = {
     OPTIONS_END,
 };
 
-static void print_directory(struct buf *body)
+static void print_directory(const struct node *list)
 {
-    const char *at, *why;
-    const struct node *list = node_parse(str_c(buf_cstr(body)), &client.arena, &at, &why);
     struct table_out table = { 0 };
     table_row(&table, "NAME", "BYTES", "MODIFIED", NULL);
     for (const struct node *entry = list ? list->first : NULL; entry; entry = entry->next) {
@@ -53,28 +51,25 @@ static void print_directory(struct buf *body)
 /* A Mesos agent lists a file as an empty directory, but reads only a file. */
 static enum status check_is_directory(struct cluster *c, struct str task_id)
 {
-    struct buf body = { 0 };
-    long http = 0;
-    enum status st = rpc_get(c, output_path("output", task_id, o.sidecar, "file", o.path, &client.arena), &body, &http);
-    buf_release(&body);
-    return !st && http == 200 ? fail(STATUS_FAILED, "The path is not a directory.") : st;
+    struct rpc_page page = { 0 };
+    enum status st =
+        rpc_get_page(c, output_path("output", task_id, o.sidecar, "file", o.path, &client.arena), &client.arena, &page);
+    return !st && page.status == 200 ? fail(STATUS_FAILED, "The path is not a directory.") : st;
 }
 
 static enum status list_files(void)
 {
     struct cluster *c;
     struct str task_id;
-    struct buf body = { 0 };
-    long http = 0;
+    struct rpc_page page = { 0 };
     enum status st = proxy_choose_task(&o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &c, &task_id);
     if (!st)
-        st = rpc_get(c, output_path("files", task_id, o.sidecar, "path", o.path ? o.path : "", &client.arena), &body,
-                     &http);
-    if (!st && http != 200) st = proxy_fail(http, &body, "");
-    if (!st && o.path && *o.path && !strchr(buf_cstr(&body), '{')) st = check_is_directory(c, task_id);
-    if (!st && client.json) printf("%s\n", buf_cstr(&body));
-    if (!st && !client.json) print_directory(&body);
-    buf_release(&body);
+        st = rpc_get_page(c, output_path("files", task_id, o.sidecar, "path", o.path ? o.path : "", &client.arena),
+                          &client.arena, &page);
+    if (!st && page.status != 200) st = proxy_fail(page.status, page.body, "");
+    if (!st && o.path && *o.path && !strchr(page.body.p, '{')) st = check_is_directory(c, task_id);
+    if (!st && client.json) printf("%s\n", page.body.p);
+    if (!st && !client.json) print_directory(page.root);
     return st;
 }
 

@@ -46,9 +46,7 @@ static enum status select_file(const char *path)
 /* Also selects the jobs whose tasks have all terminated, which jobs_that_fit() omits. Adds the matches to *n. */
 static enum status select_with_past(const struct selection *s, uint32_t *n)
 {
-    struct api_get_job_summary_args args = { 0 };
-    if (!strpbrk(s->pattern.role, "*?[")) args.role = str_c(s->pattern.role);
-
+    struct api_get_job_summary_args args = { .role = job_pattern_role(&s->pattern) };
     enum status st = STATUS_OK;
     struct arena a = { 0 };
     for (uint32_t c = 0; !st && c < s->clusters.n; c++) {

@@ -1,5 +1,4 @@
 /* aurora task ssh and scp */
-#include "admin/client/lib/output.h"
 #include "admin/client/task/remote.h"
 #include "admin/client/verbs.h"
 #include "core/base/text.h"

@@ -4,7 +4,6 @@
 #include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/verbs.h"
-#include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
 
@@ -50,12 +49,6 @@ static double number_of(const struct node *entry, const char *name)
     return n && n->kind == NODE_NUMBER ? n->number : (double)NAN;
 }
 
-static struct str string_of(const struct node *entry, const char *name)
-{
-    const struct node *n = node_member(entry, name);
-    return n && n->kind == NODE_STRING ? n->string : STR("");
-}
-
 /* The first wanted instance from this number on, or NAN. */
 static double next_wanted(double from)
 {
@@ -75,27 +68,22 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
 {
     enum status st = STATUS_OK;
     for (double from = next_wanted(0); !st && !isnan(from);) {
-        struct buf body = { 0 };
-        long http = 0;
-        const char *at, *why;
+        struct rpc_page page;
         struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->key.role.p,
                                      job->key.environment.p, job->key.name.p, from);
-        st = rpc_get(job->cluster, path.p, &body, &http);
+        st = rpc_get_page(job->cluster, path.p, &client.arena, &page);
         /* One of several jobs may have ended since they were listed. */
-        if (!st && http == 404 && !pattern.cluster) st = fail(STATUS_PARAMETER, "%s was not found.", job->text);
-        if (!st && http != 200 && http != 404) st = proxy_fail(http, &body, "");
+        if (!st && page.status == 404 && !pattern.cluster) st = fail(STATUS_PARAMETER, "%s was not found.", job->text);
+        if (!st && page.status != 200 && page.status != 404) st = proxy_fail(page.status, page.body, "");
 
-        const struct node *page =
-            node_parse(arena_str(&client.arena, str_c(buf_cstr(&body))), &client.arena, &at, &why);
-        const struct node *instances = node_member(page, "instances");
+        const struct node *instances = node_member(page.root, "instances");
         for (const struct node *entry = instances ? instances->first : NULL; entry; entry = entry->next) {
             if (next_wanted(number_of(entry, "instance")) != number_of(entry, "instance")) continue;
             ARRAY_GROW(s->v, s->n + 1, s->cap);
             s->v[s->n++] = entry;
             shows_data |= node_member(entry, "dataSizeMb") != NULL;
         }
-        from = next_wanted(number_of(page, "next"));
-        buf_release(&body);
+        from = next_wanted(number_of(page.root, "next"));
     }
     return st;
 }
@@ -104,7 +92,7 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
 static double cpus_used(const struct node *before, const struct node *now)
 {
     double seconds = (number_of(now, "at") - number_of(before, "at")) / 1000;
-    if (!str_eq(string_of(before, "task"), string_of(now, "task")) || !(seconds > 0)) return (double)NAN;
+    if (!str_eq(member_string(before, "task"), member_string(now, "task")) || !(seconds > 0)) return (double)NAN;
     double used = (number_of(now, "cpuSecs") - number_of(before, "cpuSecs")) / seconds;
     return used < 0 ? 0 : used;
 }
@@ -141,7 +129,7 @@ static void add_row(struct table_out *table, const char *instance, const struct 
     table_row(table, instance, cpus_text(cpus), cpus_text(number_of(entry, "cpuRequest")),
               cpus_text(number_of(entry, "cpuLimit")), ram_text(number_of(entry, "ramMb")),
               ram_text(number_of(entry, "ramRequestMb")), ram_text(number_of(entry, "ramLimitMb")),
-              one_line(string_of(entry, "host")), data_text(entry), NULL);
+              one_line(member_string(entry, "host")), data_text(entry), NULL);
 }
 
 static void add_process_rows(struct table_out *table, const struct node *entry)
@@ -149,7 +137,7 @@ static void add_process_rows(struct table_out *table, const struct node *entry)
     const struct node *processes = node_member(entry, "processes");
     if (!processes) return;
     for (const struct node *process = processes->first; process; process = process->next) {
-        struct str sidecar = string_of(process, "sidecar");
+        struct str sidecar = member_string(process, "sidecar");
         const char *name = "  main process";
         if (sidecar.n) name = arena_strf(&client.arena, "  sidecar %s", one_line(sidecar)).p;
         add_row(table, name, process, (double)NAN);
@@ -171,7 +159,7 @@ static void add_job(struct usage_report *report, const struct measured_job *job)
         double cpus = cpus_used(k < before->n ? before->v[k] : NULL, entry);
 
         const char *instance = instance_text(job, entry);
-        struct str error = string_of(entry, "error");
+        struct str error = member_string(entry, "error");
         if (error.n) warn("instance %s: %s", instance, one_line(error));
         report->n_measured += !isnan(number_of(entry, "cpuSecs")) || !isnan(number_of(entry, "ramMb"));
         add_row(&report->table, instance, entry, cpus);

@@ -38,25 +38,11 @@ static const struct option rollback_options[] = {
     OPTIONS_END,
 };
 
-static void print_done(const struct cluster *c, const struct api_job_update_key *key, const char *text)
-{
-    struct buf out = { 0 };
-    if (client.json) {
-        buf_addc(&out, '{');
-        update_add_key(&out, c->name, key);
-        buf_addc(&out, '}');
-    } else {
-        buf_adds(&out, text);
-    }
-    print_buf(&out);
-}
-
 /* The arguments of these methods are those of resumeJobUpdate, or the first two of them. */
 static enum status change(enum api_method method, const char *text)
 {
     struct cluster *c;
     struct api_job_update_key *key;
-    struct api_response *r;
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = update_find_active(c, &o.key.job, &key);
     if (st) return st;
@@ -67,9 +53,10 @@ static enum status change(enum api_method method, const char *text)
     if (!key) return fail(STATUS_PARAMETER, "No active update found for this job.");
     struct api_resume_job_update_args args = { .key = key, .message = str_c(o.message) };
     if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
-    st = rpc_ask(c, method, &args, RPC_ONCE, &client.arena, &r);
+    st = rpc_do(c, method, &args, RPC_ONCE);
     if (st) return st;
-    if (!client.json || !o.wait) print_done(c, key, text);
+    if (!client.json || !o.wait)
+        output_done(arena_strf(&client.arena, "{%s}", update_key_fields(c->name, key)).p, "%s", text);
     fflush(stdout);
     if (!o.wait) return STATUS_OK;
     bool back = method == API_METHOD_ROLLBACK_JOB_UPDATE;

@@ -3,6 +3,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
+#include "core/json/write.h"
 #include "core/thrift/task_messages.h"
 
 #include <stdio.h>
@@ -71,8 +72,8 @@ static enum status query_summaries(struct cluster *c, const struct api_get_job_u
         if (l.statuses & 1u << i) statuses[q.n_update_statuses++] = (enum api_job_update_status)i;
     if (l.pattern.single)
         q.job_key = &job;
-    else if (!strpbrk(l.pattern.role, "*?["))
-        q.role = job.role;
+    else
+        q.role = job_pattern_role(&l.pattern);
     struct api_get_job_update_summaries_args args = { &q };
     struct api_response *r;
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args, RPC_REPEAT, &client.arena, &r);
@@ -83,10 +84,9 @@ static enum status query_summaries(struct cluster *c, const struct api_get_job_u
 
 static void add_json(struct buf *out, const struct api_job_update_summary *s)
 {
-    buf_adds(out, out->len > 1 ? ",{" : "{");
-    update_add_key(out, l.pattern.cluster, s->key);
-    buf_adds(out, ",\"user\":");
-    json_write_string(out, s->user, JSON_PLAIN);
+    json_begin_object_element(out);
+    buf_adds(out, update_key_fields(l.pattern.cluster, s->key));
+    json_add_string_field(out, "user", s->user);
     buf_addf(out, ",\"started\":\"%s\",\"last_modified\":\"%s\",\"status\":\"%s\"}",
              utc_text(s->state->created_timestamp_ms), utc_text(s->state->last_modified_timestamp_ms),
              update_status_text(s->state->status));
@@ -149,12 +149,6 @@ static const struct option info_options[] = {
     OPTIONS_END,
 };
 
-static const char *action_text(enum api_job_update_action a)
-{
-    const char *name = tenum_name(&api_job_update_action_enum, (int32_t)a);
-    return name ? name : "?";
-}
-
 static void add_update_events(struct buf *out, const struct api_job_update_details *d)
 {
     buf_adds(out, ",\"update_events\":[");
@@ -162,8 +156,7 @@ static void add_update_events(struct buf *out, const struct api_job_update_detai
         const struct api_job_update_event *e = &d->update_events[i];
         buf_addf(out, "%s{\"status\":\"%s\",\"timestampMs\":%lld", i ? "," : "", update_status_text(e->status),
                  (long long)e->timestamp_ms);
-        if (e->message.n) buf_adds(out, ",\"message\":");
-        if (e->message.n) json_write_string(out, e->message, JSON_PLAIN);
+        if (e->message.n) json_add_string_field(out, "message", e->message);
         buf_addc(out, '}');
     }
     buf_addc(out, ']');
@@ -175,7 +168,7 @@ static void add_instance_events(struct buf *out, const struct api_job_update_det
     for (uint32_t i = 0; i < d->n_instance_events; i++) {
         const struct api_job_instance_update_event *e = &d->instance_events[i];
         buf_addf(out, "%s{\"instance\":%d,\"timestamp\":%lld,\"action\":\"%s\"}", i ? "," : "", e->instance_id,
-                 (long long)e->timestamp_ms, action_text(e->action));
+                 (long long)e->timestamp_ms, enum_text(&api_job_update_action_enum, e->action));
     }
     buf_addc(out, ']');
 }
@@ -188,10 +181,7 @@ static void print_info_json(const struct api_job_update_details *d)
     buf_addf(&out, "{\"updateId\":\"%.*s\",\"job\":\"%s\",\"started\":%lld,\"last_modified\":\"%s\",\"status\":\"%s\"",
              STR_ARG(s->key->id), o.key.text, (long long)s->state->created_timestamp_ms,
              utc_text(s->state->last_modified_timestamp_ms), update_status_text(s->state->status));
-    if (d->waiting_for.p) {
-        buf_adds(&out, ",\"waiting_for\":");
-        json_write_string(&out, d->waiting_for, JSON_PLAIN);
-    }
+    if (d->waiting_for.p) json_add_string_field(&out, "waiting_for", d->waiting_for);
     add_update_events(&out, d);
     add_instance_events(&out, d);
     if (s->has_metadata) buf_adds(&out, ",\"metadata\":[");
@@ -238,7 +228,8 @@ static void print_info(const struct api_job_update_details *d)
         struct str message = take ? u->message : instance_message(d, e->message);
         table_row(&t, time_text(take ? u->timestamp_ms : e->timestamp_ms),
                   take ? "" : arena_strf(&client.arena, "%d", e->instance_id).p,
-                  take ? update_status_text(u->status) : action_text(e->action), message.p ? message.p : "", NULL);
+                  take ? update_status_text(u->status) : enum_text(&api_job_update_action_enum, e->action),
+                  message.p ? message.p : "", NULL);
         i += take;
         k += !take;
     }

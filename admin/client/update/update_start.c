@@ -1,5 +1,5 @@
 /* aurora update start */
-#include "admin/client/jobfile/aurora/deploy.h"
+#include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -59,18 +59,9 @@ static struct api_metadata *client_update_id(void)
     return m;
 }
 
-static void select_instances(struct api_job_update_settings *u)
-{
-    u->has_update_only_these_instances = true;
-    u->n_update_only_these_instances = o.key.n_instances;
-    u->update_only_these_instances = ARENA_ARRAY(&client.arena, struct api_range, o.key.n_instances);
-    for (uint32_t i = 0; i < o.key.n_instances; i++)
-        u->update_only_these_instances[i] = (struct api_range){ true, o.key.instances[i], true, o.key.instances[i] };
-}
-
 static struct api_job_update_request request_for(const struct job *job)
 {
-    if (o.key.has_instances) select_instances(job->settings);
+    select_instances(job->settings, &o.key);
     struct api_metadata *id = client_update_id();
     struct api_metadata *metadata = ARENA_ARRAY(&client.arena, struct api_metadata, 1 + job->n_update_metadata);
     uint32_t n = 0;
@@ -89,13 +80,10 @@ static struct api_job_update_request request_for(const struct job *job)
 
 static void print_groups(const char *what, const struct api_config_group *v, uint32_t n)
 {
-    struct buf ranges = { 0 }, out = { 0 };
+    struct buf ranges = { 0 };
     for (uint32_t i = 0; i < n; i++) add_ranges(&ranges, v[i].instances, v[i].n_instances);
     struct job_key all = ranges_read(&ranges);
-    if (!all.n_instances) return;
-    buf_addf(&out, "  %-10s ", what);
-    instances_text(&out, all.instances, all.n_instances);
-    print_buf(&out);
+    if (all.n_instances) printf("  %-10s %s\n", what, instances_text(all.instances, all.n_instances));
 }
 
 /* Refused here means STATUS_FAILED, as with Aurora's client. */
@@ -138,19 +126,6 @@ static bool is_ours(const struct api_response *r, const struct api_job_update_re
     return false;
 }
 
-static void print_started(const struct cluster *c, const struct api_job_update_key *key, const char *page)
-{
-    struct buf out = { 0 };
-    if (client.json) {
-        buf_addc(&out, '{');
-        update_add_key(&out, c->name, key);
-        buf_addf(&out, ",\"url\":\"%s\"}", page);
-    } else {
-        buf_addf(&out, "Job update has started. View your update progress at %s", page);
-    }
-    print_buf(&out);
-}
-
 static enum status start(struct cluster *c, struct api_job_update_request *request)
 {
     struct api_start_job_update_args args = { request, str_c(o.message) };
@@ -159,16 +134,15 @@ static enum status start(struct cluster *c, struct api_job_update_request *reque
     if (!st && !is_ours(r, request)) st = rpc_check(r);
     if (st) return st;
     const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
-    if (!started || !started->key) {
-        struct str text = rpc_messages(r, &client.arena);
-        if (!client.json) printf("%s\n", text.p);
-        if (client.json) printf("{\"job\":\"%s\",\"id\":null}\n", o.key.text);
-        return STATUS_OK;
-    }
+    if (!started || !started->key)
+        return output_done(arena_strf(&client.arena, "{\"job\":\"%s\",\"id\":null}", o.key.text).p, "%s",
+                           rpc_messages(r, &client.arena).p);
     struct api_job_key *job = &o.key.job;
     const char *page = cluster_page(c, job->role.p, job->environment.p, job->name.p);
     page = arena_strf(&client.arena, "%s/update/%.*s", page ? page : "", STR_ARG(started->key->id)).p;
-    if (!client.json || !o.wait) print_started(c, started->key, page);
+    if (!client.json || !o.wait)
+        output_done(arena_strf(&client.arena, "{%s,\"url\":\"%s\"}", update_key_fields(c->name, started->key), page).p,
+                    "Job update has started. View your update progress at %s", page);
     if (o.open_browser) open_browser(page);
     return o.wait ? update_wait_for(c, started->key, API_JOB_UPDATE_STATUS_ROLLED_FORWARD) : STATUS_OK;
 }
@@ -177,10 +151,7 @@ static enum status run(void)
 {
     struct job job;
     struct cluster *c;
-    enum status st = jobfile_find(o.file, &o.key, &job);
-    if (!st) st = cluster_find(o.key.cluster, &c);
-    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
-    if (!st) st = aurora_job_prepare(c, &job);
+    enum status st = job_load(o.file, &o.key, &job, &c);
     if (st) return st;
     if (job.description->cron_schedule.p) return fail(STATUS_FAILED, "This is a cron job: use 'aurora cron schedule'.");
     st = check_settings(job.settings);

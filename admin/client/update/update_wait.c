@@ -118,7 +118,8 @@ static void print_lines(const char **last, const struct update_progress *p, enum
     *last = text;
 }
 
-void update_show_progress(const char **last, const struct api_job_update_details *d)
+/* A bar on a terminal, otherwise a line for each change. *last starts as NULL. */
+static void update_show_progress(const char **last, const struct api_job_update_details *d)
 {
     struct update_progress p = update_progress_of(d);
     enum api_job_update_status s = d->update->summary->state->status;
@@ -151,15 +152,6 @@ static enum status status_of_end(enum api_job_update_status s, enum api_job_upda
                                                                                                : STATUS_UNKNOWN;
 }
 
-static void print_end(const struct cluster *c, const struct api_job_update_key *key, enum api_job_update_status s)
-{
-    struct buf out = { 0 };
-    buf_addc(&out, '{');
-    update_add_key(&out, c->name, key);
-    buf_addf(&out, ",\"status\":\"%s\"}", update_status_text(s));
-    print_buf(&out);
-}
-
 enum status update_wait_for(struct cluster *c, struct api_job_update_key *key, enum api_job_update_status wanted)
 {
     const char *last = NULL;
@@ -180,7 +172,7 @@ enum status update_wait_for(struct cluster *c, struct api_job_update_key *key, e
         if (st) return st;
         if (update_is_active(s)) diagnosis_report_wait(c, &job, "the update");
     }
-    if (client.json) print_end(c, key, s);
+    if (client.json) printf("{%s,\"status\":\"%s\"}\n", update_key_fields(c->name, key), update_status_text(s));
     return status_of_end(s, wanted);
 }
 

@@ -2,6 +2,8 @@
 
 #include <time.h>
 
+#include "admin/client/lib/output.h"
+
 static const enum api_job_update_status active[] = {
     API_JOB_UPDATE_STATUS_ROLLING_FORWARD,
     API_JOB_UPDATE_STATUS_ROLLING_BACK,
@@ -52,8 +54,7 @@ enum status update_details(struct cluster *c, struct api_job_update_key *key, st
 
 const char *update_status_text(enum api_job_update_status s)
 {
-    const char *name = tenum_name(&api_job_update_status_enum, (int32_t)s);
-    return name ? name : "?";
+    return enum_text(&api_job_update_status_enum, s);
 }
 
 const char *utc_text(int64_t ms)
@@ -81,7 +82,7 @@ struct job_key ranges_read(struct buf *text)
     return k;
 }
 
-void update_add_key(struct buf *out, const char *cluster, const struct api_job_update_key *key)
+const char *update_key_fields(const char *cluster, const struct api_job_update_key *key)
 {
-    buf_addf(out, "\"job\":\"%s\",\"id\":\"%.*s\"", job_text(cluster, key->job), STR_ARG(key->id));
+    return arena_strf(&client.arena, "\"job\":\"%s\",\"id\":\"%.*s\"", job_text(cluster, key->job), STR_ARG(key->id)).p;
 }

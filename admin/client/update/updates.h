@@ -20,8 +20,8 @@ const char *utc_text(int64_t ms);
 void add_ranges(struct buf *out, const struct api_range *v, uint32_t n);
 /* The instances of such a text, in order. Releases it. */
 struct job_key ranges_read(struct buf *text);
-/* Appends `"job":"cluster/role/environment/name","id":"..."`. */
-void update_add_key(struct buf *out, const char *cluster, const struct api_job_update_key *key);
+/* `"job":"cluster/role/environment/name","id":"..."`, in client.arena. */
+const char *update_key_fields(const char *cluster, const struct api_job_update_key *key);
 
 /* ---- update_wait.c ---- */
 
@@ -30,8 +30,6 @@ struct update_progress {
     uint32_t total, done, failed; /* instances */
 };
 struct update_progress update_progress_of(const struct api_job_update_details *d);
-/* A bar on a terminal, otherwise a line for each change. *last starts as NULL. */
-void update_show_progress(const char **last, const struct api_job_update_details *d);
 
 /* Waits for the end of the update and shows how it goes. STATUS_OK if it ends with `wanted`, ROLLED_FORWARD or
  * ROLLED_BACK; STATUS_FAILED if it ends with the other one, otherwise STATUS_UNKNOWN. */

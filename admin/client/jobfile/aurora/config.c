@@ -120,8 +120,7 @@ static void add_defaults(struct config_value *v, struct node **tail)
 {
     for (const struct schema_field *f = aurora_schema; f->owner; f++) {
         if (!is_type(v, f->owner) || node_member(&v->node, f->name)) continue;
-        const char *at, *why;
-        struct node *value = node_parse(str_c(f->otherwise), &client.arena, &at, &why);
+        struct node *value = node_read(str_c(f->otherwise), &client.arena);
         if (!value) continue; /* it has no default */
 
         value->name = str_c(f->name);

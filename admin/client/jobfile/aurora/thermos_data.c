@@ -54,9 +54,7 @@ struct str thermos_data(const struct node *job)
 {
     struct buf out = { 0 };
     write_value(&out, job);
-    struct str data = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return data;
+    return buf_take(&out, &client.arena);
 }
 
 /* ---- equivalence ---- */
@@ -98,8 +96,7 @@ static bool equivalent(const struct node *a, const struct node *b)
 static const struct node *load_data(struct str data)
 {
     struct source s = { .text = data, .is_quiet = true };
-    const char *at, *why;
-    struct node *job = node_parse(data, &client.arena, &at, &why);
+    struct node *job = node_read(data, &client.arena);
     if (job) job = config_load(&s, job);
     config_resolve(&s, job);
     return s.status ? NULL : job;
