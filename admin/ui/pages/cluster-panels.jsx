@@ -7,7 +7,7 @@ import { useEvents, useRead } from "../lib/live.js";
 import { explain, lacks, sentence } from "../lib/reasons.js";
 import { ENDED, family, updateIcon, updateWord, word } from "../lib/states.js";
 import { byUser, plainMessage } from "../lib/messages";
-import { Choice, Feed, FeedItem, JobLink, Name, Panel, Quota, ReadError } from "../parts/basics.jsx";
+import { Choice, Feed, FeedItem, JobLink, Name, Panel, Quota, ReadError, Table } from "../parts/basics.jsx";
 import { TaskChart } from "../parts/chart.jsx";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
@@ -56,30 +56,20 @@ export function WaitingPanel({ waiting, now }) {
                 )
             }
         >
-            <table className="list">
-                <thead>
-                    <tr>
-                        <th className="w35">Job</th>
-                        <th className="num w60">Tasks</th>
-                        <th>Why</th>
-                        <th className="num w80 opt">Since</th>
+            <Table className="list" columns={{ Job: "w35", Tasks: "num w60", Why: "", Since: "num w80 opt" }}>
+                {waiting.slice(0, all ? 200 : 6).map((w, i) => (
+                    <tr key={jobName(w) + i}>
+                        <td>
+                            <JobLink job={w} />
+                        </td>
+                        <td className="num">{number(w.tasks)}</td>
+                        <td className="full">
+                            <Why w={w} />
+                        </td>
+                        <td className="num dim opt">{duration(now - w.since, true)}</td>
                     </tr>
-                </thead>
-                <tbody>
-                    {waiting.slice(0, all ? 200 : 6).map((w, i) => (
-                        <tr key={jobName(w) + i}>
-                            <td>
-                                <JobLink job={w} />
-                            </td>
-                            <td className="num">{number(w.tasks)}</td>
-                            <td className="full">
-                                <Why w={w} />
-                            </td>
-                            <td className="num dim opt">{duration(now - w.since, true)}</td>
-                        </tr>
-                    ))}
-                </tbody>
-            </table>
+                ))}
+            </Table>
         </Panel>
     );
 }
@@ -211,41 +201,32 @@ function replicaIcon(r) {
 
 export const Replicas = ({ replicas }) => (
     <Panel title="Replicated log" id="log">
-        <table>
-            <thead>
-                <tr>
-                    <th>Scheduler</th>
-                    <th className="num w100">Log entry</th>
-                    <th className="num w80">Behind</th>
+        <Table columns={{ Scheduler: "", "Log entry": "num w100", Behind: "num w80" }}>
+            {replicas.map((r) => (
+                <tr key={r.address}>
+                    <td>
+                        <span className="flex">
+                            <Icon
+                                name={replicaIcon(r)}
+                                label={r.position === null ? "not known" : undefined}
+                            />
+                            <Name text={r.address || location.host} />
+                            {r.self && <span className="tag">leads</span>}
+                            {r.reachable === false && <span className="tag">unreachable</span>}
+                        </span>
+                    </td>
+                    <td className="num">{r.position === null ? "–" : number(r.position)}</td>
+                    <td className="num">
+                        {r.behind === null ? (
+                            "–"
+                        ) : r.behind > FAR_BEHIND ? (
+                            <b>{number(r.behind)}</b>
+                        ) : (
+                            number(r.behind)
+                        )}
+                    </td>
                 </tr>
-            </thead>
-            <tbody>
-                {replicas.map((r) => (
-                    <tr key={r.address}>
-                        <td>
-                            <span className="flex">
-                                <Icon
-                                    name={replicaIcon(r)}
-                                    label={r.position === null ? "not known" : undefined}
-                                />
-                                <Name text={r.address || location.host} />
-                                {r.self && <span className="tag">leads</span>}
-                                {r.reachable === false && <span className="tag">unreachable</span>}
-                            </span>
-                        </td>
-                        <td className="num">{r.position === null ? "–" : number(r.position)}</td>
-                        <td className="num">
-                            {r.behind === null ? (
-                                "–"
-                            ) : r.behind > FAR_BEHIND ? (
-                                <b>{number(r.behind)}</b>
-                            ) : (
-                                number(r.behind)
-                            )}
-                        </td>
-                    </tr>
-                ))}
-            </tbody>
-        </table>
+            ))}
+        </Table>
     </Panel>
 );

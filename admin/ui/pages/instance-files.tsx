@@ -5,7 +5,7 @@ import { openFile } from "../lib/files";
 import { fullTime, megabytes, moment, number } from "../lib/format.js";
 import { useRead } from "../lib/live.js";
 import { outputUrl, sandboxOf } from "../lib/output.js";
-import { Fold, Name } from "../parts/basics.jsx";
+import { Fold, Name, Table } from "../parts/basics.jsx";
 
 const MAX_ROWS = 500;
 
@@ -91,16 +91,9 @@ function Listing({ sandbox, path, onOpen }: ListingProps) {
                 </p>
             )}
             {entries.length > 0 && (
-                <table aria-label="Files">
-                    <thead>
-                        <tr>
-                            <th>Name</th>
-                            <th className="num w120 opt">Modified</th>
-                            <th className="num w100">Size</th>
-                        </tr>
-                    </thead>
-                    <tbody>{entries.slice(0, MAX_ROWS).map(row)}</tbody>
-                </table>
+                <Table aria-label="Files" columns={{ Name: "", Modified: "num w120 opt", Size: "num w100" }}>
+                    {entries.slice(0, MAX_ROWS).map(row)}
+                </Table>
             )}
             <p className="pf dim">
                 {read.isRead && !all.length && "The directory is empty. "}

@@ -6,7 +6,7 @@ import { sentence } from "../lib/reasons.js";
 import { ENDED, family, word } from "../lib/states.js";
 import { plainMessage } from "../lib/messages";
 import { isFailure, outcomeText } from "../lib/task-history";
-import { Bar, Name, Panel } from "../parts/basics.jsx";
+import { Bar, Name, Panel, Table } from "../parts/basics.jsx";
 import { Icon } from "../parts/icons.jsx";
 
 export const MOST_RUNS = 20;
@@ -225,37 +225,35 @@ export const Earlier = ({ job, runs, history, now, all, setAll, onOpen }) => (
             )
         }
     >
-        <table className="list runs">
-            <thead>
-                <tr>
-                    <th className="w100">Began</th>
-                    <th className="w100 num">Ran for</th>
-                    <th className="w80 num opt">Version</th>
-                    <th>Result</th>
-                    <th className="w280 opt">Host</th>
-                    <th className="w80 num">Output</th>
+        <Table
+            className="list runs"
+            columns={{
+                Began: "w100",
+                "Ran for": "w100 num",
+                Version: "w80 num opt",
+                Result: "",
+                Host: "w280 opt",
+                Output: "w80 num",
+            }}
+        >
+            {runs.slice(0, all ? 500 : FEW).map((t) => (
+                <tr key={t.id}>
+                    <td className="dim" title={fullTime(beginOf(t))}>
+                        <a href={taskUrl(job, t.id)}>{clock(beginOf(t), true)}</a>
+                    </td>
+                    <td className="num">{duration(processTime(t, now))}</td>
+                    <td className="num opt">{history.origins.get(t.id)?.version}</td>
+                    <td className="full">
+                        <Icon name={family(t.status)} /> {outcomeText(t, history)}
+                    </td>
+                    <td className="opt">{t.host && <Name text={t.host} />}</td>
+                    <td className="num">
+                        <button className="link" onClick={() => onOpen(t)}>
+                            Open
+                        </button>
+                    </td>
                 </tr>
-            </thead>
-            <tbody>
-                {runs.slice(0, all ? 500 : FEW).map((t) => (
-                    <tr key={t.id}>
-                        <td className="dim" title={fullTime(beginOf(t))}>
-                            <a href={taskUrl(job, t.id)}>{clock(beginOf(t), true)}</a>
-                        </td>
-                        <td className="num">{duration(processTime(t, now))}</td>
-                        <td className="num opt">{history.origins.get(t.id)?.version}</td>
-                        <td className="full">
-                            <Icon name={family(t.status)} /> {outcomeText(t, history)}
-                        </td>
-                        <td className="opt">{t.host && <Name text={t.host} />}</td>
-                        <td className="num">
-                            <button className="link" onClick={() => onOpen(t)}>
-                                Open
-                            </button>
-                        </td>
-                    </tr>
-                ))}
-            </tbody>
-        </table>
+            ))}
+        </Table>
     </Panel>
 );

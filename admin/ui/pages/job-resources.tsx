@@ -4,7 +4,7 @@ import type { JobKey } from "../lib/deploy";
 import { megabytes, number } from "../lib/format.js";
 import { instanceUrl, jobName } from "../lib/jobs.js";
 import { useJobUsage, type InstanceUsage, type ProcessShare } from "../lib/usage";
-import { Panel } from "../parts/basics.jsx";
+import { Panel, Table } from "../parts/basics.jsx";
 
 const FEW = 8;
 /** Of the memory limit. Beyond the limit the task is killed. */
@@ -82,28 +82,19 @@ const UsageRow = ({ job, usage, showsData }: { job: JobKey; usage: InstanceUsage
 
 /** Agents measure only whole instances, so these rows have no use. */
 const ProcessTable = ({ processes }: { processes: ProcessShare[] }) => (
-    <table aria-label="Processes">
-        <thead>
-            <tr>
-                <th>Process</th>
-                <th>CPUs</th>
-                <th>Memory</th>
+    <Table aria-label="Processes" columns={{ Process: "", CPUs: "", Memory: "" }}>
+        {processes.map(({ sidecar, cpuRequest, cpuLimit, ramRequestMb, ramLimitMb }) => (
+            <tr key={sidecar ?? ""}>
+                <td>{sidecar ? `Sidecar ${sidecar}` : "Main process"}</td>
+                <td>
+                    {cpuText(cpuRequest)} {cpuLimit && <span className="dim nowrap">limit {cpuText(cpuLimit)}</span>}
+                </td>
+                <td>
+                    {megabytes(ramRequestMb)} <span className="dim nowrap">limit {megabytes(ramLimitMb)}</span>
+                </td>
             </tr>
-        </thead>
-        <tbody>
-            {processes.map(({ sidecar, cpuRequest, cpuLimit, ramRequestMb, ramLimitMb }) => (
-                <tr key={sidecar ?? ""}>
-                    <td>{sidecar ? `Sidecar ${sidecar}` : "Main process"}</td>
-                    <td>
-                        {cpuText(cpuRequest)} {cpuLimit && <span className="dim nowrap">limit {cpuText(cpuLimit)}</span>}
-                    </td>
-                    <td>
-                        {megabytes(ramRequestMb)} <span className="dim nowrap">limit {megabytes(ramLimitMb)}</span>
-                    </td>
-                </tr>
-            ))}
-        </tbody>
-    </table>
+        ))}
+    </Table>
 );
 
 /** Those that all instances have. During an update they may differ. */

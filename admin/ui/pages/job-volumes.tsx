@@ -6,7 +6,7 @@ import { count, megabytes } from "../lib/format.js";
 import { agentUrl, jobKey, jobName } from "../lib/jobs.js";
 import { useEvents, usePoll, useRead } from "../lib/live.js";
 import { BackupsPanel, type StoredData } from "../parts/backups";
-import { Name, Panel } from "../parts/basics.jsx";
+import { Name, Panel, Table } from "../parts/basics.jsx";
 import { Meter } from "./job-resources";
 
 const FEW = 8;
@@ -66,27 +66,18 @@ function Use({ usedBytes, sizeMb, spare }: Volume) {
 }
 
 const VolumeTable = ({ volumes }: { volumes: Volume[] }) => (
-    <table aria-label="Data volumes">
-        <thead>
-            <tr>
-                <th className="w60">No.</th>
-                <th>Host and use</th>
-                <th className="w100">State</th>
+    <Table aria-label="Data volumes" columns={{ "No.": "w60", "Host and use": "", State: "w100" }}>
+        {volumes.map((volume) => (
+            <tr key={volume.id} title={volume.id}>
+                <td>{volume.instance}</td>
+                <td>
+                    {!volume.lost && <Name text={volume.host} href={agentUrl(volume.host)} />}
+                    <Use {...volume} />
+                </td>
+                <td>{volumeState(volume)}</td>
             </tr>
-        </thead>
-        <tbody>
-            {volumes.map((volume) => (
-                <tr key={volume.id} title={volume.id}>
-                    <td>{volume.instance}</td>
-                    <td>
-                        {!volume.lost && <Name text={volume.host} href={agentUrl(volume.host)} />}
-                        <Use {...volume} />
-                    </td>
-                    <td>{volumeState(volume)}</td>
-                </tr>
-            ))}
-        </tbody>
-    </table>
+        ))}
+    </Table>
 );
 
 const hasEnded = ({ phase }: Transfer) => phase === "SUCCEEDED" || phase === "FAILED";
@@ -113,20 +104,11 @@ function TransferRow(transfer: Transfer) {
 function TransferTable({ transfers }: { transfers: Transfer[] }) {
     const shown = [...transfers.filter(hasEnded).slice(-FEW_ENDED), ...transfers.filter((t) => !hasEnded(t))];
     return (
-        <table aria-label="Transfers">
-            <thead>
-                <tr>
-                    <th className="w60">No.</th>
-                    <th>Transfer</th>
-                    <th className="w100">State</th>
-                </tr>
-            </thead>
-            <tbody>
-                {shown.reverse().map((transfer) => (
-                    <TransferRow key={transfer.id} {...transfer} />
-                ))}
-            </tbody>
-        </table>
+        <Table aria-label="Transfers" columns={{ "No.": "w60", Transfer: "", State: "w100" }}>
+            {shown.reverse().map((transfer) => (
+                <TransferRow key={transfer.id} {...transfer} />
+            ))}
+        </Table>
     );
 }
 

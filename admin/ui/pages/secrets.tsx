@@ -6,7 +6,7 @@ import { useCluster } from "../lib/live.js";
 import { deployedScope, useLogin } from "../lib/login";
 import { secretName, useSecrets, type Secret, type Secrets } from "../lib/secrets";
 import { useDialog } from "../parts/actions.jsx";
-import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Name, Note, Panel, ReadError, Table } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { IfAllowed } from "../parts/login";
@@ -130,22 +130,15 @@ function SecretTable({ secrets, ...actions }: { secrets: Secret[] } & Omit<RowPr
                 />
             }
         >
-            <table className="list" aria-label="Stored secrets">
-                <thead>
-                    <tr>
-                        <th>Secret</th>
-                        <th>Used by</th>
-                        <th className="w120">Set</th>
-                        <th className="w120">By</th>
-                        <th className="num w200">Actions</th>
-                    </tr>
-                </thead>
-                <tbody>
-                    {found.slice(0, ROWS_SHOWN).map((secret) => (
-                        <Row key={secretName(secret)} secret={secret} {...actions} />
-                    ))}
-                </tbody>
-            </table>
+            <Table
+                className="list"
+                aria-label="Stored secrets"
+                columns={{ Secret: "", "Used by": "", Set: "w120", By: "w120", Actions: "num w200" }}
+            >
+                {found.slice(0, ROWS_SHOWN).map((secret) => (
+                    <Row key={secretName(secret)} secret={secret} {...actions} />
+                ))}
+            </Table>
         </Panel>
     );
 }

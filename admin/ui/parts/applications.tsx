@@ -3,7 +3,7 @@ import { useState } from "react";
 import { applicationUrl, runningSentence, servicesDown, type Application } from "../lib/applications";
 import { isProduction, jobName } from "../lib/jobs.js";
 import { isSafe } from "../lib/links.js";
-import { Name, Panel } from "./basics.jsx";
+import { Name, Panel, Table } from "./basics.jsx";
 import { Icon } from "./icons.jsx";
 
 const FEW = 12;
@@ -57,40 +57,34 @@ export function ApplicationTable({ applications, status }: Props) {
                 )
             }
         >
-            <table className="list" aria-label="Applications">
-                <thead>
-                    <tr>
-                        <th className="w280">Application</th>
-                        <th className="w80">Release</th>
-                        <th>State</th>
-                        <th className="w30">Addresses</th>
-                    </tr>
-                </thead>
-                <tbody>
-                    {rows.slice(0, showsAll ? undefined : FEW).map(({ key, release, state, summary, addresses }) => {
-                        const [icon, word] = STATES[state];
-                        return (
-                            <tr key={jobName(key)}>
-                                <td>
-                                    <Name text={jobName(key)} href={applicationUrl(key)} className="strong" />
-                                </td>
-                                <td>
-                                    <span className="only-m">Release </span>
-                                    {release ?? "–"}
-                                </td>
-                                <td className="full">
-                                    <Icon name={icon} /> {icon === "failed" ? <b className="t-failed">{word}</b> : word}
-                                    {state !== "RUNNING" && <p className="dim small">{summary}</p>}
-                                </td>
-                                <td className="full">
-                                    <Addresses urls={addresses.slice(0, FEW_ADDRESSES)} />
-                                    {addresses.length > FEW_ADDRESSES && `and ${addresses.length - FEW_ADDRESSES} more`}
-                                </td>
-                            </tr>
-                        );
-                    })}
-                </tbody>
-            </table>
+            <Table
+                className="list"
+                aria-label="Applications"
+                columns={{ Application: "w280", Release: "w80", State: "", Addresses: "w30" }}
+            >
+                {rows.slice(0, showsAll ? undefined : FEW).map(({ key, release, state, summary, addresses }) => {
+                    const [icon, word] = STATES[state];
+                    return (
+                        <tr key={jobName(key)}>
+                            <td>
+                                <Name text={jobName(key)} href={applicationUrl(key)} className="strong" />
+                            </td>
+                            <td>
+                                <span className="only-m">Release </span>
+                                {release ?? "–"}
+                            </td>
+                            <td className="full">
+                                <Icon name={icon} /> {icon === "failed" ? <b className="t-failed">{word}</b> : word}
+                                {state !== "RUNNING" && <p className="dim small">{summary}</p>}
+                            </td>
+                            <td className="full">
+                                <Addresses urls={addresses.slice(0, FEW_ADDRESSES)} />
+                                {addresses.length > FEW_ADDRESSES && `and ${addresses.length - FEW_ADDRESSES} more`}
+                            </td>
+                        </tr>
+                    );
+                })}
+            </Table>
         </Panel>
     );
 }

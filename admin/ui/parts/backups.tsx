@@ -5,7 +5,7 @@ import type { JobKey } from "../lib/deploy";
 import { duration, fullTime } from "../lib/format.js";
 import { isProduction, jobName } from "../lib/jobs.js";
 import { useNow, usePoll, useRead } from "../lib/live.js";
-import { Panel } from "./basics.jsx";
+import { Panel, Table } from "./basics.jsx";
 
 const FEW = 8;
 
@@ -113,19 +113,11 @@ export function BackupsPanel({ data, withState = false }: { data: StoredData; wi
     );
     return (
         <Panel title="Off-site backups" id="backups" note={noteOn(data)} right={items.length > FEW && toggle}>
-            <table aria-label="Off-site backups">
-                <thead>
-                    <tr>
-                        <th>Data</th>
-                        <th className="w120">Newest</th>
-                    </tr>
-                </thead>
-                <tbody>
-                    {items.slice(0, showsAll ? undefined : FEW).map((item) => (
-                        <Row key={nameOf(item)} item={item} now={now} />
-                    ))}
-                </tbody>
-            </table>
+            <Table aria-label="Off-site backups" columns={{ Data: "", Newest: "w120" }}>
+                {items.slice(0, showsAll ? undefined : FEW).map((item) => (
+                    <Row key={nameOf(item)} item={item} now={now} />
+                ))}
+            </Table>
         </Panel>
     );
 }

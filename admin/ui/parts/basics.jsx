@@ -1,6 +1,6 @@
 // Panels, names, bars and the other small parts of which the pages consist.
 import { Fragment } from "react";
-import { count, fullTime, when } from "../lib/format.js";
+import { fullTime, when } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
 import { Icon } from "./icons.jsx";
 
@@ -29,6 +29,22 @@ export const Fold = ({ title, note, open = false, onToggle, children }) => (
             {children}
         </details>
     </section>
+);
+
+/** columns: {heading: the classes of its cell, ...}, from the left. The children are the rows. */
+export const Table = ({ columns, children, ...rest }) => (
+    <table {...rest}>
+        <thead>
+            <tr>
+                {Object.entries(columns).map(([heading, className]) => (
+                    <th key={heading} className={className}>
+                        {heading}
+                    </th>
+                ))}
+            </tr>
+        </thead>
+        <tbody>{children}</tbody>
+    </table>
 );
 
 const TAIL = 12;
@@ -143,5 +159,3 @@ export const ReadError = ({ of, what }) =>
             </button>
         </Note>
     ) : null;
-
-export const Instances = ({ n }) => <>{count(n, "instance")}</>;
