@@ -89,7 +89,7 @@ void app_start_timer(struct app *a, enum app_timer t, uv_timer_cb cb, int64_t ms
 
 /* ---------------- leading ---------------- */
 
-static void on_driver_fatal(const char *why, void *arg)
+static void on_failed(const char *why, void *arg)
 {
     app_stop(arg, 1, why);
 }
@@ -197,7 +197,7 @@ static int start_driver(struct app *a)
         .timing = { .probe_interval = MASTER_PROBE_MS, .answer_timeout = MASTER_TIMEOUT_MS },
         .may_call = steps_may_release,
         .on_event = steps_on_driver_event,
-        .on_fatal = on_driver_fatal,
+        .on_fatal = on_failed,
         .arg = a,
     };
     survey_set_files_origin(a->survey, c.files_origin);
@@ -265,11 +265,6 @@ static int on_op(const struct api_op *op, void *arg)
     a->changed_ms = app_now_ms(NULL);
     if (!err) events_replay(a->events, op, stream_position(a->stream), a->changed_ms);
     return err;
-}
-
-static void on_failed(const char *why, void *arg)
-{
-    app_stop(arg, 1, why);
 }
 
 static void on_replayed(void *arg)
@@ -619,8 +614,6 @@ static void close_handles(struct app *a)
     looplag_stop(&a->lag);
 }
 
-static void part_closed(void *arg);
-
 static void part_closed(void *arg)
 {
     struct app *a = arg;
@@ -675,32 +668,29 @@ static void close_parts(uv_timer_t *t)
 {
     struct app *a = t->data;
     uv_timer_start(t, end_at_once, STOP_TIMEOUT_MS, 0);
-    /* libprocess, log, leadership, SLA statistics, the poster, and one for this function. */
-    a->closing = 6 + 6 * (a->streams != NULL) + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) +
-                 (a->master != NULL) + (a->snapshots != NULL) + (a->webhook != NULL);
+    /* libprocess, log, leadership, the poster, and one for this function. Others only keep the loop running. */
+    a->closing =
+        5 + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) + (a->master != NULL) + (a->snapshots != NULL);
     a->libprocess_users = 2;
-    if (a->trial_advice) {
-        a->closing++;
-        trial_advice_close(a->trial_advice, part_closed, a);
-        a->trial_advice = NULL;
-    }
+    if (a->trial_advice) trial_advice_close(a->trial_advice);
+    a->trial_advice = NULL;
     usage_history_stop(a->usage_history);
     usage_exchange_close(a->usage_exchange);
     if (a->http) http_server_close(a->http, part_closed, a);
     if (a->thrift) http_server_close(a->thrift, part_closed, a);
     if (a->https) http_server_close(a->https, part_closed, a);
-    if (a->streams) ports_close_site(a, part_closed);
+    if (a->streams) ports_close_site(a);
     dns_port_close(a->dns);
     census_close(a->census);
     earlier_framework_close(a->earlier_framework);
     certificate_watch_close(a->certificate_watch);
     issuer_stop(a->issuer);
     http_poster_close(a->poster, part_closed, a);
-    if (a->webhook) webhook_close(a->webhook, part_closed, a);
+    if (a->webhook) webhook_close(a->webhook);
     notifier_close(a->notifier);
     if (a->recovery) recovery_stop(a->recovery);
     if (a->snapshots) snapshots_close(a->snapshots, part_closed, a);
-    slastats_close(a->slastats, part_closed, a);
+    slastats_close(a->slastats);
     if (a->master) master_close(a->master, part_closed, a); /* before the session that it may use */
     if (a->driver)
         driver_close(a->driver, on_driver_closed, a);

@@ -200,8 +200,8 @@ int ports_open_http(struct app *a, struct buf *err_text);
 int ports_open_libprocess(struct app *a, struct buf *err_text);
 /* Appends "https://host:port" of this scheduler, or its HTTP origin if it has no -https_port. */
 void ports_write_origin(const struct app *a, struct buf *out);
-/* After the HTTP servers. Calls cb(a) for each of six parts. */
-void ports_close_site(struct app *a, void (*cb)(void *app));
+/* After the HTTP servers. */
+void ports_close_site(struct app *a);
 /* See pipeline_config.charge. */
 void ports_on_charge(uint64_t cookie, size_t bytes);
 /* See pipeline_config.reply. */

@@ -105,9 +105,7 @@ struct str common_settings_summarize(const struct flags *f, const struct setting
     for (size_t i = 0; i < sizeof(common_flags) / sizeof(*common_flags); i++)
         buf_addf(&lines, "%s=%" PRIx64 "\n", flag_name(common_flags[i].id),
                  digest_of_flag(common_flags[i], f, s, offsite));
-    struct str summary = arena_str(a, str_c(buf_cstr(&lines)));
-    buf_release(&lines);
-    return summary;
+    return buf_take(&lines, a);
 }
 
 static bool has_other_digest(struct str summary, struct str name, struct str digest)

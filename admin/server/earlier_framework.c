@@ -60,8 +60,7 @@ static void read_in_pool(uv_work_t *work)
 {
     struct earlier_framework *e = work->data;
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *all = node_member(node_parse(str_c(buf_cstr(&e->response)), &a, &at, &why), "frameworks");
+    const struct node *all = node_member(node_read(str_c(buf_cstr(&e->response)), &a), "frameworks");
     e->next.tasks = 0;
     for (const struct node *f = all ? all->first : NULL; f && !e->next.tasks; f = f->next) {
         const struct node *running = node_member(f, "TASK_RUNNING");

@@ -6,7 +6,6 @@
 #include "admin/server/process/logsink.h"
 #include "admin/tools/logtool.h"
 #include "admin/tools/passwordtool.h"
-#include "admin/server/process/procstats.h"
 #include "admin/server/process/memory.h"
 #include "admin/tools/grouptool.h"
 #include "admin/tools/recoverytool.h"

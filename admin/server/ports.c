@@ -231,15 +231,15 @@ static void open_streams(struct app *a)
     a->streams = streams_new(&c);
 }
 
-void ports_close_site(struct app *a, void (*cb)(void *app))
+void ports_close_site(struct app *a)
 {
-    streams_close(a->streams, cb, a);
-    agents_close(a->agents, cb, a);
+    streams_close(a->streams);
+    agents_close(a->agents);
     placement_set_agent_lacks(a->sched, NULL, NULL);
-    survey_close(a->survey, cb, a);
-    sandbox_close(a->sandbox, cb, a);
-    job_usages_close(a->job_usages, cb, a);
-    execs_close(a->execs, cb, a);
+    survey_close(a->survey);
+    sandbox_close(a->sandbox);
+    job_usages_close(a->job_usages);
+    execs_close(a->execs);
 }
 
 /* See execs_config.why_end. */

@@ -1,7 +1,5 @@
 #include "admin/server/statuses.h"
 
-#include "core/base/buf.h"
-
 #include <assert.h>
 #include <stdlib.h>
 

@@ -6,7 +6,6 @@
 #include "admin/server/offsite_runner.h"
 #include "admin/server/process/logsink.h"
 #include "core/base/limits.h"
-#include "core/base/logline.h"
 
 /* A timer that is due for longer than this was held up. */
 #define LATE_MS 50

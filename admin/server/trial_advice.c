@@ -1,9 +1,8 @@
 #include "admin/server/trial_advice.h"
 
-#include "admin/server/job_warnings.h"
 #include "admin/server/config/settings.h"
+#include "admin/server/job_warnings.h"
 #include "core/launch/variables.h"
-#include "core/store/task.h"
 #include "net/http_client.h"
 
 #include <assert.h>
@@ -18,8 +17,6 @@ struct trial_advice {
     struct tls *tls;
     uint16_t port; /* of the master; 0: it is not that of a trial */
     uint32_t n_questions;
-    void (*on_closed)(void *arg);
-    void *arg;
 };
 
 struct question {
@@ -44,14 +41,11 @@ static void on_client_closed(void *arg)
 {
     struct trial_advice *t = arg;
     assert(t->n_questions == 0);
-    t->on_closed(t->arg);
     free(t);
 }
 
-void trial_advice_close(struct trial_advice *t, void (*cb)(void *arg), void *arg)
+void trial_advice_close(struct trial_advice *t)
 {
-    t->on_closed = cb;
-    t->arg = arg;
     t->port = 0;
     http_client_close(t->client, on_client_closed, t);
 }

@@ -14,7 +14,7 @@ struct tls;
 /* `tls` is that for Mesos, or NULL. */
 struct trial_advice *trial_advice_new(uv_loop_t *loop, struct tls *tls);
 /* Sends the responses that wait, so it must precede the end of the HTTP servers. */
-void trial_advice_close(struct trial_advice *t, void (*cb)(void *arg), void *arg);
+void trial_advice_close(struct trial_advice *t);
 /* As agents_set_master(). */
 void trial_advice_set_master(struct trial_advice *t, const char *pid);
 

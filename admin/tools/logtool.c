@@ -1,12 +1,10 @@
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
-#include "core/base/text.h"
 #include "core/thrift/thrift.h"
 #include "log/disk/membership_file.h"
 #include "log/membership_wire.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>

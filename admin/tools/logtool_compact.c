@@ -6,7 +6,6 @@
 #include "log/entry/snapshot.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <time.h>

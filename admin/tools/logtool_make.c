@@ -4,12 +4,9 @@
 #include "admin/server/backup/backup_tokens.h"
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
-#include "core/base/limits.h"
 #include "log/group.h"
 
-#include <assert.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/random.h>
 
 /* The records of an imported log are as large as those that a scheduler writes by default. Imports of the same backup

@@ -46,8 +46,7 @@ static int on_task(struct jsonin *in, void *search)
     struct str text = { (const char *)start, (uint32_t)(in->p - start) };
     if (err || !memmem(text.p, text.n, s->task_id.p, s->task_id.n)) return err;
 
-    const char *at, *why;
-    const struct node *task = node_parse(arena_str(in->a, text), in->a, &at, &why);
+    const struct node *task = node_read(arena_str(in->a, text), in->a);
     if (!str_eq(id_of(task, "task_id", "id"), s->task_id) ||
         !str_eq(id_of(task, "framework_id", "framework_id"), s->framework_id))
         return 0;
@@ -112,9 +111,7 @@ struct str agent_nested_id(const char *name, const char *parent, struct arena *a
     json_add_raw_field(&id, "parent", "%s", parent);
     json_end_object(&id);
 
-    struct str kept = arena_str(a, str_c(buf_cstr(&id)));
-    buf_release(&id);
-    return kept;
+    return buf_take(&id, a);
 }
 
 void agent_write_get_tasks(struct buf *out)
@@ -230,16 +227,14 @@ static struct str remove_notice(struct notice_filter *f, struct str data, struct
     if (str_has_prefix(text, notice.p)) text = (struct str){ text.p + notice.n, text.n - notice.n };
     struct buf encoded = { 0 };
     text_base64(&encoded, text, true);
-    data = arena_str(a, str_c(buf_cstr(&encoded)));
-    buf_release(&encoded);
+    data = buf_take(&encoded, a);
     return data;
 }
 
 int agent_convert_output(struct str record, struct notice_filter *filter, struct buf *out)
 {
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *io = node_parse(arena_str(&a, record), &a, &at, &why);
+    const struct node *io = node_read(arena_str(&a, record), &a);
     struct str data = string_of(FIELD_AT(io, "data", "data"));
     bool is_stderr = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDERR"));
     if (data.n && !filter->is_over && (is_stderr || filter->has_terminal)) data = remove_notice(filter, data, &a);
@@ -257,8 +252,7 @@ int agent_convert_output(struct str record, struct notice_filter *filter, struct
 bool agent_is_stdout(struct str record)
 {
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *io = node_parse(arena_str(&a, record), &a, &at, &why);
+    const struct node *io = node_read(arena_str(&a, record), &a);
     bool is_stdout = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDOUT"));
     arena_release(&a);
     return is_stdout;
@@ -267,9 +261,7 @@ bool agent_is_stdout(struct str record)
 int agent_read_wait_status(struct str response)
 {
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *n =
-        FIELD_AT(node_parse(arena_str(&a, response), &a, &at, &why), "wait_container", "exit_status");
+    const struct node *n = FIELD_AT(node_read(arena_str(&a, response), &a), "wait_container", "exit_status");
     int status = n && n->kind == NODE_NUMBER && n->number >= 0 && n->number <= UINT16_MAX ? (int)n->number : -1;
     arena_release(&a);
     return status;

@@ -28,8 +28,6 @@ struct agents {
     struct agent_list *next;
     int err;
     bool closing, in_pool, client_closed;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* ---------------- the master ---------------- */
@@ -66,14 +64,11 @@ static void read_in_pool(uv_work_t *w)
 static void free_if_over(struct agents *a)
 {
     if (!a->client_closed || a->in_pool) return;
-    void (*cb)(void *arg) = a->close_cb;
-    void *arg = a->close_arg;
     agents_return(a->list);
     agents_return(a->next);
     buf_release(&a->answer);
     free(a->ip);
     free(a);
-    cb(arg);
 }
 
 static void after_reading(uv_work_t *w, int status)
@@ -242,11 +237,9 @@ static void on_client_closed(void *arg)
     free_if_over(a);
 }
 
-void agents_close(struct agents *a, void (*cb)(void *arg), void *arg)
+void agents_close(struct agents *a)
 {
     a->closing = true;
-    a->close_cb = cb;
-    a->close_arg = arg;
     finish(a, 0);
     http_client_close(a->client, on_client_closed, a);
 }

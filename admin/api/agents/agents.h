@@ -45,7 +45,7 @@ const struct agent *agent_list_find(const struct agent_list *l, struct str id); 
 /* tls: as Mesos uses it, see libprocess_tls(). NULL: it does not. */
 struct agents *agents_new(uv_loop_t *loop, struct tls *tls);
 /* Before it returns, all waiters are called, and find nothing. */
-void agents_close(struct agents *a, void (*cb)(void *arg), void *arg);
+void agents_close(struct agents *a);
 
 /* Values of the Authorization header for masters and for agents; unset: none. They are not copied. */
 void agents_set_logins(struct agents *a, struct str master, struct str agent);

@@ -35,22 +35,11 @@ static void add_optional(struct buf *out, const char *name, const char *text)
     if (text) json_add_string_field(out, name, str_c(text));
 }
 
-static void begin_field(struct buf *out, const char *name, char bracket)
-{
-    json_add_name(out, str_c(name));
-    buf_addc(out, bracket);
-}
-
-static void begin_element(struct buf *out)
-{
-    json_add_separator(out);
-    buf_addc(out, '{');
-}
-
 static void add_version(struct buf *out, uint32_t version)
 {
     if (!version) return;
-    begin_field(out, "version", '"');
+    json_add_name(out, STR("version"));
+    buf_addc(out, '"');
     mesos_version_write(out, version);
     buf_addc(out, '"');
 }
@@ -61,7 +50,7 @@ static void write_master(struct buf *out, const struct survey_results *r)
     if (!problem) problem = master_problems[r->master.outcome];
     if (!problem && r->list_is_stale) problem = "It does not list its agents; see the scheduler's log.";
 
-    begin_field(out, "master", '{');
+    json_begin_object_field(out, "master");
     json_add_string_field(out, "address", str_c(r->master_address));
     add_version(out, r->master.facts.version);
     add_optional(out, "problem", problem);
@@ -72,9 +61,9 @@ static void write_master(struct buf *out, const struct survey_results *r)
 
 static void write_features(struct buf *out)
 {
-    begin_field(out, "features", '[');
+    json_begin_array_field(out, "features");
     for (enum agent_feature_id id = 0; id < N_CHECKED_FEATURES; id++) {
-        begin_element(out);
+        json_begin_object_element(out);
         add_optional(out, "name", agent_features[id].name);
         add_optional(out, "what", agent_features[id].what);
         buf_addc(out, '}');
@@ -131,7 +120,7 @@ static const char *exec_limit(const struct agent_facts *facts, uint32_t master_v
 static void begin_group(struct buf *out, const struct surveyed *like, uint32_t master_version, uint32_t disabled)
 {
     const struct agent_facts *facts = &like->facts;
-    begin_element(out);
+    json_begin_object_element(out);
     if (facts->has_flags || facts->program == PROGRAM_LOCAL)
         add_optional(out, "program", program_names[facts->program]);
     add_version(out, facts->version);
@@ -139,25 +128,24 @@ static void begin_group(struct buf *out, const struct surveyed *like, uint32_t m
     add_optional(out, "access", access_name(like->access));
     add_optional(out, "output", output_state_advice(like->report.state));
     add_optional(out, "execLimit", exec_limit(facts, master_version, disabled));
-    json_add_name(out, STR("active"));
-    buf_adds(out, like->outcome == SURVEY_INACTIVE ? "false" : "true");
+    json_add_bool_field(out, "active", like->outcome != SURVEY_INACTIVE);
 
-    begin_field(out, "features", '{');
+    json_begin_object_field(out, "features");
     for (enum agent_feature_id id = 0; id < N_CHECKED_FEATURES; id++) {
         struct buf reason = { 0 };
-        begin_field(out, agent_features[id].name, '{');
+        json_begin_object_field(out, agent_features[id].name);
         add_optional(out, "state", judge_feature(id, like, master_version, disabled, &reason));
         if (reason.len) add_optional(out, "reason", buf_cstr(&reason));
         buf_addc(out, '}');
         buf_release(&reason);
     }
     buf_addc(out, '}');
-    begin_field(out, "agents", '[');
+    json_begin_array_field(out, "agents");
 }
 
 static void write_agent(struct buf *out, const struct agent *a)
 {
-    begin_element(out);
+    json_begin_object_element(out);
     json_add_string_field(out, "id", a->id);
     json_add_string_field(out, "host", a->host.p ? a->host : STR(""));
 
@@ -202,7 +190,7 @@ void check_report_write(struct buf *out, const struct survey_results *results, u
     for (uint32_t i = 0; i < n; i++) rows[i] = (struct row){ &results->agents[i], &results->list->v[i] };
     qsort(rows, n, sizeof(*rows), by_group_and_host);
 
-    begin_field(out, "groups", '[');
+    json_begin_array_field(out, "groups");
     for (uint32_t i = 0; i < n; i++) {
         if (i == 0 || compare_results(rows[i - 1].result, rows[i].result) != 0)
             begin_group(out, rows[i].result, results->master.facts.version, disabled);

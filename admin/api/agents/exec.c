@@ -301,8 +301,7 @@ static void start_in_container(struct session *s, struct str tasks)
 {
     struct buf parent = { 0 };
     int err = agent_find_container(tasks, s->q.framework_id, s->q.mesos_task_id, &parent);
-    s->parent = arena_strf(&s->arena, "%s", buf_cstr(&parent)).p;
-    buf_release(&parent);
+    s->parent = buf_take(&parent, &s->arena).p;
     if (err == ERR_NOT_FOUND) {
         fail_session(s, 409, "The agent has no running container for this task");
         return;
@@ -341,8 +340,7 @@ static void find_at_master(struct session *s)
     url_encode(s->q.framework_id, &target);
     buf_adds(&target, "&task_id=");
     url_encode(s->q.mesos_task_id, &target);
-    call_master(s, CALL_FIND_AT_MASTER, arena_strf(&s->arena, "%s", buf_cstr(&target)).p, on_tasks_of_master);
-    buf_release(&target);
+    call_master(s, CALL_FIND_AT_MASTER, buf_take(&target, &s->arena).p, on_tasks_of_master);
 }
 
 static void on_tasks_of_agent(struct http_call *c, int err)
@@ -550,12 +548,9 @@ struct execs *execs_new(const struct execs_config *c)
 static void on_timer_closed(uv_handle_t *timer)
 {
     struct execs *e = timer->data;
-    void (*cb)(void *arg) = e->close_cb;
-    void *arg = e->close_arg;
     free_ended_sessions(e);
     assert(!e->sessions);
     free(e);
-    cb(arg);
 }
 
 static void on_client_closed(void *execs)
@@ -564,11 +559,9 @@ static void on_client_closed(void *execs)
     uv_close((uv_handle_t *)&e->timer, on_timer_closed);
 }
 
-void execs_close(struct execs *e, void (*cb)(void *arg), void *arg)
+void execs_close(struct execs *e)
 {
     e->closing = true;
-    e->close_cb = cb;
-    e->close_arg = arg;
     uv_timer_stop(&e->timer);
     http_client_close(e->client, on_client_closed, e);
 }

@@ -57,7 +57,7 @@ const char *exec_why_end(const struct task *t);
 
 struct execs *execs_new(const struct execs_config *c);
 /* After the agents and the HTTP servers. */
-void execs_close(struct execs *e, void (*cb)(void *arg), void *arg);
+void execs_close(struct execs *e);
 
 /* Both respond to the request, now or later. The query is copied. The body of an input request is the data. */
 void execs_start(struct execs *e, struct http_request *r, const struct exec_query *q);

@@ -84,8 +84,6 @@ struct execs {
     uv_timer_t timer; /* runs while there are sessions */
     struct session *sessions;
     bool closing;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* ---- exec_session.c. cb is called in any case, and begins with call_done(). ---- */

@@ -36,17 +36,12 @@ struct job_usages {
     struct http_client *client;
     struct survey *surveys;
     bool closing, client_closed;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 static void free_if_over(struct job_usages *u)
 {
     if (!u->client_closed || u->surveys) return;
-    void (*cb)(void *arg) = u->close_cb;
-    void *arg = u->close_arg;
     free(u);
-    cb(arg);
 }
 
 static void free_survey(struct exchange *x)
@@ -270,10 +265,8 @@ static void on_client_closed(void *usages)
     free_if_over(u);
 }
 
-void job_usages_close(struct job_usages *u, void (*cb)(void *arg), void *arg)
+void job_usages_close(struct job_usages *u)
 {
     u->closing = true;
-    u->close_cb = cb;
-    u->close_arg = arg;
     http_client_close(u->client, on_client_closed, u);
 }

@@ -44,7 +44,7 @@ void usage_list_processes(struct usage_instance *instance, const struct config *
 
 struct job_usages *job_usages_new(uv_loop_t *loop, struct agents *agents);
 /* After the agents and the HTTP servers. */
-void job_usages_close(struct job_usages *u, void (*cb)(void *arg), void *arg);
+void job_usages_close(struct job_usages *u);
 /* Responds within LIMIT_SANDBOX_MS of finding the agents. Takes over the query's arena. While the request waits,
  * on_abandoned must go to exchange_abandoned(). */
 void job_usages_serve(struct job_usages *u, struct http_request *r, struct usage_query *q);

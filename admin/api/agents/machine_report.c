@@ -27,8 +27,7 @@ void machine_report_read(struct output_status *report, const struct http_call *r
     if (response->status != 200 || !response->ret_body.n) return;
 
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *data = node_member(node_parse(arena_str(&a, response->ret_body), &a, &at, &why), "data");
+    const struct node *data = node_member(node_read(arena_str(&a, response->ret_body), &a), "data");
     if (data && data->kind == NODE_STRING) {
         struct output_status status = output_status_parse(data->string, agent_secs(response, &a));
         status.notice.p = status.notice.n ? xstrndup(status.notice.p, status.notice.n) : NULL;

@@ -29,11 +29,6 @@ static const char *const mesos_lines[] = {
     "NOTE: Set LIBPROCESS_SSL_",
 };
 
-static bool starts_with(struct str s, const char *prefix)
-{
-    return s.n >= strlen(prefix) && memcmp(s.p, prefix, strlen(prefix)) == 0;
-}
-
 /* In a pattern, 9 stands for any digit. */
 static bool fits_pattern(char c, char pattern)
 {
@@ -53,7 +48,7 @@ static bool starts_record(struct str s)
     }
 
     for (size_t i = 0; i < sizeof(mesos_sources) / sizeof(*mesos_sources); i++)
-        if (starts_with((struct str){ s.p + at, s.n - at }, mesos_sources[i])) return true;
+        if (str_has_prefix((struct str){ s.p + at, s.n - at }, mesos_sources[i])) return true;
     return false;
 }
 
@@ -62,7 +57,7 @@ static void skip_record(struct str *text)
 {
     static const char kill_record[] = "the following process trees:";
     struct str line = str_cut(text, '\n');
-    if (!memmem(line.p, line.n, kill_record, strlen(kill_record)) || !starts_with(*text, "[ ")) return;
+    if (!memmem(line.p, line.n, kill_record, strlen(kill_record)) || !str_has_prefix(*text, "[ ")) return;
     while (text->n && !str_eq(line, STR("]")) && !str_eq(line, STR("[  ]"))) line = str_cut(text, '\n');
 }
 

@@ -27,8 +27,6 @@ struct sandbox {
     struct reader *readers;
     unsigned n_readers;
     bool closing, client_closed;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* The question under way, if it is about the gap in trimmed output. */
@@ -69,10 +67,7 @@ struct reader {
 static void free_if_over(struct sandbox *s)
 {
     if (!s->client_closed || s->readers) return;
-    void (*cb)(void *arg) = s->close_cb;
-    void *arg = s->close_arg;
     free(s);
-    cb(arg);
 }
 
 static void free_reader(struct exchange *x)
@@ -782,10 +777,8 @@ static void on_client_closed(void *sandbox)
     free_if_over(s);
 }
 
-void sandbox_close(struct sandbox *s, void (*cb)(void *arg), void *arg)
+void sandbox_close(struct sandbox *s)
 {
     s->closing = true;
-    s->close_cb = cb;
-    s->close_arg = arg;
     http_client_close(s->client, on_client_closed, s);
 }

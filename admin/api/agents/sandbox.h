@@ -53,7 +53,7 @@ struct sandbox_query {
 
 struct sandbox *sandbox_new(uv_loop_t *loop, struct agents *agents);
 /* After the agents and the HTTP servers. */
-void sandbox_close(struct sandbox *s, void (*cb)(void *arg), void *arg);
+void sandbox_close(struct sandbox *s);
 
 /* Answers the request later. The query is copied. */
 void sandbox_serve(struct sandbox *s, struct http_request *r, const struct sandbox_query *q);

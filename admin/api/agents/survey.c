@@ -64,8 +64,6 @@ struct agent_survey {
 
     bool is_closing;
     unsigned open_parts;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 static void on_timer(uv_timer_t *t);
@@ -476,8 +474,7 @@ static void on_master_flags(struct http_call *c, int err)
 static struct agent_facts read_version(struct str response, const char **ret_dead_service)
 {
     struct arena a = { 0 };
-    const char *at, *why;
-    const struct node *root = response.n ? node_parse(arena_str(&a, response), &a, &at, &why) : NULL;
+    const struct node *root = response.n ? node_read(arena_str(&a, response), &a) : NULL;
     const struct node *version = node_member(root, "version"), *program = node_member(root, "program");
 
     struct agent_facts facts = { .version = version ? mesos_version_parse(version->string) : 0 };
@@ -624,14 +621,11 @@ static void on_part_closed(void *survey)
     struct agent_survey *s = survey;
     if (--s->open_parts) return;
 
-    void (*cb)(void *arg) = s->close_cb;
-    void *arg = s->close_arg;
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
     release_list(s);
     tls_free(s->anonymous_tls);
     machine_report_release(&s->results.master.report);
     free(s);
-    cb(arg);
 }
 
 static void on_timer_closed(uv_handle_t *timer)
@@ -639,13 +633,11 @@ static void on_timer_closed(uv_handle_t *timer)
     on_part_closed(timer->data);
 }
 
-void survey_close(struct agent_survey *s, void (*cb)(void *arg), void *arg)
+void survey_close(struct agent_survey *s)
 {
     s->is_closing = true;
-    s->close_cb = cb;
-    s->close_arg = arg;
-    s->open_parts = 3;
-    agents_close(s->agents, on_part_closed, s);
+    s->open_parts = 2;
+    agents_close(s->agents);
     http_client_close(s->client, on_part_closed, s);
     uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }

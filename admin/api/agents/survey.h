@@ -60,7 +60,7 @@ struct survey_config {
 };
 
 struct agent_survey *survey_new(const struct survey_config *c);
-void survey_close(struct agent_survey *s, void (*cb)(void *arg), void *arg);
+void survey_close(struct agent_survey *s);
 
 /* The origin in the URLs of tasks' files. Before the first master. */
 void survey_set_files_origin(struct agent_survey *s, struct str origin);

@@ -94,7 +94,5 @@ struct str audit_target(const struct tdesc *d, const void *args, bool succeeded,
 {
     struct buf text = { 0 };
     add_targets(&text, d, args, succeeded ? LIST_BYTES : LIMIT_LOG_VALUE_BYTES, a);
-    struct str copy = arena_str(a, str_c(buf_cstr(&text)));
-    buf_release(&text);
-    return copy;
+    return buf_take(&text, a);
 }

@@ -401,7 +401,5 @@ struct str auth_explain(const struct auth *a, struct str user, const struct meth
         advise_grant(who.token, &wanted, &advice);
     else
         advise_permission(user, &wanted, &advice);
-    struct str text = arena_str(arena, str_c(buf_cstr(&advice)));
-    buf_release(&advice);
-    return text;
+    return buf_take(&advice, arena);
 }

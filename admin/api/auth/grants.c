@@ -124,8 +124,7 @@ struct api_grant grant_needed(const struct permission *wanted, struct arena *a)
         permission_write(&value, wanted);
     else
         write_parts(&value, wanted, PART_ROLE, '/');
-    g.value = arena_str(a, str_c(buf_cstr(&value)));
-    buf_release(&value);
+    g.value = buf_take(&value, a);
     return g;
 }
 

@@ -65,11 +65,6 @@ static struct zone_answer without_records(enum zone_verdict verdict)
 
 /* ---- instances ---- */
 
-static uint32_t count_healthy(const struct job *j)
-{
-    return j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
-}
-
 /* A process may look itself up before the scheduler hears that it runs, so this begins with the launch. */
 static bool is_on_reachable_agent(const struct task *t)
 {
@@ -178,7 +173,7 @@ static struct zone_answer conclude(const struct dns_zone *z, const struct search
 static struct zone_answer find_instances(struct dns_zone *z, struct search *s, const struct job *j)
 {
     s->keeps_lost = job_keeps_lost_instances(z->sched, j);
-    uint32_t left = count_healthy(j) + j->n_in[API_SCHEDULE_STATUS_PARTITIONED];
+    uint32_t left = job_running_healthy(j) + j->n_in[API_SCHEDULE_STATUS_PARTITIONED];
     const struct task *t = NULL;
     for (uint32_t looks = 0; left && looks < LIMIT_DNS_TASKS && s->n_records < s->q->max_records; looks++) {
         t = store_job_previous(j, t);

@@ -2,7 +2,6 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/store/task_status.h"
 
 #include <stdlib.h>
 

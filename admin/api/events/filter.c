@@ -9,20 +9,10 @@ static struct str text(const struct buf *b)
     return (struct str){ (const char *)b->data, (uint32_t)b->len };
 }
 
-/* Cuts off and returns the part up to the separator. */
-static struct str next(struct str *s, char separator)
-{
-    const char *end = s->n ? memchr(s->p, separator, s->n) : NULL;
-    struct str part = { s->p, end ? (uint32_t)(end - s->p) : s->n };
-    uint32_t used = part.n + (end ? 1 : 0);
-    *s = (struct str){ s->p + used, s->n - used };
-    return part;
-}
-
 static bool read_kinds(struct str list, unsigned *ret)
 {
     while (list.n) {
-        struct str name = next(&list, ',');
+        struct str name = str_cut(&list, ',');
         int kind = 0;
         while (kind < EVENT_KINDS && !str_eq(name, str_c(kind_names[kind]))) kind++;
         if (kind == EVENT_KINDS) return false;
@@ -51,7 +41,7 @@ const char *event_filter_read(struct str query, struct event_filter *ret)
     if (!ok) return "kind must be task, update, host or job";
     (void)query_param(query, "role", &ret->role);
     while (query.n)
-        if (!read_job(ret, next(&query, '&'))) return "too many job parameters";
+        if (!read_job(ret, str_cut(&query, '&'))) return "too many job parameters";
     return NULL;
 }
 

@@ -5,8 +5,6 @@
 #include "core/thrift/task_messages.h"
 #include "core/thrift/thrift.h"
 
-#include <stdlib.h>
-
 enum { USUAL_BYTES = 512 };
 
 /* An event in the making. Its parts are places in the text, which may still move. */

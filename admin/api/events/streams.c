@@ -47,8 +47,6 @@ struct streams {
     bool leads;
     struct stat *clients_stat, *events_stat, *resets;
     unsigned handles;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* ---------------- what clients get ---------------- */
@@ -344,18 +342,13 @@ static void on_closed(uv_handle_t *h)
 {
     struct streams *s = h->data;
     if (--s->handles) return;
-    void (*cb)(void *arg) = s->close_cb;
-    void *arg = s->close_arg;
     buf_release(&s->leader);
     free(s);
-    cb(arg);
 }
 
-void streams_close(struct streams *s, void (*cb)(void *arg), void *arg)
+void streams_close(struct streams *s)
 {
     assert(!s->clients);
-    s->close_cb = cb;
-    s->close_arg = arg;
     s->handles = 3;
     events_listen(s->c.events, NULL, NULL);
     uv_close((uv_handle_t *)&s->round, on_closed);

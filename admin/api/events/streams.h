@@ -29,7 +29,7 @@ struct streams_config {
 
 struct streams *streams_new(const struct streams_config *c);
 /* After the HTTP servers. */
-void streams_close(struct streams *s, void (*cb)(void *arg), void *arg);
+void streams_close(struct streams *s);
 
 /* Answers the request, which takes as long as the client wants. */
 void streams_serve(struct streams *s, struct http_request *r, const struct http_header *headers, uint32_t n_headers);

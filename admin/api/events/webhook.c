@@ -31,8 +31,6 @@ struct webhook {
     uv_timer_t more; /* there are more events to look at */
     struct stat *attempts, *success, *errors, *user_errors, *dropped;
     unsigned handles;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 /* ---------------- the body ---------------- */
@@ -213,11 +211,8 @@ void webhook_start(struct webhook *w, const struct store *store)
 static void on_poster_closed(void *arg)
 {
     struct webhook *w = arg;
-    void (*cb)(void *arg) = w->close_cb;
-    void *cb_arg = w->close_arg;
     for (int i = 0; i < LIMIT_WEBHOOK_POSTS; i++) buf_release(&w->posts[i].body);
     free(w);
-    cb(cb_arg);
 }
 
 static void on_timer_closed(uv_handle_t *h)
@@ -226,10 +221,8 @@ static void on_timer_closed(uv_handle_t *h)
     if (--w->handles == 0) http_poster_close(w->poster, on_poster_closed, w);
 }
 
-void webhook_close(struct webhook *w, void (*cb)(void *arg), void *arg)
+void webhook_close(struct webhook *w)
 {
-    w->close_cb = cb;
-    w->close_arg = arg;
     events_on_published(w->c.events, NULL, NULL);
     uv_close((uv_handle_t *)&w->more, on_timer_closed);
     for (int i = 0; i < LIMIT_WEBHOOK_POSTS; i++) {

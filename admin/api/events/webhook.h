@@ -28,6 +28,6 @@ struct webhook_config {
 struct webhook *webhook_new(const struct webhook_config *c);
 /* This process leads. The store is that of the scheduler. */
 void webhook_start(struct webhook *w, const struct store *store);
-void webhook_close(struct webhook *w, void (*cb)(void *arg), void *arg);
+void webhook_close(struct webhook *w);
 
 #endif

@@ -3,11 +3,12 @@
 #include "admin/server/cluster/group_status.h"
 #include "admin/server/cluster/lead.h"
 #include "admin/server/cluster/peers.h"
-#include "admin/server/config/settings.h"
 #include "admin/api/http/assets.h"
 #include "admin/api/http/elsewhere.h"
+#include "admin/server/config/settings.h"
 #include "admin/server/process/metrics.h"
 #include "core/base/logline.h"
+#include "core/json/write.h"
 #include "log/stream.h"
 #include "mesos/driver.h"
 
@@ -155,34 +156,25 @@ const struct route *endpoint_find(struct str path, struct str *rest)
     return NULL;
 }
 
-static bool begins_with(struct str path, const char *prefix, size_t n)
-{
-    return path.n >= n && memcmp(path.p, prefix, n) == 0;
-}
-
 bool endpoint_redirects(const struct route *route, struct str path)
 {
     if (route && path.n == strlen(route->path)) return route->traits & LEADER;
 
     /* Like Aurora, this compares beginnings, not folders: /statement redirects because /state does. Two beginnings have
      * no row: that of the RPC, and that of the files of Aurora's own web interface. */
-    if (begins_with(path, "/api", strlen("/api")) ||
-        begins_with(path, "/assets/scheduler", strlen("/assets/scheduler")))
-        return true;
+    if (str_has_prefix(path, "/api") || str_has_prefix(path, "/assets/scheduler")) return true;
     for (const struct route *r = endpoint_routes; r < endpoint_routes + endpoint_n_routes; r++) {
         size_t n = strlen(r->path);
-        if ((r->traits & LEADER) && begins_with(path, r->path, n - (r->path[n - 1] == '/'))) return true;
+        n -= r->path[n - 1] == '/';
+        if ((r->traits & LEADER) && path.n >= n && memcmp(path.p, r->path, n) == 0) return true;
     }
     return false;
 }
 
-struct str next_part(struct str *path)
+void page_refuse(struct page *p, int status, const char *text)
 {
-    const char *slash = path->n ? memchr(path->p, '/', path->n) : NULL;
-    struct str part = { path->p, slash ? (uint32_t)(slash - path->p) : path->n };
-    uint32_t used = part.n + (slash ? 1 : 0);
-    *path = (struct str){ path->p + used, path->n - used };
-    return part;
+    p->status = status;
+    buf_adds(p->out, text);
 }
 
 /* ---------------- the web interface ---------------- */
@@ -191,9 +183,8 @@ static void serve_asset(struct page *p, struct str name, const char *others)
 {
     p->taken = assets_respond(p->request, name, others);
     if (p->taken) return;
-    p->status = 404;
     p->content_type = TYPE_TEXT;
-    buf_adds(p->out, "Not Found\n");
+    page_refuse(p, 404, "Not Found\n");
 }
 
 void page_ui(struct page *p)
@@ -372,6 +363,7 @@ void page_replica(struct page *p)
 
 static void write_service(struct buf *out, const char *name, bool runs)
 {
+    json_add_separator(out);
     buf_addf(out, "{\"name\":\"%s\",\"state\":\"%s\"}", name, runs ? "RUNNING" : "NEW");
 }
 
@@ -380,9 +372,7 @@ void page_services(struct page *p)
     const struct view *v = p->view;
     buf_addc(p->out, '[');
     write_service(p->out, "HttpServer", true);
-    buf_addc(p->out, ',');
     write_service(p->out, "LogStorage", v->has_storage);
-    buf_addc(p->out, ',');
     write_service(p->out, "SchedulerDriver", v->driver && driver_connected(v->driver));
     buf_addc(p->out, ']');
 }

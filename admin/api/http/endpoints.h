@@ -72,15 +72,15 @@ bool endpoint_redirects(const struct route *route, struct str path);
 /* Writes the audit line of a POST to the path, before the answer. */
 void page_record(struct site *s, const struct http_request *r, struct str user, const char *path, int status);
 
+/* Makes the page an error with this text as its body. */
+void page_refuse(struct page *p, int status, const char *text);
+
 /* Sends the page once everything that it may show is durable. */
 void page_send_durable(struct site *s, struct exchange *x);
 /* Calls then(x) at that time. If the process stops first, the client gets 503 instead. */
 void page_when_durable(struct site *s, struct exchange *x, void (*then)(void *x));
 /* Charges the client for the memory of a large page. Returns false, and ends the exchange, if none is left. */
 bool page_charge(struct exchange *x, size_t bytes);
-
-/* Cuts off and returns the part of a path up to the next slash. */
-struct str next_part(struct str *path);
 
 /* ---- handlers: endpoints.c ---- */
 void page_login(struct page *p);
@@ -160,9 +160,6 @@ void relays_free(struct site *s);
 /* ---- endpoints_exec.c ---- */
 void page_exec(struct page *p);
 void page_exec_input(struct page *p);
-
-/* The methods of the RPC as a JSON array: name, service, doc, writes, permission, arguments. */
-void write_methods(struct buf *out);
 
 /* Appends text, escaped for HTML. */
 void html_escape(struct str s, struct buf *out);

@@ -21,19 +21,14 @@ static void write_method(const struct method *m, struct buf *out)
     buf_release(&permission);
 }
 
-void write_methods(struct buf *out)
-{
-    buf_addc(out, '[');
-    for (int i = 0; i < API_METHODS; i++) {
-        if (i) buf_addc(out, ',');
-        write_method(&method_table[i], out);
-    }
-    buf_addc(out, ']');
-}
-
 void page_methods(struct page *p)
 {
-    write_methods(p->out);
+    buf_addc(p->out, '[');
+    for (int i = 0; i < API_METHODS; i++) {
+        if (i) buf_addc(p->out, ',');
+        write_method(&method_table[i], p->out);
+    }
+    buf_addc(p->out, ']');
 }
 
 void page_openapi(struct page *p)

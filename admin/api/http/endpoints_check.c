@@ -60,8 +60,7 @@ void page_release(struct page *p)
     json_add_string_field(p->out, "access", str_c(access_name(access)));
     json_add_string_field(p->out, "https", https_state(p));
     json_add_string_field(p->out, "configReferences", config_references_state(p));
-    json_add_name(p->out, STR("off"));
-    buf_addc(p->out, '{');
+    json_begin_object_field(p->out, "off");
     for (enum agent_feature_id id = 0; id < N_FEATURES; id++)
         if (disabled & feature_bit(id))
             json_add_string_field(p->out, agent_features[id].name, str_c(agent_features[id].enabled_by));
@@ -111,8 +110,7 @@ static void write_schedulers(struct page *p)
     servers_write(&(struct servers){ census_results(v->census), v->peers, v->leadership, v->settings->hostname },
                   p->out);
     json_add_string_field(p->out, "backups", str_c(p->site->c.has_backups ? "on" : "off"));
-    json_add_name(p->out, STR("registered"));
-    buf_adds(p->out, v->driver && driver_connected(v->driver) ? "true" : "false");
+    json_add_bool_field(p->out, "registered", v->driver && driver_connected(v->driver));
 }
 
 static void write_in_pool(struct exchange *x)

@@ -1,22 +1,16 @@
 /* Pages about the cluster's resources and hosts: /quotas, /utilization, /maintenance, /massfailure. */
 #include "admin/api/http/pool_page.h"
 
-#include "admin/server/config/settings.h"
 #include "core/base/map.h"
 #include "core/quota/quota.h"
 #include "core/tasks/brake.h"
-
-static void json_str(struct buf *out, struct str s)
-{
-    json_write_string(out, s, JSON_GSON);
-}
 
 /* ---------------- /quotas ---------------- */
 
 static void write_quota(struct buf *out, struct str role, const struct api_resource_aggregate *quota)
 {
     struct usage u = quota_amount(quota);
-    json_str(out, role);
+    json_write_string(out, role, JSON_GSON);
     buf_adds(out, ":{\"cpu_cores\":");
     java_double(out, (double)u.cpus / 1000);
     buf_addf(out, ",\"ram_mb\":%lld,\"disk_mb\":%lld}", (long long)u.ram_mb, (long long)u.disk_mb);
@@ -151,11 +145,10 @@ static int write_job(struct pool_page *p, struct buf *out)
 /* /utilization, /utilization/<metric> by role, /utilization/<metric>/<role> by job. */
 void page_utilization(struct page *p)
 {
-    struct str role = p->rest, name = next_part(&role);
+    struct str role = p->rest, name = str_cut(&role, '/');
     const struct metric *metric = find_metric(name);
     if (name.n && !metric) {
-        p->status = 400;
-        buf_adds(p->out, "Invalid metric type.");
+        page_refuse(p, 400, "Invalid metric type.");
         return;
     }
     html_page(p, "utilization", "Cluster utilization");
@@ -236,10 +229,10 @@ static int write_draining_task(struct pool_page *p, struct buf *out)
         buf_addc(out, ',');
     } else {
         if (i) buf_adds(out, "],");
-        json_str(out, v[i].task->slave_host);
+        json_write_string(out, v[i].task->slave_host, JSON_GSON);
         buf_adds(out, ":[");
     }
-    json_str(out, v[i].task->id);
+    json_write_string(out, v[i].task->id, JSON_GSON);
     return 1;
 }
 
@@ -255,7 +248,7 @@ static int write_maintenance(struct pool_page *p, struct buf *out)
         *at = (struct page_cursor){ .section = at->section + 1 };
     } else if (has_mode(host, at->section == DRAINED ? API_MAINTENANCE_MODE_DRAINED : API_MAINTENANCE_MODE_SCHEDULED)) {
         if (at->item++) buf_addc(out, ',');
-        json_str(out, host->key);
+        json_write_string(out, host->key, JSON_GSON);
     }
     return 1;
 }

@@ -72,8 +72,7 @@ static bool read_words(const struct node *array, struct arena *a, struct exec_re
 static const char *read_request(struct str body, struct arena *a, struct exec_request *r)
 {
     if (body.n > LIMIT_EXEC_REQUEST_BYTES) return "The request must be at most 32 KiB. Send a long script as input";
-    const char *at, *why;
-    const struct node *root = node_parse(arena_str(a, body), a, &at, &why);
+    const struct node *root = node_read(arena_str(a, body), a);
     if (!root || root->kind != NODE_OBJECT) return "The body must be a JSON object";
 
     for (const struct node *n = root->first; n; n = n->next) {
@@ -130,9 +129,7 @@ static struct str typed_command(const struct exec_request *r, struct arena *a)
         else
             add_shell_word(&text, separator, word);
     }
-    struct str command = arena_str(a, str_c(buf_cstr(&text)));
-    buf_release(&text);
-    return command;
+    return buf_take(&text, a);
 }
 
 /* Fills in the query. Returns 0, or a status with its reason in `why`. */

@@ -24,16 +24,10 @@ static int32_t http_port(const struct task *t)
 static void forward(struct page *p, const struct task *t, int32_t port)
 {
     struct str path = p->request->path;
-    for (int i = 0; i < 6; i++) next_part(&path); /* "", mname, role, environment, name, instance */
+    for (int i = 0; i < 6; i++) str_cut(&path, '/'); /* "", mname, role, environment, name, instance */
     p->status = 307;
     buf_addf(&p->location, "http://%.*s:%d/%.*s", STR_ARG(t->slave_host), port, STR_ARG(path));
     if (p->request->query.n) buf_addf(&p->location, "?%.*s", STR_ARG(p->request->query));
-}
-
-static void refuse(struct page *p, int status, const char *text)
-{
-    p->status = status;
-    buf_adds(p->out, text);
 }
 
 /* Sends the client to the instance, or says why that is not possible. */
@@ -42,12 +36,12 @@ static void serve_instance(struct page *p, const struct api_job_key *key, int32_
     const struct job *j = store_job(sched_store(p->view->sched), key);
     const struct task *t = j ? store_job_instance(j, instance) : NULL;
     if (!t) {
-        refuse(p, 404, "No such live instance found.");
+        page_refuse(p, 404, "No such live instance found.");
     } else if (t->status != API_SCHEDULE_STATUS_RUNNING) {
-        refuse(p, 404, "The selected instance is currently in state ");
+        page_refuse(p, 404, "The selected instance is currently in state ");
         buf_adds(p->out, tenum_name(&api_schedule_status_enum, (int32_t)t->status));
     } else if (!http_port(t)) {
-        refuse(p, 404, "The task does not have a registered http port.");
+        page_refuse(p, 404, "The task does not have a registered http port.");
     } else {
         forward(p, t, http_port(t));
     }
@@ -58,15 +52,15 @@ void page_mname(struct page *p)
     struct str path = p->rest;
     struct api_job_key key = { 0 };
     int64_t instance;
-    key.role = next_part(&path);
-    key.environment = next_part(&path);
-    key.name = next_part(&path);
+    key.role = str_cut(&path, '/');
+    key.environment = str_cut(&path, '/');
+    key.name = str_cut(&path, '/');
     if (!p->rest.n)
-        refuse(p, 400, usage);
-    else if (!text_parse_i64(next_part(&path), &instance) || instance < 0 || instance > INT32_MAX)
-        refuse(p, 404, "Not Found\n");
+        page_refuse(p, 400, usage);
+    else if (!text_parse_i64(str_cut(&path, '/'), &instance) || instance < 0 || instance > INT32_MAX)
+        page_refuse(p, 404, "Not Found\n");
     else if (!job_key_valid(&key))
-        refuse(p, 500, "Invalid job key\n"); /* the status is Aurora's */
+        page_refuse(p, 500, "Invalid job key\n"); /* the status is Aurora's */
     else
         serve_instance(p, &key, (int32_t)instance);
 }

@@ -515,12 +515,10 @@ void page_cluster(struct page *p)
 
 static int64_t number(const struct page *p, const char *name, int64_t otherwise)
 {
-    struct buf text = { 0 };
-    int64_t v = otherwise;
-    if (query_param(p->request->query, name, &text) == 0)
-        (void)text_parse_i64((struct str){ buf_cstr(&text), (uint32_t)text.len }, &v);
-    buf_release(&text);
-    return v;
+    struct arena a = { 0 };
+    (void)text_parse_i64(page_param(p, name, &a), &otherwise);
+    arena_release(&a);
+    return otherwise;
 }
 
 void page_history(struct page *p)

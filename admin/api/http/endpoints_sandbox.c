@@ -29,7 +29,7 @@ static bool is_inside(struct str path)
 {
     if (path.n > LIMIT_SANDBOX_PATH_BYTES || (path.n && (*path.p == '/' || memchr(path.p, 0, path.n)))) return false;
     while (path.n)
-        if (str_eq(next_part(&path), STR(".."))) return false;
+        if (str_eq(str_cut(&path, '/'), STR(".."))) return false;
     return true;
 }
 
@@ -54,8 +54,8 @@ static const char *why_no_file(const struct task *t, bool is_output)
 /* Only the task has the mount, so the agent sees an empty directory. */
 static bool is_in_shared_directory(const struct launch_plan *plan, struct str path)
 {
-    struct str first = next_part(&path);
-    while (str_eq(first, STR("."))) first = next_part(&path);
+    struct str first = str_cut(&path, '/');
+    while (str_eq(first, STR("."))) first = str_cut(&path, '/');
     for (uint32_t i = 0; i < storage_count(plan); i++)
         if (str_eq(storage_mount_at(plan, i).path, first)) return true;
     return false;
@@ -65,8 +65,7 @@ struct str page_param(const struct page *p, const char *name, struct arena *a)
 {
     struct buf text = { 0 };
     struct str value = { 0 };
-    if (query_param(p->request->query, name, &text) == 0)
-        value = arena_str(a, (struct str){ buf_cstr(&text), (uint32_t)text.len });
+    if (query_param(p->request->query, name, &text) == 0) value = buf_take(&text, a);
     buf_release(&text);
     return value;
 }
@@ -252,8 +251,8 @@ void page_job_usage(struct page *p)
 {
     struct usage_query q = { .client = auth_client(p->site->c.auth, p->request) };
     struct str text = page_param(p, "job", &q.arena);
-    struct api_job_key key = { .role = next_part(&text) };
-    key.environment = next_part(&text);
+    struct api_job_key key = { .role = str_cut(&text, '/') };
+    key.environment = str_cut(&text, '/');
     key.name = text;
 
     const struct job *j = job_key_valid(&key) ? store_job(sched_store(p->view->sched), &key) : NULL;

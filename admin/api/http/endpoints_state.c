@@ -13,11 +13,6 @@
 
 #include <stdlib.h>
 
-static void json_str(struct buf *out, struct str s)
-{
-    json_write_string(out, s, JSON_GSON);
-}
-
 /* ---------------- /agents ---------------- */
 
 static int by_name(const void *x, const void *y)
@@ -214,9 +209,9 @@ static void begin_group(const struct pending_group *g, struct buf *out)
     struct buf reason = { 0 };
     buf_addf(&reason, "[%.*s]", STR_ARG(g->reason));
     buf_addf(out, "{\"penaltyMs\":%lld,\"name\":", (long long)g->penalty_ms);
-    json_str(out, g->name);
+    json_write_string(out, g->name, JSON_GSON);
     buf_adds(out, ",\"reason\":");
-    json_str(out, (struct str){ buf_cstr(&reason), (uint32_t)reason.len });
+    json_write_string(out, (struct str){ buf_cstr(&reason), (uint32_t)reason.len }, JSON_GSON);
     buf_adds(out, ",\"taskIds\":[");
     buf_release(&reason);
 }
@@ -232,7 +227,7 @@ static int write_groups(struct pool_page *p, struct buf *out)
     }
     buf_addc(out, i ? ',' : '[');
     if (!i || v[i - 1].group != v[i].group) begin_group(v[i].group, out);
-    json_str(out, p->image->tasks[v[i].at]->id);
+    json_write_string(out, p->image->tasks[v[i].at]->id, JSON_GSON);
     if (v[i + 1].group != v[i].group) buf_adds(out, "]}");
     return 1;
 }
@@ -248,12 +243,12 @@ void page_tiers(struct page *p)
 {
     const struct sched_config *c = &p->view->settings->sched;
     buf_adds(p->out, "{\"default\":");
-    json_str(p->out, c->default_tier);
+    json_write_string(p->out, c->default_tier, JSON_GSON);
     buf_adds(p->out, ",\"tiers\":{");
     for (uint32_t i = 0; i < c->n_tiers; i++) {
         const struct tier_setting *t = &c->tiers[i];
         if (i) buf_addc(p->out, ',');
-        json_str(p->out, t->name);
+        json_write_string(p->out, t->name, JSON_GSON);
         buf_addf(p->out, ":{\"preemptible\":%s,\"revocable\":%s}", t->preemptible ? "true" : "false",
                  t->revocable ? "true" : "false");
     }
@@ -272,7 +267,7 @@ static int write_schedules(struct pool_page *p, struct buf *out)
     struct schedule schedule;
     if (!row->job.cron || !row->job.next_run_ms || schedule_parse(row->job.cron->cron_schedule, &schedule)) return 1;
     if (p->at.item++) buf_addc(out, ',');
-    json_str(out, row->job.text);
+    json_write_string(out, row->job.text, JSON_GSON);
     buf_adds(out, ":\"");
     schedule_print(&schedule, out);
     buf_addc(out, '"');
@@ -287,12 +282,6 @@ void page_cron(struct page *p)
 }
 
 /* ---------------- /state ---------------- */
-
-static bool is_active(const struct task *t)
-{
-    return t->slave_id.p && t->status != API_SCHEDULE_STATUS_FINISHED && t->status != API_SCHEDULE_STATUS_FAILED &&
-           t->status != API_SCHEDULE_STATUS_KILLED && t->status != API_SCHEDULE_STATUS_LOST;
-}
 
 static int by_config(const void *x, const void *y)
 {
@@ -322,7 +311,7 @@ static void write_config_key(const struct config *c, struct buf *out)
     const struct api_job_key *j = c->api->job;
     buf_addf(&key, "%.*s/%.*s/%.*s-%016llx", STR_ARG(j->role), STR_ARG(j->environment), STR_ARG(j->name),
              (unsigned long long)c->hash);
-    json_str(out, (struct str){ buf_cstr(&key), (uint32_t)key.len });
+    json_write_string(out, (struct str){ buf_cstr(&key), (uint32_t)key.len }, JSON_GSON);
     buf_release(&key);
 }
 
@@ -341,7 +330,7 @@ static void write_task_of_agent(const struct task **tasks, size_t i, struct buf 
 {
     if (i == 0 || !str_eq(tasks[i]->slave_id, tasks[i - 1]->slave_id)) {
         buf_adds(out, i ? "]," : "");
-        json_str(out, tasks[i]->slave_id);
+        json_write_string(out, tasks[i]->slave_id, JSON_GSON);
         buf_adds(out, ":[");
     } else {
         buf_addc(out, ',');
@@ -354,7 +343,8 @@ static struct task_list *list_active_tasks(const struct image *image, struct are
     struct task_list *active = ARENA_NEW(a, struct task_list);
     active->v = ARENA_ARRAY(a, const struct task *, image->n);
     for (uint32_t i = 0; i < image->n; i++)
-        if (is_active(image->tasks[i])) active->v[active->n++] = image->tasks[i];
+        if (image->tasks[i]->slave_id.p && !status_in(image->tasks[i]->status, TASKS_TERMINAL))
+            active->v[active->n++] = image->tasks[i];
     return active;
 }
 

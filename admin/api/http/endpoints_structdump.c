@@ -2,49 +2,13 @@
 #include "admin/api/http/pool_page.h"
 
 #include "admin/api/http/access.h"
+#include "core/json/write.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
 
 static const char usage[] = "<html>Print the internal thrift structure of task or cronjob. <p>Usage: "
                             "/structdump/task/{task_id} or /structdump/cron/{role}/{env}/{job}</p></html>";
-
-static void new_line(struct buf *out, int depth)
-{
-    buf_addf(out, "\n%*s", 2 * depth, "");
-}
-
-/* Compact JSON, laid out over lines and made safe for HTML. */
-static void write_pretty(struct str json, struct buf *out)
-{
-    int depth = 0;
-    bool quoted = false;
-    for (uint32_t i = 0; i < json.n; i++) {
-        struct str c = { json.p + i, 1 };
-        char ch = *c.p;
-        if (quoted && ch == '\\') {
-            c.n = 2;
-            i++;
-        } else if (ch == '"') {
-            quoted = !quoted;
-        }
-        bool empty = i + 1 < json.n && (json.p[i + 1] == '}' || json.p[i + 1] == ']');
-        if (!quoted && (ch == '}' || ch == ']')) {
-            depth--;
-            if (json.p[i - 1] != '{' && json.p[i - 1] != '[') new_line(out, depth);
-        }
-        html_escape(c, out);
-        if (quoted) continue;
-        if (ch == '{' || ch == '[') {
-            depth++;
-            if (!empty) new_line(out, depth);
-        } else if (ch == ',') {
-            new_line(out, depth);
-        } else if (ch == ':') {
-            buf_addc(out, ' ');
-        }
-    }
-}
 
 /* The data of the page is the descriptor's address, followed by the value in TBinary, which is quick to copy. */
 static int write_dump(struct pool_page *p, struct buf *out)
@@ -53,11 +17,12 @@ static int write_dump(struct pool_page *p, struct buf *out)
     const size_t head = sizeof(const struct tdesc *);
     memcpy(&d, p->data.data, head);
     void *obj = arena_alloc(&p->arena, d->size);
-    struct buf json = { 0 };
+    struct buf json = { 0 }, pretty = { 0 };
     if (tbinary_read(p->data.data + head, p->data.len - head, d, obj, &p->arena, NULL) == 0 &&
         json_write(&json, d, obj, JSON_GSON | JSON_UNION_KEY) == 0) {
+        json_layout(&pretty, (struct str){ buf_cstr(&json), (uint32_t)json.len }, LAYOUT_PRETTY, 0);
         buf_adds(out, "<pre>");
-        write_pretty((struct str){ buf_cstr(&json), (uint32_t)json.len }, out);
+        html_escape(buf_take(&pretty, &p->arena), out);
         buf_adds(out, "</pre>\n");
     }
     html_end(out);
@@ -97,12 +62,11 @@ void page_dump_cron(struct page *p)
 {
     struct str path = p->rest;
     struct api_job_key key = { 0 };
-    key.role = next_part(&path);
-    key.environment = next_part(&path);
+    key.role = str_cut(&path, '/');
+    key.environment = str_cut(&path, '/');
     key.name = path;
     if (!job_key_valid(&key)) {
-        p->status = 500; /* as in Aurora */
-        buf_adds(p->out, "Invalid job key\n");
+        page_refuse(p, 500, "Invalid job key\n"); /* the status is Aurora's */
         return;
     }
     if (!access_allows_job(p, &key)) return;

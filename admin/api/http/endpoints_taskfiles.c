@@ -100,7 +100,7 @@ void page_taskfiles(struct page *p)
 {
     const struct store *store = sched_store(p->view->sched);
     struct task_downloads *all = downloads_of(p);
-    struct str token = p->rest, id = next_part(&token);
+    struct str token = p->rest, id = str_cut(&token, '/');
     const struct task *t = store_task(store, id);
     if (!t) t = operations_fetching_task(p->view->sched, id);
     enum task_archive which;

@@ -14,7 +14,6 @@
 #include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 
-#include <assert.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -354,8 +353,7 @@ static struct str read_parameter(struct http_request *r, const char *name, struc
 {
     struct buf value = { 0 };
     struct str copy = { 0 };
-    if (query_param(r->query, name, &value) == 0)
-        copy = arena_str(a, (struct str){ buf_cstr(&value), (uint32_t)value.len });
+    if (query_param(r->query, name, &value) == 0) copy = buf_take(&value, a);
     buf_release(&value);
     return copy;
 }

@@ -6,8 +6,6 @@
 #include "core/json/jsonin.h"
 #include "net/url.h"
 
-#include "api.gen.h"
-
 struct param {
     struct str name, value;
     bool used;
@@ -31,8 +29,7 @@ static int decode(struct str text, struct arena *a, struct str *ret)
 {
     struct buf b = { 0 };
     int err = url_decode(text, &b, true);
-    *ret = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
-    buf_release(&b);
+    *ret = buf_take(&b, a);
     return err;
 }
 

@@ -9,7 +9,6 @@
 #include "core/placement/assign/policy.h"
 #include "core/store/store.h"
 #include "core/thrift/field_limits.h"
-#include "core/thrift/value.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -235,7 +234,7 @@ bool rpc_use_query(struct rpc_request *q, bool has_args, struct str query, const
     if (!has_args && !query.n) return true;
     struct buf json = { 0 }, why = { 0 };
     int err = query_to_json(has_args ? q->method->idl->args : &none, query, &json, &why);
-    if (has_args) q->body = arena_str(&q->arena, (struct str){ buf_cstr(&json), (uint32_t)json.len });
+    if (has_args) q->body = buf_take(&json, &q->arena);
     buf_release(&json);
     if (err) return answer_error(q->form, 400, server, &why, a);
     buf_release(&why);

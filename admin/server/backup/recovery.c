@@ -11,11 +11,12 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 enum kind { KIND_STAGED, KIND_SNAPSHOT, KIND_BACKUP, KIND_COMMIT };
 
 struct turn {
-    struct turn *next;
+    struct turn *prev, *next;
     enum kind kind;
     struct rpc_call *call;
     struct api_response *response; /* in arena */
@@ -29,7 +30,7 @@ struct turn {
 struct recovery {
     struct recovery_config c;
     struct staged staged; /* used by the pool while the first turn is of KIND_STAGED, by the loop otherwise */
-    struct turn *head, *tail;
+    struct turn *head;
     uint32_t n;
     struct image *image; /* of the staged store, to be restored */
     enum { RECOVERY_SERVING, RECOVERY_RESTORING, RECOVERY_STOPPED } state;
@@ -96,8 +97,7 @@ static void turn_free(void *turn)
 static struct turn *take_first(struct recovery *r)
 {
     struct turn *t = r->head;
-    r->head = t->next;
-    if (!r->head) r->tail = NULL;
+    DL_DELETE(r->head, t);
     r->n--;
     return t;
 }
@@ -412,11 +412,7 @@ void recovery_call(struct recovery *r, struct rpc_call *call)
         turn_free(t);
         return;
     }
-    if (r->tail)
-        r->tail->next = t;
-    else
-        r->head = t;
-    r->tail = t;
+    DL_APPEND(r->head, t);
     if (r->n++ == 0) begin(r);
 }
 

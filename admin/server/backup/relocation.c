@@ -8,7 +8,6 @@
 #include "core/store/volume_records.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_messages.h"
 #include "core/tokens/tokens.h"

@@ -232,9 +232,8 @@ static bool call_master(struct census *c, const char *target, void (*cb)(struct 
 /* NULL unless the call has returned JSON. */
 static const struct node *parse_response(const struct http_call *call, int err, struct arena *a)
 {
-    const char *at, *why;
     if (err || call->status != 200 || !call->ret_body.n) return NULL;
-    return node_parse(arena_str(a, call->ret_body), a, &at, &why);
+    return node_read(arena_str(a, call->ret_body), a);
 }
 
 /* Only --quorum tells how many masters there should be. */

@@ -2,9 +2,9 @@
  * `service` with its terminating zero, and then `registration` and `log`. */
 #include "admin/server/cluster/heartbeat.h"
 
-#include "core/base/err.h"
-
 #include <stddef.h>
+
+#include "core/base/err.h"
 
 #define AT(field) offsetof(struct heartbeat, field)
 static const size_t fields[] = { AT(process),  AT(sequence),     AT(sent_ms),     AT(flags),      AT(replica),

@@ -160,11 +160,6 @@ static int detect(struct master *m)
     return zk_detector_new(&d, &m->detector);
 }
 
-static void on_failed_start(void *arg)
-{
-    (void)arg;
-}
-
 int master_new(const struct master_config *c, struct master **ret)
 {
     struct master *m = xcalloc(1, sizeof(*m));
@@ -179,7 +174,7 @@ int master_new(const struct master_config *c, struct master **ret)
     else
         uv_timer_start(&m->retry, on_retry, 0, 0);
     if (rv != 0)
-        master_close(m, on_failed_start, NULL);
+        master_close(m, NULL, NULL);
     else
         *ret = m;
     return rv;

@@ -1,6 +1,5 @@
 #include "admin/server/cluster/members.h"
 
-#include "core/base/buf.h"
 #include "core/base/logline.h"
 
 #include <assert.h>

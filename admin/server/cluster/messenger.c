@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #define NETWORK_ID "log-network(1)"
 #define STAMPED_ID "log-stamped(1)"
@@ -15,7 +16,7 @@
 
 /* A request that waits for its answer. */
 struct request {
-    struct request *next;
+    struct request *prev, *next;
     struct messenger *messenger;
     struct lp_process *process;
     uint64_t number, expires_ms;
@@ -26,7 +27,7 @@ struct messenger {
     struct messenger_config c;
     struct lp_process *replica, *stamped, *network;
     bool accepting; /* requests of peers */
-    struct request *oldest, **newest;
+    struct request *oldest;
     unsigned n_requests;
     uint64_t request_id; /* the N of the latest "__req_res__(N)" */
     uv_timer_t expiry;   /* of the oldest request */
@@ -54,10 +55,7 @@ static struct upid receiver_for(const struct messenger *m, const struct upid *to
 static void unlink_request(struct request *r)
 {
     struct messenger *m = r->messenger;
-    struct request **at = &m->oldest;
-    while (*at != r) at = &(*at)->next;
-    *at = r->next;
-    if (m->newest == &r->next) m->newest = at;
+    DL_DELETE(m->oldest, r);
     m->n_requests--;
 }
 
@@ -108,8 +106,7 @@ static void set_timer(struct messenger *m)
 static void append_request(struct messenger *m, struct request *r)
 {
     if (m->n_requests == MESSENGER_REQUESTS_MAX) expire_oldest(m);
-    *m->newest = r;
-    m->newest = &r->next;
+    DL_APPEND(m->oldest, r);
     m->n_requests++;
     set_timer(m);
 }
@@ -233,7 +230,6 @@ int messenger_new(const struct messenger_config *c, struct messenger **ret)
 {
     struct messenger *m = xcalloc(1, sizeof(*m));
     m->c = *c;
-    m->newest = &m->oldest;
     /* A slow peer may still respond to the previous process on this port. That must not match a request of ours. */
     int err = uv_random(NULL, NULL, &m->request_id, sizeof(m->request_id), 0, NULL) ? ERR_IO : spawn(m);
     if (err) {

@@ -143,8 +143,7 @@ static int add_items(struct flags *f, const struct flag *fl, struct flag_value *
     }
     v->list.v = items;
     v->list.n = n;
-    v->text = arena_str(&f->arena, (struct str){ buf_cstr(&joined), (uint32_t)joined.len });
-    buf_release(&joined);
+    v->text = buf_take(&joined, &f->arena);
     return 0;
 }
 

@@ -299,9 +299,7 @@ static struct str join_args(struct flags *f, const struct args *args)
             buf_add_str(&b, secret_next ? STR(MASKED) : arg);
         secret_next = secret && !o.value.p;
     }
-    struct str joined = arena_str(&f->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
-    buf_release(&b);
-    return joined;
+    return buf_take(&b, &f->arena);
 }
 
 /* Names every required flag that is missing, and explains the first. */

@@ -3,7 +3,6 @@
 #include "build_info.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
-#include "core/thrift/job_key.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -55,13 +54,7 @@ const char *layout_lineage_tags(const struct lineage *l, struct arena *a)
 
 /* ---------------- reading ---------------- */
 
-/* Both return "" for what is missing. */
-static struct str string_of(const struct node *object, const char *name, struct arena *a)
-{
-    const struct node *n = node_member(object, name);
-    return n && n->string.p ? arena_str(a, n->string) : STR("");
-}
-
+/* Returns "" if it is missing. */
 static struct str tag_of(const struct node *snapshot, const char *name, struct arena *a)
 {
     const struct node *tags = node_member(snapshot, "tags");
@@ -84,7 +77,7 @@ bool layout_read_time(const char *text, int64_t *ret_ms)
 
 static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret, struct arena *a)
 {
-    *ret = (struct api_offsite_copy){ .id = string_of(snapshot, "id", a),
+    *ret = (struct api_offsite_copy){ .id = arena_str(a, member_string(snapshot, "id")),
                                       .cluster_id = tag_of(snapshot, "cluster", a),
                                       .series = tag_of(snapshot, "series", a),
                                       .has_time_ms = true,
@@ -98,7 +91,7 @@ static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret,
 
     if (!str_eq(tag_of(snapshot, "aurora", a), STR(FORMAT))) return false;
     if (ret->id.n != ID_DIGITS || strspn(ret->id.p, "0123456789abcdef") != ID_DIGITS) return false;
-    return layout_read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
+    return layout_read_time(arena_str(a, member_string(snapshot, "time")).p, &ret->time_ms);
 }
 
 /* Keeps the newest copy that another cluster has made beside this one. A newer generation goes before an older one. */
@@ -135,9 +128,8 @@ static int newest_first(const void *x, const void *y)
 bool layout_read_copies(struct str json, const struct lineage *l, struct api_offsite_copies *ret,
                         struct offsite_rival *ret_rival, struct arena *a)
 {
-    const char *at, *why;
     struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
-    const struct node *list = node_parse(json, &tree, &at, &why);
+    const struct node *list = node_read(json, &tree);
     bool is_list = list && (list->kind == NODE_ARRAY || list->kind == NODE_NULL);
 
     *ret = (struct api_offsite_copies){ 0 };
@@ -156,17 +148,15 @@ bool layout_read_copies(struct str json, const struct lineage *l, struct api_off
 
 int64_t layout_read_volume_bytes(struct str line, struct arena *a)
 {
-    const char *at, *why;
     int64_t bytes;
-    const struct node *snapshot = node_parse(arena_str(a, line), a, &at, &why);
+    const struct node *snapshot = node_read(arena_str(a, line), a);
     return text_parse_i64(tag_of(snapshot, "volume", a), &bytes) && bytes > 0 ? bytes : 0;
 }
 
 void layout_read_sizes(struct str json, struct api_offsite_copies *list)
 {
-    const char *at, *why;
     struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
-    const struct node *hits = node_parse(json, &tree, &at, &why);
+    const struct node *hits = node_read(json, &tree);
     for (const struct node *hit = hits && hits->kind == NODE_ARRAY ? hits->first : NULL; hit; hit = hit->next) {
         const struct node *id = node_member(hit, "snapshot"), *matches = node_member(hit, "matches");
         const struct node *size = matches ? node_member(matches->first, "size") : NULL;

@@ -47,9 +47,8 @@ static int64_t number_of(const struct node *lock, const char *name)
 
 static bool has_expired(const struct node *lock, struct arena *a)
 {
-    const struct node *renewal = node_member(lock, "time");
     int64_t ms;
-    if (!renewal || !renewal->string.n || !layout_read_time(arena_str(a, renewal->string).p, &ms)) return false;
+    if (!layout_read_time(arena_str(a, member_string(lock, "time")).p, &ms)) return false;
     return time(NULL) - ms / 1000 > EXPIRY_SECS;
 }
 
@@ -66,7 +65,6 @@ static bool is_of_dead_child(const struct node *lock, const char *children_path)
 
 bool lock_is_abandoned(const char *children_path, struct str json, struct arena *a)
 {
-    const char *at, *why;
-    const struct node *lock = node_parse(json, a, &at, &why);
+    const struct node *lock = node_read(json, a);
     return has_expired(lock, a) || is_of_dead_child(lock, children_path);
 }

@@ -57,12 +57,10 @@ bool restic_start(struct restic *r, enum child_data data, const char *const *arg
 /* With --json, restic 0.18 writes errors as objects. Other objects yield "". */
 static struct str plain_line(struct str line, struct arena *a)
 {
-    const char *at, *why;
-    const struct node *object = str_has_prefix(line, "{") ? node_parse(line, a, &at, &why) : NULL;
+    const struct node *object = str_has_prefix(line, "{") ? node_read(line, a) : NULL;
     if (!object) return arena_str(a, line);
 
-    const struct node *message = node_member(object, "message");
-    struct str text = message && message->string.p ? message->string : STR("");
+    struct str text = member_string(object, "message");
     return arena_str(a, str_cut(&text, '\n'));
 }
 
@@ -97,8 +95,7 @@ static struct str explain(const struct restic *r)
 bool restic_finish(struct restic *r)
 {
     bool ok = child_finish(&r->child);
-    r->messages = arena_str(r->arena, str_c(buf_cstr(&r->child.messages)));
-    buf_release(&r->child.messages);
+    r->messages = buf_take(&r->child.messages, r->arena);
     if (!ok) r->error = explain(r);
     return ok;
 }

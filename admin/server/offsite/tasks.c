@@ -23,8 +23,7 @@ static struct str text_of(struct buf *b)
 /* NULL if the text is no object with this field. */
 static const struct node *json_field(struct str text, const char *name, struct arena *a)
 {
-    const char *at, *why;
-    return node_member(node_parse(arena_str(a, text), a, &at, &why), name);
+    return node_member(node_read(arena_str(a, text), a), name);
 }
 
 /* Each task returns its error, or NULL. */

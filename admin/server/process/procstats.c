@@ -5,8 +5,6 @@
 #include "build_info.h"
 
 #include <dirent.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <time.h>
@@ -17,14 +15,11 @@ extern char **environ;
 static int64_t started_ms;
 static int64_t cpu_nanos_before, cpu_sampled_ms;
 
-static bool is_secret(const char *name, size_t n)
+static bool is_secret(const char *name)
 {
     static const char *const words[] = { "SECRET", "PASSWORD", "PASSWD", "TOKEN", "CREDENTIAL", "PRIVATE", "API_KEY" };
-    char upper[256] = "";
-    for (size_t i = 0; i < n && i + 1 < sizeof(upper); i++)
-        upper[i] = (char)(name[i] >= 'a' && name[i] <= 'z' ? name[i] - 32 : name[i]);
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strstr(upper, words[i])) return true;
+        if (strcasestr(name, words[i])) return true;
     return false;
 }
 
@@ -38,7 +33,7 @@ static void set_environment(struct stats *s)
         buf_reset(&name);
         buf_addf(&name, "system_env_%.*s", (int)n, *e);
         /* Start scripts pass flags in variables. */
-        bool hidden = is_secret(*e, n) || strstr(eq, flag_name(FLAG_zk_digest_credentials));
+        bool hidden = is_secret(buf_cstr(&name)) || strstr(eq, flag_name(FLAG_zk_digest_credentials));
         stats_string(s, buf_cstr(&name), hidden ? STR(MASKED) : str_c(eq + 1));
     }
     buf_release(&name);

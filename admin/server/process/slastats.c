@@ -20,8 +20,6 @@ struct slastats {
     uint32_t at, at_next;
     uint64_t began_ns;
     struct stat_timer *duration;
-    void (*close_cb)(void *arg);
-    void *close_arg;
 };
 
 static void on_interval(uv_timer_t *t);
@@ -62,13 +60,10 @@ static void show_part(uv_timer_t *t)
 static void free_if_closed(struct slastats *s)
 {
     if (!s->timer_closed || s->working) return;
-    void (*cb)(void *) = s->close_cb;
-    void *arg = s->close_arg;
     sla_metrics_release(&s->shown);
     sla_metrics_release(&s->next);
     sla_memory_release(&s->memory);
     free(s);
-    cb(arg);
 }
 
 static void in_pool(uv_work_t *w)
@@ -141,10 +136,8 @@ static void on_timer_closed(uv_handle_t *h)
     free_if_closed(s);
 }
 
-void slastats_close(struct slastats *s, void (*cb)(void *arg), void *arg)
+void slastats_close(struct slastats *s)
 {
     s->closing = true;
-    s->close_cb = cb;
-    s->close_arg = arg;
     uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }

@@ -25,7 +25,6 @@ unsigned slastats_categories(const struct str *names, uint32_t n);
 struct slastats *slastats_new(const struct slastats_config *c);
 /* Begins with the first interval. The store must outlive this. */
 void slastats_start(struct slastats *s, const struct store *store);
-/* *s is freed before cb is called. */
-void slastats_close(struct slastats *s, void (*cb)(void *arg), void *arg);
+void slastats_close(struct slastats *s);
 
 #endif

@@ -310,7 +310,7 @@ static void test_methods(void **state)
 {
     (void)state;
     struct buf b = { 0 };
-    write_methods(&b);
+    page_methods(&(struct page){ .out = &b });
     assert_non_null(strstr(buf_cstr(&b),
                            "{\"name\":\"createJob\",\"service\":\"AuroraSchedulerManager\",\"writes\":true,"
                            "\"implemented\":true,\"permission\":\"thrift.AuroraSchedulerManager:createJob\""));

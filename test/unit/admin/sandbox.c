@@ -254,10 +254,10 @@ static void stop(struct fixture *f)
 {
     http_server_close(f->server, on_closed, f);
     http_server_close(f->mesos, on_closed, f);
-    agents_close(f->agents, on_closed, f);
-    sandbox_close(f->sandbox, on_closed, f);
+    agents_close(f->agents);
+    sandbox_close(f->sandbox);
     uv_run(&f->loop, UV_RUN_DEFAULT);
-    assert_int_equal(f->closed, 4);
+    assert_int_equal(f->closed, 2);
     assert_int_equal(uv_loop_close(&f->loop), 0);
     free(f);
 }

@@ -84,9 +84,9 @@ static void on_closed(void *arg)
 static void stop(struct fixture *f)
 {
     http_server_close(f->server, on_closed, f);
-    streams_close(f->streams, on_closed, f);
+    streams_close(f->streams);
     uv_run(&f->loop, UV_RUN_DEFAULT);
-    assert_int_equal(f->closed, 2);
+    assert_int_equal(f->closed, 1);
     assert_int_equal(uv_loop_close(&f->loop), 0);
     events_free(f->events);
     stats_free(f->stats);
