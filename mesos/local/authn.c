@@ -189,7 +189,7 @@ static void session_end(struct session *s, const char *principal)
     session_free(s);
     logline(LOG_INFO, "authentication", "scheduler=%s principal=%s", scheduler.id,
             principal ? log_value(str_c(principal)).text : "-");
-    a->config.on_end(&scheduler, principal, a->config.arg);
+    a->config.on_change(&scheduler, principal, a->config.arg);
 }
 
 static void session_error(struct session *s, const char *text)
@@ -294,11 +294,10 @@ void authn_start(struct authn *a, struct libprocess *lp, struct lp_process *mast
         lp_terminate(s->p);
         session_free(s);
     }
-    a->config.on_begin(&scheduler, a->config.arg);
+    a->config.on_change(&scheduler, NULL, a->config.arg);
     s = a->credentials ? session_new(a, lp, from) : NULL;
     if (!s) {
         say_error(master, from, "No authenticator loaded");
-        a->config.on_end(&scheduler, NULL, a->config.arg);
         return;
     }
     s->scheduler = scheduler;

@@ -15,9 +15,8 @@ struct authn_config {
     uint64_t seed;
     const char *hostname; /* appears in challenges */
     int64_t (*now_ms)(void *arg);
-    /* An attempt to authenticate a scheduler begins or ends. A NULL principal means that it has failed. */
-    void (*on_begin)(const struct upid *scheduler, void *arg);
-    void (*on_end)(const struct upid *scheduler, const char *principal, void *arg);
+    /* The principal is NULL when an attempt to authenticate the scheduler begins, and when it fails. */
+    void (*on_change)(const struct upid *scheduler, const char *principal, void *arg);
     void *arg;
 };
 

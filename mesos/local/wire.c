@@ -109,16 +109,10 @@ static void on_exited(struct lp_process *p, const struct upid *peer, void *arg)
     master_exited(w->m, peer, wire_now(w));
 }
 
-static void on_authentication_begin(const struct upid *scheduler, void *arg)
+static void on_authentication(const struct upid *scheduler, const char *principal, void *arg)
 {
     struct wire *w = arg;
-    master_authenticating(w->m, scheduler, wire_now(w));
-}
-
-static void on_authentication_end(const struct upid *scheduler, const char *principal, void *arg)
-{
-    struct wire *w = arg;
-    master_authenticated(w->m, scheduler, principal, wire_now(w));
+    master_authenticated(w->m, scheduler, principal);
 }
 
 /* ---------------- tasks ---------------- */
@@ -327,8 +321,7 @@ static void make_parts(struct wire *w)
                                .seed = o->seed,
                                .hostname = mc.hostname,
                                .now_ms = now_of,
-                               .on_begin = on_authentication_begin,
-                               .on_end = on_authentication_end,
+                               .on_change = on_authentication,
                                .arg = w };
     struct faults_config fc = { .timers = &w->timers, .deliver = deliver, .arg = w };
     w->volumes = volume_store_new(w->loop, w->work_dir);

@@ -46,13 +46,12 @@ struct executor *executor_find(struct agent *a, const struct framework *f, const
 }
 
 struct executor *executor_new(struct agent *a, struct framework *f, const Mesos__ExecutorInfo *info,
-                              struct res_table *t, const char *role)
+                              struct res_table *t)
 {
     struct executor *e = xcalloc(1, sizeof(*e));
     e->fw = f;
     e->agent = a;
     e->id = xstrdup(info->executor_id->value);
-    e->role = role;
     res_add_proto(t, &e->res, info->resources, info->n_resources);
     executor_identity(info, f->id, &e->identity);
     LL_PREPEND(a->executors, e);
@@ -66,10 +65,7 @@ void executor_remove(struct agent *a, struct executor *e)
     {
         if (t->executor == e) t->executor = NULL;
     }
-    if (a->state == AGENT_REGISTERED || a->state == AGENT_DISCONNECTED) {
-        res_add(&a->free, &e->res);
-        framework_charge(e->fw, &e->res, -1);
-    }
+    if (a->state == AGENT_REGISTERED || a->state == AGENT_DISCONNECTED) res_add(&a->free, &e->res);
     alarm_stop(&a->m->timers, &e->exit);
     LL_DELETE(a->executors, e);
     buf_release(&e->identity);
@@ -280,7 +276,6 @@ static void remove_agent(struct master *m, struct agent *a, const char *why)
         if (framework_connected(f)) master_update(m, f, &u);
         if (gone) task_drop_master_half(m, t);
     }
-    for (struct executor *e = a->executors; e; e = e->next) framework_charge(e->fw, &e->res, -1);
 }
 
 static void tell_lost(struct master *m, const struct agent *a)
@@ -308,7 +303,7 @@ static void kill_tasks_of(struct master *m, struct agent *a)
     }
 }
 
-void agent_unreachable(struct master *m, struct agent *a, const char *why)
+static void agent_unreachable(struct master *m, struct agent *a, const char *why)
 {
     rescind_offers(m, a);
     alarm_stop(&m->timers, &a->timer);
@@ -383,10 +378,9 @@ int master_lose_agent(struct master *m, struct agent *a, enum agent_loss how, bo
 /* ---------------- agents that come back ---------------- */
 
 /* Computes what is free on an agent, from the tasks that it reports. */
-static void account(struct master *m, struct agent *a)
+static void account(struct agent *a)
 {
     struct task *t;
-    (void)m;
     res_release(&a->free);
     a->free = res_copy(&a->total);
     DL_FOREACH(a->tasks, t)
@@ -412,7 +406,6 @@ static void readmit_task(struct master *m, struct task *t, const char *why)
     t->at_master = true;
     t->has_status = false;
     t->state = t->run_state;
-    if (task_uses_resources(t)) framework_charge(f, &t->res, 1);
     if (!why || !framework_connected(f)) return;
     struct master_update u = { .task_id = t->id,
                                .agent_id = t->agent->id,
@@ -443,8 +436,7 @@ static void reregister(struct master *m, struct agent *a, const char *why)
             task_drop_master_half(m, t); /* the master has already reported it as lost */
         }
     }
-    for (struct executor *e = a->executors; e && !was_known; e = e->next) framework_charge(e->fw, &e->res, 1);
-    account(m, a);
+    account(a);
     DL_FOREACH_SAFE(a->tasks, t, next)
     {
         if (t->kill_wanted) task_kill(m, t, -1);

@@ -30,7 +30,7 @@ static bool is_registered(const struct framework *f)
     return f->state == FRAMEWORK_CONNECTED || f->state == FRAMEWORK_DISCONNECTED;
 }
 
-struct framework *framework_by_pid(struct master *m, const struct upid *pid)
+static struct framework *framework_by_pid(struct master *m, const struct upid *pid)
 {
     struct framework *f;
     DL_FOREACH(m->frameworks, f)
@@ -53,35 +53,18 @@ void framework_error(struct master *m, const struct upid *to, const char *text)
     m->config.io.send(to, "mesos.internal.FrameworkErrorMessage", &msg.base, m->config.io.arg);
 }
 
-void framework_charge(struct framework *f, const struct res *r, int sign)
-{
-    f->allocated_cpus += sign * res_scalar(r, "cpus");
-    f->allocated_mem += sign * res_scalar(r, "mem");
-}
-
 /* ---------------- what a framework is ---------------- */
 
-struct framework_role *framework_role(struct framework *f, const char *name)
+/* Former roles stay allocated, since tasks and offers may point to their names. */
+static void set_role(struct framework *f, const char *name)
 {
-    for (uint32_t i = 0; i < f->n_roles_live; i++)
-        if (strcmp(f->roles[i]->name, name) == 0) return f->roles[i];
-    return NULL;
-}
-
-/* Makes `name` the n-th current role. Former roles stay allocated, since tasks and offers may point to their names. */
-static void set_role(struct framework *f, uint32_t n, const char *name)
-{
-    uint32_t i = n;
-    while (i < f->n_roles && strcmp(f->roles[i]->name, name) != 0) i++;
+    uint32_t i = 0;
+    while (i < f->n_roles && strcmp(f->roles[i], name) != 0) i++;
     if (i == f->n_roles) {
-        f->roles = xrealloc(f->roles, (f->n_roles + 1) * sizeof(struct framework_role *));
-        f->roles[f->n_roles] = xcalloc(1, sizeof(**f->roles));
-        f->roles[f->n_roles++]->name = xstrdup(name);
+        f->roles = xrealloc(f->roles, (f->n_roles + 1) * sizeof(*f->roles));
+        f->roles[f->n_roles++] = xstrdup(name);
     }
-    struct framework_role *r = f->roles[i];
-    f->roles[i] = f->roles[n];
-    f->roles[n] = r;
-    r->suppressed = false;
+    f->role = f->roles[i];
 }
 
 static void replace(char **at, const char *value)
@@ -93,25 +76,18 @@ static void replace(char **at, const char *value)
 
 static unsigned capabilities(const Mesos__FrameworkInfo *info)
 {
-    static const struct {
-        Mesos__FrameworkInfo__Capability__Type type;
-        enum framework_capability bit;
-    } map[] = {
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__REVOCABLE_RESOURCES, CAN_REVOCABLE },
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__TASK_KILLING_STATE, CAN_KILLING },
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__GPU_RESOURCES, CAN_GPUS },
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE, CAN_PARTITION },
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__MULTI_ROLE, CAN_ROLES },
-        { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__RESERVATION_REFINEMENT, CAN_REFINED },
-    };
     unsigned bits = 0;
-    for (size_t i = 0; i < sizeof(map) / sizeof(*map); i++)
-        if (framework_has(info, map[i].type)) bits |= map[i].bit;
+    for (size_t i = 0; i < info->n_capabilities; i++) {
+        Mesos__FrameworkInfo__Capability__Type type = info->capabilities[i]->type;
+        if (type == MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__REVOCABLE_RESOURCES) bits |= CAN_REVOCABLE;
+        if (type == MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__GPU_RESOURCES) bits |= CAN_GPUS;
+        if (type == MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE) bits |= CAN_PARTITION;
+    }
     return bits;
 }
 
 /* The user and `checkpoint` keep their first values, as in Mesos (MESOS-703). */
-static void update_info(struct framework *f, const Mesos__FrameworkInfo *info, char *const *suppressed, size_t n)
+static void update_info(struct framework *f, const Mesos__FrameworkInfo *info)
 {
     double ms = info->has_failover_timeout ? info->failover_timeout * 1000 : 0;
     replace(&f->name, info->name);
@@ -119,17 +95,8 @@ static void update_info(struct framework *f, const Mesos__FrameworkInfo *info, c
     replace(&f->webui_url, info->webui_url);
     f->failover_timeout_ms = ms > 0 ? (int64_t)ms : 0;
     f->capabilities = capabilities(info);
-    if (f->capabilities & CAN_ROLES) {
-        for (uint32_t i = 0; i < info->n_roles; i++) set_role(f, i, info->roles[i]);
-        f->n_roles_live = (uint32_t)info->n_roles;
-    } else {
-        set_role(f, 0, info->role);
-        f->n_roles_live = 1;
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct framework_role *r = framework_role(f, suppressed[i]);
-        if (r) r->suppressed = true;
-    }
+    set_role(f, info->role);
+    f->is_suppressed = false;
 }
 
 static struct framework *framework_new(struct master *m, const char *id, const Mesos__FrameworkInfo *info,
@@ -159,7 +126,7 @@ struct framework *framework_recover(struct master *m, const Mesos__Stored__Ident
         f->state = FRAMEWORK_RECOVERED;
         f->is_stored = true;
     }
-    if (!framework_role(f, id->role)) set_role(f, f->n_roles_live++, id->role);
+    set_role(f, id->role);
     return f;
 }
 
@@ -169,10 +136,7 @@ void framework_free(struct master *m, struct framework *f)
     assert(!f->offers);
     alarm_stop(&m->timers, &f->failover);
     DL_DELETE(m->frameworks, f);
-    for (uint32_t i = 0; i < f->n_roles; i++) {
-        free(f->roles[i]->name);
-        free(f->roles[i]);
-    }
+    for (uint32_t i = 0; i < f->n_roles; i++) free(f->roles[i]);
     free(f->roles);
     free(f->name);
     free(f->user);
@@ -240,17 +204,10 @@ static void send_registered(struct master *m, struct framework *f, bool again)
 {
     Mesos__FrameworkID id = MESOS__FRAMEWORK_ID__INIT;
     Mesos__Address address = MESOS__ADDRESS__INIT;
-    Mesos__MasterInfo__Capability caps[3], *list[3];
     Mesos__MasterInfo info = MESOS__MASTER_INFO__INIT;
     char pid[UPID_TEXT_MAX], ip[16];
     const uint8_t *b = (const uint8_t *)&m->config.self.ip;
     snprintf(ip, sizeof(ip), "%u.%u.%u.%u", b[0], b[1], b[2], b[3]);
-    for (int i = 0; i < 3; i++) {
-        list[i] = &caps[i];
-        mesos__master_info__capability__init(list[i]);
-        caps[i].has_type = true;
-        caps[i].type = MESOS__MASTER_INFO__CAPABILITY__TYPE__AGENT_UPDATE + i;
-    }
     address.hostname = info.hostname = m->hostname;
     address.ip = ip;
     address.port = m->config.self.port;
@@ -260,8 +217,6 @@ static void send_registered(struct master *m, struct framework *f, bool again)
     info.pid = (char *)upid_text(&m->config.self, pid);
     info.version = (char *)"1.12.0";
     info.address = &address;
-    info.n_capabilities = 3;
-    info.capabilities = list;
     id.value = f->id;
     /* Both messages have the same content. */
     Mesos__Internal__FrameworkRegisteredMessage first = MESOS__INTERNAL__FRAMEWORK_REGISTERED_MESSAGE__INIT;
@@ -308,7 +263,7 @@ static void resume_tasks(struct master *m, struct framework *f)
 }
 
 static void subscribe_new(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info,
-                          const char *principal, char *const *suppressed, size_t n_suppressed)
+                          const char *principal)
 {
     struct framework *f = framework_by_pid(m, from);
     if (f) {
@@ -318,7 +273,7 @@ static void subscribe_new(struct master *m, const struct upid *from, const Mesos
     char id[ID_BYTES];
     snprintf(id, sizeof(id), "%s-%04llu", m->id, (unsigned long long)m->next_framework++);
     f = framework_new(m, id, info, principal);
-    update_info(f, info, suppressed, n_suppressed);
+    update_info(f, info);
     f->pid = *from;
     m->config.io.link(from, m->config.io.arg);
     send_registered(m, f, false);
@@ -373,20 +328,15 @@ static void subscribe_again(struct master *m, struct framework *f, const struct 
     resume_tasks(m, f);
 }
 
-static bool same_principal(const struct framework *f, const char *principal)
-{
-    return strcmp(f->principal ? f->principal : "", principal ? principal : "") == 0 && !f->principal == !principal;
-}
-
 static void subscribe_known(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force,
-                            const char *principal, char *const *suppressed, size_t n_suppressed)
+                            const char *principal)
 {
     struct framework *f = framework_by_pid(m, from);
     /* Another framework has this address and would get the error, so send none. */
     if (f && strcmp(f->id, info->id->value) != 0) return;
     f = framework_find(m, info->id->value);
     if (!f) f = framework_new(m, info->id->value, info, principal);
-    if (f->state != FRAMEWORK_ABSENT && !same_principal(f, principal)) {
+    if (f->state != FRAMEWORK_ABSENT && !str_eq(str_c(f->principal), str_c(principal))) {
         framework_error(m, from, "Changing framework's principal is not allowed.");
         return;
     }
@@ -394,7 +344,7 @@ static void subscribe_known(struct master *m, const struct upid *from, const Mes
         framework_error(m, from, "Framework failed over");
         return;
     }
-    update_info(f, info, suppressed, n_suppressed);
+    update_info(f, info);
     if (!is_registered(f)) {
         replace(&f->principal, principal);
         adopt(m, f, from);
@@ -405,46 +355,30 @@ static void subscribe_known(struct master *m, const struct upid *from, const Mes
     }
 }
 
-static bool check_suppressed(const Mesos__FrameworkInfo *info, char *const *suppressed, size_t n, struct buf *err_text)
-{
-    bool multi = framework_has(info, MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__MULTI_ROLE);
-    for (size_t i = 0; i < n; i++) {
-        bool known = !multi && strcmp(info->role, suppressed[i]) == 0;
-        for (size_t j = 0; multi && j < info->n_roles; j++) known = known || strcmp(info->roles[j], suppressed[i]) == 0;
-        if (known) continue;
-        buf_addf(err_text, "Suppressed roles { %s } are not contained in the set of roles", suppressed[i]);
-        return false;
-    }
-    return true;
-}
-
 static bool check_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info,
-                            char *const *suppressed, size_t n_suppressed, struct buf *err_text)
+                            struct buf *err_text)
 {
     if (!validate_framework_info(info, err_text)) return false;
     if (info->id && is_completed(m, info->id->value)) {
         buf_adds(err_text, "Framework has been removed");
         return false;
     }
-    if (!authentication_check(m, from, info, err_text)) return false;
-    return check_suppressed(info, suppressed, n_suppressed, err_text);
+    return authentication_check(m, from, info, err_text);
 }
 
-void framework_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force,
-                         char *const *suppressed, size_t n_suppressed)
+void framework_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force)
 {
     struct buf err_text = { 0 };
-    if (authentication_queue(m, from, info, force)) return;
-    if (!check_subscribe(m, from, info, suppressed, n_suppressed, &err_text)) {
+    if (!check_subscribe(m, from, info, &err_text)) {
         framework_error(m, from, buf_cstr(&err_text));
         buf_release(&err_text);
         return;
     }
     const char *principal = info->principal ? info->principal : authenticated_principal(m, from);
     if (info->id && info->id->value[0]) {
-        subscribe_known(m, from, info, force, principal, suppressed, n_suppressed);
+        subscribe_known(m, from, info, force, principal);
     } else {
-        subscribe_new(m, from, info, principal, suppressed, n_suppressed);
+        subscribe_new(m, from, info, principal);
     }
 }
 
@@ -466,7 +400,7 @@ static void failover_timeout(struct alarm *timer, void *arg)
     framework_teardown(f->m, f);
 }
 
-void framework_disconnect(struct master *m, struct framework *f)
+static void framework_disconnect(struct master *m, struct framework *f)
 {
     framework_deactivate(m, f, true);
     authentication_forget(m, &f->pid);
@@ -549,7 +483,6 @@ void framework_forget(struct master *m, struct framework *f)
     alarm_stop(&m->timers, &f->failover);
     f->state = FRAMEWORK_ABSENT;
     f->active = false;
-    f->allocated_cpus = f->allocated_mem = 0;
     f->refusal_epoch++;
     if (!has_tasks(m, f)) framework_free(m, f);
 }

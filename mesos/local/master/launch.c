@@ -43,87 +43,35 @@ static void refuse_operation(struct master *m, struct framework *f, const Mesos_
 
 /* ---------------- the offers ---------------- */
 
-static bool offers_unique(Mesos__OfferID *const *ids, size_t n, struct buf *err_text)
-{
-    for (size_t i = 0; i < n; i++) {
-        for (size_t j = 0; j < i; j++) {
-            if (strcmp(ids[i]->value, ids[j]->value) != 0) continue;
-            buf_addf(err_text, "Duplicate offer %s in offer list", ids[i]->value);
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool offers_present(struct master *m, Mesos__OfferID *const *ids, size_t n, struct buf *err_text)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (offer_find(m, ids[i]->value)) continue;
-        buf_addf(err_text, "Offer %s is no longer valid", ids[i]->value);
-        return false;
-    }
-    return true;
-}
-
-static bool offers_ours(struct master *m, const struct framework *f, Mesos__OfferID *const *ids, size_t n,
-                        struct buf *err_text)
-{
-    for (size_t i = 0; i < n; i++) {
-        const struct offered *o = offer_find(m, ids[i]->value);
-        if (o->fw == f) continue;
-        buf_addf(err_text, "Offer %s has invalid framework %s while framework %s is expected", o->id, o->fw->id, f->id);
-        return false;
-    }
-    return true;
-}
-
-static bool offers_together(struct master *m, Mesos__OfferID *const *ids, size_t n, struct buf *err_text)
-{
-    const struct offered *first = offer_find(m, ids[0]->value);
-    for (size_t i = 1; i < n; i++) {
-        const struct offered *o = offer_find(m, ids[i]->value);
-        if (strcmp(o->role, first->role) == 0) continue;
-        buf_addf(
-            err_text,
-            "Aggregated offers must be allocated to the same role. Offer %s uses role '%s but another is using role "
-            "'%s",
-            o->id, o->role, first->role);
-        return false;
-    }
-    for (size_t i = 1; i < n; i++) {
-        const struct offered *o = offer_find(m, ids[i]->value);
-        if (o->agent == first->agent) continue;
-        buf_addf(err_text, "Aggregated offers must belong to one single agent. Offer %s uses agent %s and agent %s",
-                 o->id, o->agent->id, first->agent->id);
-        return false;
-    }
-    return true;
-}
-
-static bool validate_offers(struct master *m, const struct framework *f, Mesos__OfferID *const *ids, size_t n,
+/* Mesos can also combine several offers of an agent, but Aurora accepts one at a time. */
+static bool validate_offers(struct master *m, const struct framework *f, const Mesos__Scheduler__Call__Accept *accept,
                             struct buf *err_text)
 {
-    if (n == 0) {
-        buf_adds(err_text, "No offers specified");
-        return false;
-    }
-    return offers_unique(ids, n, err_text) && offers_present(m, ids, n, err_text) &&
-           offers_ours(m, f, ids, n, err_text) && offers_together(m, ids, n, err_text);
+    if (accept->n_offer_ids == 0) return validate_fail(err_text, "No offers specified");
+    if (accept->n_offer_ids > 1) return validate_fail(err_text, "mesos-local takes one offer in each call");
+
+    const struct offered *o = offer_find(m, accept->offer_ids[0]->value);
+    if (!o) return validate_fail(err_text, "Offer %s is no longer valid", accept->offer_ids[0]->value);
+    if (o->fw != f)
+        return validate_fail(err_text, "Offer %s has invalid framework %s while framework %s is expected", o->id,
+                             o->fw->id, f->id);
+    return true;
 }
 
-static void refuse_offers(struct master *m, struct framework *f, Mesos__OfferID *const *ids, size_t n,
-                          Mesos__Offer__Operation *const *ops, size_t n_ops, const char *why)
+static void refuse_offers(struct master *m, struct framework *f, const Mesos__Scheduler__Call__Accept *accept,
+                          const char *why)
 {
     struct buf text = { 0 };
-    for (size_t i = 0; i < n; i++) {
-        struct offered *o = offer_find(m, ids[i]->value);
+    for (size_t i = 0; i < accept->n_offer_ids; i++) {
+        struct offered *o = offer_find(m, accept->offer_ids[i]->value);
         if (o) offer_discard(m, o, NULL);
     }
     buf_addf(&text, "Task launched with invalid offers: %s", why);
     Mesos__TaskState state =
         f->capabilities & CAN_PARTITION ? MESOS__TASK_STATE__TASK_DROPPED : MESOS__TASK_STATE__TASK_LOST;
-    for (size_t i = 0; i < n_ops; i++)
-        refuse_operation(m, f, ops[i], state, MESOS__TASK_STATUS__REASON__REASON_INVALID_OFFERS, buf_cstr(&text));
+    for (size_t i = 0; i < accept->n_operations; i++)
+        refuse_operation(m, f, accept->operations[i], state, MESOS__TASK_STATUS__REASON__REASON_INVALID_OFFERS,
+                         buf_cstr(&text));
     buf_release(&text);
 }
 
@@ -148,10 +96,7 @@ static struct str running_executor(const char *id, void *arg)
 static struct executor *join_executor(struct launch *l, const Mesos__ExecutorInfo *info)
 {
     struct executor *e = executor_find(l->agent, l->fw, info->executor_id->value);
-    if (!e) {
-        e = executor_new(l->agent, l->fw, info, l->m->table, l->role);
-        framework_charge(l->fw, &e->res, 1);
-    }
+    if (!e) e = executor_new(l->agent, l->fw, info, l->m->table);
     alarm_stop(&l->m->timers, &e->exit);
     e->n_tasks++;
     return e;
@@ -162,7 +107,6 @@ static struct task *add_task(struct launch *l, const Mesos__TaskInfo *info)
     struct res own = { 0 };
     res_add_proto(l->m->table, &own, info->resources, info->n_resources);
     struct task *t = master_add_task(l->m, l->fw, l->agent, info, &own, l->role);
-    framework_charge(l->fw, &t->res, 1);
     if (info->executor) t->executor = join_executor(l, info->executor);
     return t;
 }
@@ -256,31 +200,27 @@ static void run_operation(struct launch *l, const Mesos__Offer__Operation *op)
     buf_release(&err_text);
 }
 
-void call_accept(struct master *m, struct framework *f, Mesos__OfferID *const *ids, size_t n,
-                 Mesos__Offer__Operation *const *ops, size_t n_ops, const Mesos__Filters *filters)
+void call_accept(struct master *m, struct framework *f, const Mesos__Scheduler__Call__Accept *accept)
 {
     static const Mesos__Filters defaults = MESOS__FILTERS__INIT;
     struct buf err_text = { 0 };
-    if (!validate_offers(m, f, ids, n, &err_text)) {
-        refuse_offers(m, f, ids, n, ops, n_ops, buf_cstr(&err_text));
+    if (!validate_offers(m, f, accept, &err_text)) {
+        refuse_offers(m, f, accept, buf_cstr(&err_text));
         buf_release(&err_text);
         return;
     }
-    const struct offered *first = offer_find(m, ids[0]->value);
-    struct launch l = { .m = m, .fw = f, .agent = first->agent, .role = first->role };
+    struct offered *o = offer_find(m, accept->offer_ids[0]->value);
+    struct launch l = { .m = m, .fw = f, .agent = o->agent, .role = o->role, .remaining = res_copy(&o->res) };
     assert(l.agent->state == AGENT_REGISTERED);
-    for (size_t i = 0; i < n; i++) {
-        struct offered *o = offer_find(m, ids[i]->value);
-        res_add(&l.remaining, &o->res);
-        offer_remove(m, o);
-    }
+    offer_remove(m, o);
     struct res grown = { 0 };
-    for (size_t i = 0; i < n_ops; i++) {
-        run_operation(&l, ops[i]);
-        if (ops[i]->has_type && !ops[i]->id) reservation_operate(f, l.agent, l.role, ops[i], &l.remaining, &grown);
+    for (size_t i = 0; i < accept->n_operations; i++) {
+        const Mesos__Offer__Operation *op = accept->operations[i];
+        run_operation(&l, op);
+        if (op->has_type && !op->id) reservation_operate(f, l.agent, l.role, op, &l.remaining, &grown);
     }
     res_add(&l.remaining, &grown);
     res_release(&grown);
-    offer_recover(m, f, l.agent, l.role, &l.remaining, filters ? filters : &defaults);
+    offer_recover(m, f, l.agent, l.role, &l.remaining, accept->filters ? accept->filters : &defaults);
     res_release(&l.remaining);
 }

@@ -90,10 +90,8 @@ void master_exited(struct master *m, const struct upid *peer, int64_t now_ms);
 int master_disconnect(struct master *m, const char *framework_id, int64_t now_ms);
 /* Removes the framework without telling its scheduler. ERR_NOT_FOUND. */
 int master_teardown(struct master *m, const char *framework_id, int64_t now_ms);
-/* The authentication of a process begins. Its older authentication is void, and its SUBSCRIBE waits for the end. If the
- * authentication fails, the principal is NULL and the SUBSCRIBE is lost. */
-void master_authenticating(struct master *m, const struct upid *peer, int64_t now_ms);
-void master_authenticated(struct master *m, const struct upid *peer, const char *principal, int64_t now_ms);
+/* Replaces the authentication of a process. With a NULL principal, it has none. */
+void master_authenticated(struct master *m, const struct upid *peer, const char *principal);
 
 /* ---------------- agents ---------------- */
 

@@ -12,8 +12,6 @@
 enum { MIN_CPUS_MILLI = 10, MIN_MEM_MILLI = 32000 };
 /* Agents and schedulers that come within this time share one message. */
 enum { PROMPT_MS = 2 };
-/* The number of frameworks that can get offers of one agent. No test has more. */
-enum { FRAMEWORKS_MAX = 256 };
 
 static const double DEFAULT_REFUSE_S = 5, MAX_REFUSE_S = 365.0 * 86400;
 
@@ -32,7 +30,6 @@ void offer_remove(struct master *m, struct offered *o)
     HASH_DEL(m->offers, o);
     DL_DELETE2(o->fw->offers, o, fw_prev, fw_next);
     DL_DELETE2(o->agent->offers, o, agent_prev, agent_next);
-    framework_charge(o->fw, &o->res, -1);
     m->totals.offers--;
     res_release(&o->res);
     free(o);
@@ -104,10 +101,10 @@ static void refusals_expire(struct master *m, struct agent *a)
 }
 
 /* Until when the framework refuses these resources, or 0. */
-static int64_t refused_until(const struct agent *a, const struct framework *f, const char *role, const struct res *res)
+static int64_t refused_until(const struct agent *a, const struct framework *f, const struct res *res)
 {
     for (const struct refusal *r = a->refusals; r; r = r->next)
-        if (r->fw == f && r->role == role && res_contains(&r->res, res)) return r->until_ms;
+        if (r->fw == f && r->role == f->role && res_contains(&r->res, res)) return r->until_ms;
     return 0;
 }
 
@@ -137,37 +134,29 @@ void offer_recover(struct master *m, struct framework *f, struct agent *a, const
 
 /* ---------------- allocation ---------------- */
 
-/* A role that may be offered resources. */
-struct wanter {
-    const struct framework *fw;
-    const char *role;
-};
-
 static bool within_role(const char *role, const char *reserved)
 {
     size_t n = strlen(reserved);
     return strncmp(role, reserved, n) == 0 && (role[n] == 0 || role[n] == '/');
 }
 
-static bool wanted(const struct res_item *it, const void *arg)
+static bool wanted(const struct res_item *it, const void *framework)
 {
-    const struct wanter *w = arg;
-    if (it->kind->revocable && !(w->fw->capabilities & CAN_REVOCABLE)) return false;
-    if (it->kind->reserved_role && !within_role(w->role, it->kind->reserved_role)) return false;
-    return !(it->kind->post->n_reservations > 1 && !(w->fw->capabilities & CAN_REFINED));
+    const struct framework *f = framework;
+    if (it->kind->revocable && !(f->capabilities & CAN_REVOCABLE)) return false;
+    if (it->kind->reserved_role && !within_role(f->role, it->kind->reserved_role)) return false;
+    return it->kind->post->n_reservations <= 1;
 }
 
-static struct offered *offer_new(struct master *m, struct framework *f, struct agent *a, const char *role,
-                                 struct res *res)
+static struct offered *offer_new(struct master *m, struct framework *f, struct agent *a, struct res *res)
 {
     struct offered *o = xcalloc(1, sizeof(*o));
     snprintf(o->id, sizeof(o->id), "%s-O%llu", m->id, (unsigned long long)m->next_offer++);
     o->fw = f;
     o->agent = a;
-    o->role = role;
+    o->role = f->role;
     o->res = *res;
     res_sub(&a->free, res);
-    framework_charge(f, res, 1);
     HASH_ADD_STR(m->offers, id, o);
     DL_APPEND2(f->offers, o, fw_prev, fw_next);
     DL_APPEND2(a->offers, o, agent_prev, agent_next);
@@ -176,61 +165,30 @@ static struct offered *offer_new(struct master *m, struct framework *f, struct a
     return o;
 }
 
-/* Offers the free resources of an agent to a role. Returns NULL if there are none for it. If the framework refuses
+/* Offers the free resources of an agent to a framework. Returns NULL if there are none for it. If the framework refuses
  * them, *until is not later than the end of the refusal. */
-static struct offered *allocate(struct master *m, struct framework *f, struct agent *a, const char *role,
-                                int64_t *until)
+static struct offered *allocate(struct master *m, struct framework *f, struct agent *a, int64_t *until)
 {
-    struct wanter w = { f, role };
     struct res res = res_copy(&a->free);
-    res_keep(&res, wanted, &w);
+    res_keep(&res, wanted, f);
     res_order(&res, &a->total);
     bool worth = res_scalar(&res, "cpus") >= MIN_CPUS_MILLI || res_scalar(&res, "mem") >= MIN_MEM_MILLI;
-    int64_t refused = worth ? refused_until(a, f, role, &res) : 0;
+    int64_t refused = worth ? refused_until(a, f, &res) : 0;
     if (refused && refused < *until) *until = refused;
-    if (worth && !refused) return offer_new(m, f, a, role, &res);
+    if (worth && !refused) return offer_new(m, f, a, &res);
     res_release(&res);
     return NULL;
-}
-
-static double share(const struct framework *f, const struct res *all)
-{
-    double cpus = (double)f->allocated_cpus / (double)(res_scalar(all, "cpus") + 1);
-    double mem = (double)f->allocated_mem / (double)(res_scalar(all, "mem") + 1);
-    return cpus > mem ? cpus : mem;
-}
-
-/* Lists the active frameworks, beginning with the one that holds the smallest share. The resources of one agent serve
- * as the unit, which does not change the order. */
-static uint32_t sorted(struct master *m, const struct agent *a, struct framework **v, uint32_t max)
-{
-    uint32_t n = 0;
-    struct framework *f;
-    DL_FOREACH(m->frameworks, f)
-    {
-        if (!f->active || n == max) continue;
-        uint32_t i = n++;
-        while (i > 0 && share(v[i - 1], &a->total) > share(f, &a->total)) {
-            v[i] = v[i - 1];
-            i--;
-        }
-        v[i] = f;
-    }
-    return n;
 }
 
 /* Makes offers without sending them. The new offers of a framework are at the end of its list. */
 static void allocate_agent(struct master *m, struct agent *a)
 {
-    struct framework *v[FRAMEWORKS_MAX];
     int64_t until = INT64_MAX;
     bool any = false;
     refusals_expire(m, a);
-    uint32_t n = sorted(m, a, v, FRAMEWORKS_MAX);
-    for (uint32_t i = 0; i < n && a->free.n; i++) {
-        if (a->has_gpus && !(v[i]->capabilities & CAN_GPUS)) continue;
-        for (uint32_t j = 0; j < v[i]->n_roles_live && a->free.n; j++)
-            if (!v[i]->roles[j]->suppressed && allocate(m, v[i], a, v[i]->roles[j]->name, &until)) any = true;
+    for (struct framework *f = m->frameworks; f && a->free.n; f = f->next) {
+        if (!f->active || f->is_suppressed || (a->has_gpus && !(f->capabilities & CAN_GPUS))) continue;
+        if (allocate(m, f, a, &until)) any = true;
     }
     a->quiet_until_ms = any ? 0 : until;
 }
@@ -269,7 +227,6 @@ static void fill_executors(const struct offered *o, Mesos__Offer *p, struct aren
 static Mesos__Offer *offer_proto(const struct master *m, struct offered *o, struct arena *mem)
 {
     Mesos__Offer *p = ARENA_NEW(mem, Mesos__Offer);
-    bool roles = o->fw->capabilities & CAN_ROLES;
     mesos__offer__init(p);
     p->id = ARENA_NEW(mem, Mesos__OfferID);
     p->framework_id = ARENA_NEW(mem, Mesos__FrameworkID);
@@ -283,13 +240,7 @@ static Mesos__Offer *offer_proto(const struct master *m, struct offered *o, stru
     p->hostname = o->agent->hostname;
     p->attributes = o->agent->attributes;
     p->n_attributes = o->agent->n_attributes;
-    p->resources =
-        res_to_proto(&o->res, mem, roles ? o->role : NULL, o->fw->capabilities & CAN_REFINED, &p->n_resources);
-    if (roles) {
-        p->allocation_info = ARENA_NEW(mem, Mesos__Resource__AllocationInfo);
-        mesos__resource__allocation_info__init(p->allocation_info);
-        p->allocation_info->role = (char *)o->role;
-    }
+    p->resources = res_to_proto(&o->res, mem, false, &p->n_resources);
     fill_url(m, o->agent, p, mem);
     fill_executors(o, p, mem);
     return p;

@@ -82,15 +82,13 @@ static void take_resources(struct master *m, struct task *t, const Mesos__TaskIn
 {
     res_add_proto(m->table, &t->res, info->resources, info->n_resources);
     res_sub(&t->agent->free, &t->res);
-    framework_charge(t->fw, &t->res, 1);
     if (!t->member) return;
 
     t->executor = executor_find(t->agent, t->fw, t->executor_id);
     if (!t->executor) {
-        t->executor = executor_new(t->agent, t->fw, info->executor, m->table, t->role);
+        t->executor = executor_new(t->agent, t->fw, info->executor, m->table);
         memcpy(t->executor->container_id, t->member->parent_id, UUID_SIZE);
         res_sub(&t->agent->free, &t->executor->res);
-        framework_charge(t->fw, &t->executor->res, 1);
     }
     t->executor->n_tasks++;
 }
@@ -103,7 +101,7 @@ struct task *master_recover_task(struct master *m, const Mesos__Stored__Launch *
     if (!a || !id->membership != !launch->info->executor || !restore_agent_id(m, a, id->agent_id)) return NULL;
 
     struct framework *f = framework_recover(m, id);
-    struct task *t = master_add_task(m, f, a, launch->info, &(struct res){ 0 }, framework_role(f, id->role)->name);
+    struct task *t = master_add_task(m, f, a, launch->info, &(struct res){ 0 }, f->role);
     m->totals.launched--;
     if (id->membership) restore_membership(m, t, id->membership);
     if (is_adopted) take_resources(m, t, launch->info);

@@ -25,7 +25,7 @@ static void add_stripped(struct master *m, struct res *to, const struct res *fro
 {
     struct arena a = { 0 };
     size_t n;
-    Mesos__Resource **v = res_to_proto(from, &a, NULL, true, &n);
+    Mesos__Resource **v = res_to_proto(from, &a, true, &n);
     assert(n == from->n);
     for (size_t i = 0; i < n; i++) {
         Mesos__Resource__DiskInfo disk = MESOS__RESOURCE__DISK_INFO__INIT;
@@ -107,7 +107,7 @@ static void checkpoint(struct master *m, const struct agent *a)
     struct res kept = res_copy(&a->total);
     res_keep(&kept, is_checkpointed, NULL);
     Mesos__Offer__Operation__Reserve list = MESOS__OFFER__OPERATION__RESERVE__INIT;
-    list.resources = res_to_proto(&kept, &memory, NULL, true, &list.n_resources);
+    list.resources = res_to_proto(&kept, &memory, true, &list.n_resources);
     m->config.io.checkpoint(a->number, &list, m->config.io.arg);
     res_release(&kept);
     arena_release(&memory);

@@ -463,20 +463,12 @@ static void fill_value(Mesos__Resource *p, const struct res_item *it, struct are
     }
 }
 
-Mesos__Resource **res_to_proto(const struct res *r, struct arena *a, const char *allocated, bool is_refined,
-                               size_t *ret_n)
+Mesos__Resource **res_to_proto(const struct res *r, struct arena *a, bool is_refined, size_t *ret_n)
 {
     Mesos__Resource **v = ARENA_ARRAY(a, Mesos__Resource *, r->n);
-    Mesos__Resource__AllocationInfo *info = NULL;
-    if (allocated) {
-        info = ARENA_NEW(a, Mesos__Resource__AllocationInfo);
-        mesos__resource__allocation_info__init(info);
-        info->role = (char *)allocated;
-    }
     for (uint32_t i = 0; i < r->n; i++) {
         v[i] = ARENA_NEW(a, Mesos__Resource);
         *v[i] = is_refined ? *r->v[i].kind->post : *r->v[i].kind->pre;
-        v[i]->allocation_info = info;
         fill_value(v[i], &r->v[i], a);
     }
     *ret_n = r->n;

@@ -21,7 +21,7 @@ struct res_kind {
     const char *reserved_role; /* the role of the innermost reservation; NULL: unreserved */
     bool revocable;
     Mesos__Resource *post; /* without values, in the format with `reservations` */
-    Mesos__Resource *pre;  /* the same with `role` and `reservation`, for frameworks without RESERVATION_REFINEMENT */
+    Mesos__Resource *pre;  /* the same with `role` and `reservation`, as in offers */
 };
 
 struct res_range {
@@ -76,10 +76,8 @@ void res_text(const struct res *r, const char *allocated, struct buf *out);
 /* Appends one resource of a message, which need not be valid. */
 void res_text_proto(const Mesos__Resource *p, struct buf *out);
 
-/* Builds messages in the arena, which point to names and reservations in the table. allocated is a role to set, or
- * NULL. refined selects the format with `reservations`. */
-Mesos__Resource **res_to_proto(const struct res *r, struct arena *a, const char *allocated, bool refined,
-                               size_t *ret_n);
+/* Builds messages in the arena, which point to names and reservations in the table. `refined` selects the format with `reservations`. */
+Mesos__Resource **res_to_proto(const struct res *r, struct arena *a, bool refined, size_t *ret_n);
 
 /* Converts to thousandths. Rounds half away from zero, as Mesos does. */
 int64_t res_milli(double value);

@@ -35,16 +35,8 @@ enum framework_state {
 /* These numbers are stored with tasks. */
 enum framework_capability {
     CAN_REVOCABLE = 1,
-    CAN_KILLING = 2,
     CAN_GPUS = 4,
     CAN_PARTITION = 8,
-    CAN_ROLES = 16,
-    CAN_REFINED = 32,
-};
-
-struct framework_role {
-    char *name;
-    bool suppressed;
 };
 
 struct framework {
@@ -59,13 +51,14 @@ struct framework {
     bool checkpoint;
     int64_t failover_timeout_ms;
     unsigned capabilities;
-    struct framework_role **roles;  /* never freed before the framework, since tasks and offers point to the names */
-    uint32_t n_roles, n_roles_live; /* the current ones are the first n_roles_live */
-    struct task *tasks;             /* uthash by id: those that the master knows or remembers as unreachable */
+    const char *role; /* one of `roles` */
+    char **roles;     /* all that it has had, since tasks and offers point to them */
+    uint32_t n_roles;
+    bool is_suppressed;
+    struct task *tasks; /* uthash by id: those that the master knows or remembers as unreachable */
     struct offered *offers;
     struct offered *last_sent; /* during an allocation: the offers after this one are new */
     uint32_t refusal_epoch;    /* refusals from an earlier epoch do not count */
-    int64_t allocated_cpus, allocated_mem;
     struct alarm failover;
     struct framework *prev, *next;
 };
@@ -107,7 +100,6 @@ struct executor {
     struct agent *agent;
     char *id;
     struct res res;
-    const char *role;
     struct buf identity;          /* executor_identity() */
     uint32_t n_tasks;             /* tasks that have not ended on the agent */
     char container_id[UUID_SIZE]; /* empty unless it runs task groups */
@@ -181,7 +173,6 @@ struct task {
     struct alarm retry, sim;
     bool killing, unhealthy;   /* unhealthy: killed for failed health checks */
     bool has_health_check;     /* a simulated task, which passes it */
-    Mesos__TaskState outcome;  /* of a simulated task */
     struct sim_script *script; /* of a simulated task; NULL: the simulator's own */
     void *run;                 /* the runner's handle; NULL: simulated, or ended */
     char *run_path;            /* the sandbox; NULL: simulated */
@@ -204,9 +195,7 @@ struct task {
 
 struct authentication {
     struct upid pid;
-    bool pending;
-    char *principal;    /* once it is authenticated */
-    struct buf waiting; /* a packed SUBSCRIBE that waits for the end */
+    char *principal;
     struct authentication *next;
 };
 
@@ -234,25 +223,19 @@ struct master {
 /* ---------------- frameworks.c ---------------- */
 
 struct framework *framework_find(struct master *m, const char *id);
-struct framework *framework_by_pid(struct master *m, const struct upid *pid);
-/* The framework of a stored task, with the task's role. It is created if it is unknown. */
+/* The framework of a stored task, whose role it takes. It is created if it is unknown. */
 struct framework *framework_recover(struct master *m, const Mesos__Stored__Identity *id);
 bool framework_connected(const struct framework *f);
 /* Sends a message to the framework's scheduler. */
 void framework_send(struct master *m, struct framework *f, const char *name, const ProtobufCMessage *msg);
 void framework_error(struct master *m, const struct upid *to, const char *text);
-void framework_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force,
-                         char *const *suppressed, size_t n_suppressed);
+void framework_subscribe(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force);
 void framework_deactivate(struct master *m, struct framework *f, bool rescind);
-void framework_disconnect(struct master *m, struct framework *f);
 /* Ends the framework and its tasks. Its id cannot be used again. */
 void framework_teardown(struct master *m, struct framework *f);
 /* Forgets a framework, as a new master does. Frees it unless agents have tasks of it. */
 void framework_forget(struct master *m, struct framework *f);
 void framework_free(struct master *m, struct framework *f);
-/* Adds or subtracts what a framework holds in tasks, executors and offers. Allocation uses the sums for fairness. */
-void framework_charge(struct framework *f, const struct res *r, int sign);
-struct framework_role *framework_role(struct framework *f, const char *name);
 void completed_clear(struct master *m);
 
 /* ---------------- authentications.c ---------------- */
@@ -263,16 +246,10 @@ const char *authenticated_principal(struct master *m, const struct upid *pid);
 /* Checks whether a process may subscribe a framework. Returns false with a reason in err_text. */
 bool authentication_check(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info,
                           struct buf *err_text);
-/* If the authentication of the process is in progress, keeps its SUBSCRIBE until then and returns true. A later
- * SUBSCRIBE replaces an earlier one. */
-bool authentication_queue(struct master *m, const struct upid *from, const Mesos__FrameworkInfo *info, bool force);
 
-/* ---------------- calls.c, launch.c ---------------- */
+/* ---------------- launch.c ---------------- */
 
-void call_dispatch(struct master *m, const struct upid *from, const Mesos__Scheduler__Call *call);
-void call_accept(struct master *m, struct framework *f, Mesos__OfferID *const *offer_ids, size_t n_offer_ids,
-                 Mesos__Offer__Operation *const *ops, size_t n_ops, const Mesos__Filters *filters);
-void call_reconcile(struct master *m, struct framework *f, const Mesos__Scheduler__Call__Reconcile *r);
+void call_accept(struct master *m, struct framework *f, const Mesos__Scheduler__Call__Accept *accept);
 
 /* ---------------- reservations.c ---------------- */
 
@@ -306,10 +283,9 @@ const char *agent_pid(const struct agent *a, char out[UPID_TEXT_MAX]);
 struct agent *agent_find(struct master *m, const char *id);
 struct executor *executor_find(struct agent *a, const struct framework *f, const char *id);
 struct executor *executor_new(struct agent *a, struct framework *f, const Mesos__ExecutorInfo *info,
-                              struct res_table *t, const char *role);
+                              struct res_table *t);
 /* Frees an executor and its resources in the master's account. */
 void executor_remove(struct agent *a, struct executor *e);
-void agent_unreachable(struct master *m, struct agent *a, const char *why);
 void agent_free(struct master *m, struct agent *a);
 /* A new master has taken over. It knows the agent only from the registry until the agent comes back, at at_ms or, if
  * that is negative, when master_return_agent() is called. */

@@ -41,10 +41,7 @@ static void write_framework(struct buf *out, const struct framework *f)
     member(out, "state", framework_state_name(f));
     member(out, "pid", f->state == FRAMEWORK_ABSENT ? "" : upid_text(&f->pid, pid));
     buf_adds(out, "\"roles\":[");
-    for (uint32_t i = 0; i < f->n_roles_live; i++) {
-        if (i) buf_addc(out, ',');
-        text_json_string(out, str_c(f->roles[i]->name), false);
-    }
+    text_json_string(out, str_c(f->role), false);
     buf_addf(out, "],\"checkpoint\":%s,\"failover_timeout_ms\":%lld,\"tasks\":%u}", f->checkpoint ? "true" : "false",
              (long long)f->failover_timeout_ms, (unsigned)HASH_COUNT(f->tasks));
 }

@@ -249,8 +249,6 @@ void task_start(struct master *m, struct task *t, const Mesos__TaskInfo *info)
 void task_kill(struct master *m, struct task *t, int64_t grace_ms)
 {
     if (!t->on_agent || task_state_terminal(t->run_state)) return;
-    if (!t->killing && (t->fw->capabilities & CAN_KILLING))
-        master_task_event(m, t, MESOS__TASK_STATE__TASK_KILLING, -1, NULL, m->now_ms);
     t->killing = true;
     if (grace_ms < 0) grace_ms = t->kill_grace_ms;
     if (t->run) {
@@ -273,7 +271,6 @@ void task_set_state(struct master *m, struct task *t, Mesos__TaskState state)
     if (!task_state_terminal(t->state)) t->state = state;
     if (!used || task_uses_resources(t)) return;
     res_add(&t->agent->free, &t->res);
-    framework_charge(t->fw, &t->res, -1);
     /* Mesos offers the resources of an ended task at the next interval, not at once. */
     offers_candidate(m, t->agent, false);
 }

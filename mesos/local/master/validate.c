@@ -69,38 +69,11 @@ bool validate_role(const char *role, struct buf *err_text)
 
 /* ---------------- frameworks ---------------- */
 
-bool framework_has(const Mesos__FrameworkInfo *info, Mesos__FrameworkInfo__Capability__Type type)
-{
-    for (size_t i = 0; i < info->n_capabilities; i++)
-        if (info->capabilities[i]->has_type && info->capabilities[i]->type == type) return true;
-    return false;
-}
-
-static bool validate_roles(const Mesos__FrameworkInfo *info, struct buf *err_text)
-{
-    static const Mesos__FrameworkInfo blank = MESOS__FRAMEWORK_INFO__INIT;
-    struct buf why = { 0 };
-    bool multi = framework_has(info, MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__MULTI_ROLE);
-    if (!multi && info->n_roles)
-        return fail(err_text, "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable");
-    if (!multi && !validate_role(info->role, &why))
-        return nested(err_text, "'FrameworkInfo.role' is not a valid role: ", &why);
-    if (!multi) return true;
-    if (info->role != blank.role)
-        return fail(err_text, "'FrameworkInfo.role' must not be set when the framework is MULTI_ROLE capable");
-    for (size_t i = 0; i < info->n_roles; i++)
-        for (size_t j = 0; j < i; j++)
-            if (strcmp(info->roles[i], info->roles[j]) == 0)
-                return fail(err_text, "'FrameworkInfo.roles' contains duplicate items: { %s }", info->roles[i]);
-    for (size_t i = 0; i < info->n_roles; i++)
-        if (!validate_role(info->roles[i], &why))
-            return nested(err_text, "'FrameworkInfo.roles' contains invalid role: ", &why);
-    return true;
-}
-
 bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_text)
 {
-    if (!validate_roles(info, err_text)) return false;
+    struct buf why = { 0 };
+    if (info->n_roles) return fail(err_text, "mesos-local gives a framework only one role");
+    if (!validate_role(info->role, &why)) return nested(err_text, "'FrameworkInfo.role' is not a valid role: ", &why);
     if (info->id && info->id->value[0] && !validate_id(info->id->value, err_text)) return false;
     /* The limit is what fits in 64 bits as nanoseconds. NaN passes, as in Mesos. */
     double ns = info->has_failover_timeout ? info->failover_timeout * 1e9 : 0;
@@ -111,7 +84,8 @@ bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_t
 
 /* ---------------- calls ---------------- */
 
-bool validate_uuid(const uint8_t *p, size_t n)
+/* A uuid must have 16 bytes and a version of RFC 4122. */
+static bool validate_uuid(const uint8_t *p, size_t n)
 {
     if (n != 16) return false;
     unsigned version = p[6] >> 4;
@@ -139,12 +113,8 @@ bool validate_call(const Mesos__Scheduler__Call *call, struct buf *err_text)
         NEEDS(ACCEPT, accept);
         NEEDS(DECLINE, decline);
         NEEDS(ACCEPT_INVERSE_OFFERS, accept_inverse_offers);
-        NEEDS(DECLINE_INVERSE_OFFERS, decline_inverse_offers);
         NEEDS(KILL, kill);
-        NEEDS(SHUTDOWN, shutdown);
         NEEDS(RECONCILE, reconcile);
-        NEEDS(MESSAGE, message);
-        NEEDS(REQUEST, request);
 #undef NEEDS
     case MESOS__SCHEDULER__CALL__TYPE__ACKNOWLEDGE:
         if (!call->acknowledge) return fail(err_text, "Expecting 'acknowledge' to be present");

@@ -14,9 +14,6 @@ bool validate_role(const char *role, struct buf *err_text);
 bool validate_framework_info(const Mesos__FrameworkInfo *info, struct buf *err_text);
 /* Checks that a call has the parts that its type requires. The master drops a failed call without an answer. */
 bool validate_call(const Mesos__Scheduler__Call *call, struct buf *err_text);
-/* A uuid must have 16 bytes and a version of RFC 4122. */
-bool validate_uuid(const uint8_t *p, size_t n);
-bool framework_has(const Mesos__FrameworkInfo *info, Mesos__FrameworkInfo__Capability__Type type);
 
 bool validate_resource_list(Mesos__Resource *const *v, size_t n, struct buf *err_text);
 /* Checks the resources of all tasks of an operation. If one is invalid, all tasks fail. */

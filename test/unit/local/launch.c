@@ -43,7 +43,6 @@ static void next_offer(void)
 static void test_invalid_offers(void **state)
 {
     (void)state;
-    struct buf want = { 0 };
     begin();
     struct rig_task t = { .id = "t", .agent = rig.offer_agent, .command = "", .cpus = 1, .mem = 32 };
     rig_launch(&rig, 0, "no-such-offer", &t);
@@ -56,8 +55,6 @@ static void test_invalid_offers(void **state)
     next_offer();
     assert_string_equal(rig_short(rig.offer), "O1");
     const char *twice[] = { rig.offer, rig.offer };
-    char id[64];
-    snprintf(id, sizeof(id), "%s", rig.offer);
     Mesos__TaskInfo info = MESOS__TASK_INFO__INIT, *infos = &info;
     Mesos__TaskID task = MESOS__TASK_ID__INIT;
     Mesos__SlaveID agent = MESOS__SLAVE_ID__INIT;
@@ -67,14 +64,10 @@ static void test_invalid_offers(void **state)
     info.task_id = &task;
     info.slave_id = &agent;
     rig_accept_all(&rig, 0, &infos, 1, twice, 2, 0);
-    buf_addf(&want,
-             "s0 Update t TASK_LOST INVALID_OFFERS 'Task launched with invalid offers: Duplicate offer %s in offer "
-             "list'\n",
-             id);
-    rig_expect(&rig, buf_cstr(&want));
+    rig_expect(&rig, "s0 Update t TASK_LOST INVALID_OFFERS 'Task launched with invalid offers: mesos-local takes one "
+                     "offer in each call'\n");
     rig_accept_all(&rig, 0, &infos, 1, NULL, 0, 0);
     rig_expect(&rig, "s0 Update t TASK_LOST INVALID_OFFERS 'Task launched with invalid offers: No offers specified'\n");
-    buf_release(&want);
 }
 
 static void test_invalid_offers_partition_aware(void **state)
@@ -87,38 +80,6 @@ static void test_invalid_offers_partition_aware(void **state)
     rig_launch(&rig, 0, "x", &(struct rig_task){ .id = "t", .agent = "a", .command = "", .cpus = 1, .mem = 32 });
     rig_expect(&rig, "s0 Update t TASK_DROPPED INVALID_OFFERS 'Task launched with invalid offers: Offer x is no longer "
                      "valid'\n");
-}
-
-static void test_offers_of_two_agents(void **state)
-{
-    (void)state;
-    rig_agents(&rig, 2);
-    rig_subscribe(&rig, 0);
-    rig_run(&rig, 50);
-    buf_reset(&rig.log);
-    char o0[64], o1[64], s0[64], s1[64];
-    const char *id = master_id(rig.m);
-    snprintf(o0, sizeof(o0), "%s-O0", id);
-    snprintf(o1, sizeof(o1), "%s-O1", id);
-    snprintf(s0, sizeof(s0), "%s-S0", id);
-    snprintf(s1, sizeof(s1), "%s-S1", id);
-    const char *offers[] = { o0, o1 };
-    Mesos__TaskInfo info = MESOS__TASK_INFO__INIT, *infos = &info;
-    Mesos__TaskID task = MESOS__TASK_ID__INIT;
-    Mesos__SlaveID agent = MESOS__SLAVE_ID__INIT;
-    task.value = (char *)"t";
-    agent.value = s0;
-    info.name = (char *)"";
-    info.task_id = &task;
-    info.slave_id = &agent;
-    rig_accept_all(&rig, 0, &infos, 1, offers, 2, 0);
-    struct buf want = { 0 };
-    buf_addf(&want,
-             "s0 Update t TASK_LOST INVALID_OFFERS 'Task launched with invalid offers: Aggregated offers must belong "
-             "to one single agent. Offer %s uses agent %s and agent %s'\n",
-             o1, s1, s0);
-    rig_expect(&rig, buf_cstr(&want));
-    buf_release(&want);
 }
 
 static void test_rest_is_offered_again(void **state)
@@ -227,22 +188,6 @@ static void test_offer_timeout_and_rescind(void **state)
 }
 
 /* ---------------- who gets what ---------------- */
-
-static void test_two_frameworks_share(void **state)
-{
-    (void)state;
-    rig_subscribe(&rig, 0);
-    rig_subscribe(&rig, 1);
-    buf_reset(&rig.log);
-    rig_agents(&rig, 4);
-    rig_run(&rig, 50);
-    struct buf *log = &rig.log;
-    int lines = 0;
-    for (const char *p = buf_cstr(log); (p = strstr(p, "@S")); p++) lines++;
-    assert_int_equal(lines, 4);
-    assert_true(rig_said(&rig, "s0 Offers O0@S0"));
-    assert_true(rig_said(&rig, "s1 Offers O1@S1"));
-}
 
 static void test_special_resources(void **state)
 {
@@ -518,7 +463,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_invalid_offers),
         T(test_invalid_offers_partition_aware),
-        T(test_offers_of_two_agents),
         T(test_rest_is_offered_again),
         T(test_decline_without_refusal),
         T(test_decline_with_refusal),
@@ -526,7 +470,6 @@ int main(void)
         T(test_revive_clears_refusals),
         T(test_suppress),
         T(test_offer_timeout_and_rescind),
-        T(test_two_frameworks_share),
         T(test_special_resources),
         T(test_task_texts),
         T(test_task_infos),

@@ -238,13 +238,12 @@ static void test_reservation_formats(void **state)
     assert_int_equal(r.n, 1);
     assert_int_equal(r.v[0].milli, 2000);
     assert_string_equal(r.v[0].kind->reserved_role, "prod");
-    Mesos__Resource **out = res_to_proto(&r, &mem, NULL, false, &n);
+    Mesos__Resource **out = res_to_proto(&r, &mem, false, &n);
     assert_int_equal(n, 1);
     assert_string_equal(out[0]->role, "prod");
     assert_int_equal(out[0]->n_reservations, 0);
-    out = res_to_proto(&r, &mem, "prod", true, &n);
+    out = res_to_proto(&r, &mem, true, &n);
     assert_int_equal(out[0]->n_reservations, 1);
-    assert_string_equal(out[0]->allocation_info->role, "prod");
     arena_release(&mem);
     res_release(&r);
 }

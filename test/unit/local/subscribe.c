@@ -299,15 +299,14 @@ static void test_authentication(void **state)
     rig_open_config(&rig, &c);
     rig_subscribe(&rig, 0);
     rig_expect(&rig, "s0 Error 'Framework at scheduler-A@127.0.0.1:6000 is not authenticated'\n");
-    /* A subscription during the authentication waits for its end, and is lost if it fails. */
-    master_authenticating(rig.m, &rig.s[0], rig.now);
+    /* An attempt that has failed voids an earlier success. */
+    master_authenticated(rig.m, &rig.s[0], "aurora");
+    master_authenticated(rig.m, &rig.s[0], NULL);
     rig_subscribe(&rig, 0);
-    master_authenticated(rig.m, &rig.s[0], NULL, rig.now);
-    rig_expect(&rig, "");
-    master_authenticating(rig.m, &rig.s[0], rig.now);
+    rig_expect(&rig, "s0 Error 'Framework at scheduler-A@127.0.0.1:6000 is not authenticated'\n");
+
+    master_authenticated(rig.m, &rig.s[0], "aurora");
     rig_subscribe(&rig, 0);
-    rig_expect(&rig, "");
-    master_authenticated(rig.m, &rig.s[0], "aurora", rig.now);
     rig_expect(&rig, "s0 Registered 0000\n");
     rig_subscribe_as(&rig, 0, &(struct rig_subscription){ .principal = "other" });
     rig_expect(&rig, "s0 Error 'Framework principal 'other' does not match authenticated principal 'aurora''\n");

@@ -21,10 +21,8 @@ static int teardown(void **state)
 }
 
 static const struct rig_subscription aware = { .failover_timeout = 3600,
-                                               .n_caps = 2,
-                                               .caps = {
-                                                   MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE,
-                                                   MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__TASK_KILLING_STATE } };
+                                               .n_caps = 1,
+                                               .caps = { MESOS__FRAMEWORK_INFO__CAPABILITY__TYPE__PARTITION_AWARE } };
 
 /* One agent with one task "t" of that script; the log is empty. */
 static void begin_as(const struct rig_subscription *w, const char *script)
@@ -197,19 +195,6 @@ static void test_kill(void **state)
     rig_expect(&rig, "s0 Update t TASK_LOST RECONCILIATION 'Reconciliation: Task is unknown'\n");
 }
 
-static void test_killing_state(void **state)
-{
-    (void)state;
-    begin_as(&aware, "sim:kill=500");
-    expect_update("s0 Update t TASK_STARTING uuid\n");
-    expect_update("s0 Update t TASK_RUNNING uuid\n");
-    rig_kill(&rig, 0, "t", NULL);
-    rig_kill(&rig, 0, "t", NULL);
-    expect_update("s0 Update t TASK_KILLING uuid\n");
-    rig_run(&rig, 500);
-    rig_expect(&rig, "s0 Update t TASK_KILLED 'Command terminated with signal Terminated' uuid\n");
-}
-
 static void test_executor_ends_with_its_last_task(void **state)
 {
     (void)state;
@@ -302,8 +287,7 @@ static void test_unreachable_and_back(void **state)
     assert_int_equal(master_return_agent(rig.m, the_agent(), false, rig.now), ERR_REFUSED);
     rig_kill(&rig, 0, "t", NULL);
     rig_run(&rig, 1);
-    assert_true(rig_said(&rig, "s0 Update t TASK_KILLING uuid\n"));
-    rig_ack(&rig, 0);
+    assert_true(rig_said(&rig, "s0 Update t TASK_KILLED"));
     rig_ack(&rig, 0);
     rig_simple(&rig, 0, MESOS__SCHEDULER__CALL__TYPE__REVIVE);
     rig_run(&rig, 1100);
@@ -554,7 +538,6 @@ int main(void)
         T(test_bad_script),
         T(test_scripts_by_label),
         T(test_kill),
-        T(test_killing_state),
         T(test_executor_ends_with_its_last_task),
         T(test_reconciliation_table),
         T(test_unreachable_and_back),
